@@ -73,13 +73,6 @@ module.exports = {
       to: { path: "^src/(worker|api|daemon)/" },
     },
     {
-      name: "docker-in-one-place",
-      comment: "dockerode behind engine/docker-engine.ts, nowhere else.",
-      severity: "error",
-      from: { path: "^src/", pathNot: "^src/engine/docker-engine\\.ts$" },
-      to: { path: "node_modules/dockerode" },
-    },
-    {
       name: "cron-expressions-in-one-place",
       severity: "error",
       from: { path: "^(src|cli)/", pathNot: "^src/orchestrator/due-times\\.ts$" },

@@ -10,18 +10,17 @@ import { SCRIPT_HEAD } from "./node-flags.ts";
  * by npm needs them. All others are devDependencies.
  *
  * Node.js keeps the text of all files in memory, on all nodes. So what swarmd never calls is left
- * out: the ssh client of dockerode, because the Engine has a local socket, and the reader of .proto
- * files of grpc-js, which only its debug services need.
+ * out: the reader of .proto files of grpc-js, which only its debug services need.
  */
 const withoutUnused: Plugin = {
   name: "without-unused",
   setup(context) {
-    context.onResolve({ filter: /^(ssh2|@grpc\/proto-loader)$/ }, ({ path }) => ({
+    context.onResolve({ filter: /^@grpc\/proto-loader$/ }, ({ path }) => ({
       path,
       namespace: "left-out",
     }));
     context.onLoad({ filter: /.*/, namespace: "left-out" }, () => ({
-      contents: "module.exports = { Client: class {} };",
+      contents: "module.exports = {};",
     }));
   },
 };

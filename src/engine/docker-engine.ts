@@ -1,8 +1,6 @@
 import http from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { inspect } from "node:util";
-import Docker from "dockerode";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { startDeadline, withDeadline } from "../base/deadline.ts";
@@ -13,7 +11,7 @@ import {
   formatApiVersion,
   parseApiVersion,
 } from "../model/api/version.ts";
-import { engineError } from "./engine-error.ts";
+import { engineError, refusalError } from "./engine-error.ts";
 import { readJsonLines } from "./json-lines.ts";
 
 /**
@@ -28,6 +26,8 @@ const MAX_SOCKETS = 4096;
 const NEGOTIATE_TIMEOUT_MS = 10_000;
 /** For most calls. The Engine may call a plugin before it answers. */
 const CALL_TIMEOUT_MS = 30_000;
+/** With 304, the container already runs or has already stopped. */
+const SUCCESS: ReadonlySet<number> = new Set([200, 201, 204, 304]);
 
 /** The body of a request, such as a stream. */
 export interface EngineBody {
@@ -58,48 +58,25 @@ interface EngineVersion {
   readonly architecture: string | undefined;
 }
 
-/** The part of docker-modem's `dial` that is used. */
-interface Modem {
-  dial(options: object, callback: (error: unknown, answer: unknown) => void): void;
-}
-
 /**
- * Opens a new connection for each request. An Engine that shuts down still answers on old
- * connections, and reports containers that it stops as if they had ended by themselves. It refuses
- * new connections.
- */
-class PlainAgent extends http.Agent {
-  constructor() {
-    super({ keepAlive: false, maxSockets: MAX_SOCKETS });
-  }
-
-  /** docker-modem formats its options at each request, with the agent and all its sockets. */
-  [inspect.custom](): string {
-    return "PlainAgent";
-  }
-}
-
-const SUCCESS: Readonly<Record<number, true>> = { 200: true, 201: true, 204: true, 304: true };
-
-/**
- * The Docker Engine's HTTP API on its unix socket, for the worker. Only this class uses dockerode.
- * It throws the errors that Executor documents: `unavailable` if the Engine does not answer, else
- * the Engine's text. The API's proxy needs status and headers of answers instead, and has
- * `EngineClient`.
+ * The Docker Engine's HTTP API on its unix socket, for the worker. It throws the errors that Executor
+ * documents: `unavailable` if the Engine does not answer, else the Engine's text. The API's proxy
+ * needs status and headers of answers instead, and has `EngineClient`.
  */
 export class DockerEngine {
   readonly socketPath: string;
   readonly #clock: Clock;
-  readonly #modem: Modem;
+  /**
+   * Opens a new connection for each request. An Engine that shuts down still answers on old
+   * connections, and reports containers that it stops as if they had ended by themselves. It refuses
+   * new connections.
+   */
+  readonly #agent = new http.Agent({ keepAlive: false, maxSockets: MAX_SOCKETS });
   #version: Promise<EngineVersion> | null = null;
 
   constructor(options: { readonly socketPath: string }, deps: { readonly clock: Clock }) {
     this.socketPath = options.socketPath;
     this.#clock = deps.clock;
-    // docker-modem would read it, and DOCKER_CERT_PATH with it, and throw if they are wrong.
-    delete process.env["DOCKER_HOST"];
-    const settings = { socketPath: options.socketPath, agent: new PlainAgent() };
-    this.#modem = new Docker(settings as Docker.DockerOptions).modem;
   }
 
   /**
@@ -224,28 +201,32 @@ export class DockerEngine {
     return (body === "" ? undefined : JSON.parse(body)) as T;
   }
 
-  /**
-   * Always asks for a stream. docker-modem reports an answer that breaks off only to the reader of
-   * the stream, and never calls back if it reads the answer itself.
-   */
-  #request(prefix: string, call: EngineCall, signal: AbortSignal): Promise<Readable> {
-    const options = {
-      method: call.method,
-      path: `${prefix}${call.path}${call.query === undefined ? "" : "?"}`,
-      options: { _query: call.query ?? {}, _body: call.body ?? {} },
-      statusCodes: SUCCESS,
-      abortSignal: signal,
-      isStream: true,
-      ...(call.archive && { file: call.archive }),
-      ...(call.registryAuth && { authconfig: { base64: call.registryAuth } }),
-    };
-    return new Promise((resolve, reject) => {
-      this.#modem.dial(options, (error, answer) => {
-        if (error) reject(error);
-        else resolve(answer as Readable);
-      });
+  /** Resolves when a successful answer begins. */
+  async #request(prefix: string, call: EngineCall, signal: AbortSignal): Promise<Readable> {
+    const { method, path, query, body, archive } = call;
+    const request = http.request({
+      ...{ socketPath: this.socketPath, agent: this.#agent, method, signal },
+      path: `${prefix}${path}${query === undefined ? "" : `?${new URLSearchParams(query)}`}`,
+      headers: headersOf(call),
     });
+    const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
+      request.on("response", resolve).on("error", reject);
+      archive?.on("error", error => request.destroy(error));
+      if (archive === undefined) request.end(body && JSON.stringify(body));
+      else archive.pipe(request);
+    });
+    const { statusCode = 0 } = answer;
+    if (SUCCESS.has(statusCode)) return answer;
+    throw refusalError(statusCode, await text(answer));
   }
+}
+
+function headersOf({ body, archive, registryAuth }: EngineCall): http.OutgoingHttpHeaders {
+  return {
+    ...(body && { "Content-Type": "application/json" }),
+    ...(archive && { "Content-Type": "application/tar" }),
+    ...(registryAuth && { "X-Registry-Auth": registryAuth }),
+  };
 }
 
 function nameOf({ method, path }: EngineCall): string {

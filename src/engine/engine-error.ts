@@ -1,4 +1,4 @@
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
 
 /** Errors that mean "not now": the Engine is busy with the container, or shutting down. */
 const LATER = [
@@ -25,41 +25,40 @@ const SOCKET_ERRORS: ReadonlySet<string> = new Set([
   "ERR_STREAM_PREMATURE_CLOSE",
 ]);
 
-/** dockerode adds this before the Engine's text. */
-const PREFIX = /^\(HTTP code \d+\) unexpected - /;
-
 /** The program in an error of runc, such as `exec: "sleep 10": executable file not found`. */
 const PROGRAM = /exec: "([^"]*)"/;
-
-/** What dockerode throws for an answer of 400 or more. */
-interface HttpError extends Error {
-  readonly statusCode?: number;
-  readonly code?: string;
-}
 
 /** Converts an error of a call to the Engine into one that Executor documents. */
 export function engineError(error: unknown, socketPath: string): SwarmError {
   if (error instanceof SwarmError) return error;
   if (!(error instanceof Error)) return new SwarmError("internal", String(error));
-  const http: HttpError = error;
-  if (http.statusCode !== undefined) return httpError(http.statusCode, error);
   const text = `the Docker Engine does not answer at ${socketPath}: ${errorMessage(error)}`;
-  const known = SOCKET_ERRORS.has(http.code ?? "") || /socket hang up|aborted/.test(error.message);
+  const known = SOCKET_ERRORS.has(errnoOf(error)) || /socket hang up|aborted/.test(error.message);
   return new SwarmError(known ? "unavailable" : "internal", text, {}, error);
 }
 
-function httpError(status: number, cause: Error): SwarmError {
-  const words = withoutArguments(cause.message.replace(PREFIX, "").trim());
+/** Does the same for an answer that reports a failure. */
+export function refusalError(status: number, body: string): SwarmError {
+  const words = withoutArguments(messageOf(body).trim());
   const details = { status };
   if (status === 503 || LATER.some(pattern => pattern.test(words))) {
-    return new SwarmError("unavailable", words, details, cause);
+    return new SwarmError("unavailable", words, details);
   }
   if (status === 404) {
-    const missing = missingThing(words);
-    return new SwarmError("not_found", words, { ...details, missing }, cause);
+    return new SwarmError("not_found", words, { ...details, missing: missingThing(words) });
   }
-  if (status === 409) return new SwarmError("already_exists", words, details, cause);
-  return new SwarmError(status >= 500 ? "internal" : "invalid_argument", words, details, cause);
+  if (status === 409) return new SwarmError("already_exists", words, details);
+  return new SwarmError(status >= 500 ? "internal" : "invalid_argument", words, details);
+}
+
+function messageOf(body: string): string {
+  try {
+    const { message } = JSON.parse(body) as { readonly message?: unknown };
+    return typeof message === "string" ? message : body;
+  } catch {
+    // A proxy in front of the Engine answers in plain text.
+    return body;
+  }
 }
 
 /**

@@ -7,7 +7,7 @@ import { ClassicLevel } from "classic-level";
 import fc from "fast-check";
 import t from "tap";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
-import { engineError } from "../../../src/engine/engine-error.ts";
+import { engineError, refusalError } from "../../../src/engine/engine-error.ts";
 import { readJsonLines } from "../../../src/engine/json-lines.ts";
 import { registryAuthOf } from "../../../src/worker/core/credentials.ts";
 import {
@@ -98,8 +98,7 @@ t.test("the request of a pull", async t => {
 });
 
 function httpError(statusCode: number, message: string): Error {
-  const text = `(HTTP code ${statusCode}) unexpected - ${message} `;
-  return Object.assign(new Error(text), { statusCode });
+  return refusalError(statusCode, `${JSON.stringify({ message })}\n`);
 }
 
 t.test("the meaning of the Engine's errors", async t => {
@@ -113,6 +112,8 @@ t.test("the meaning of the Engine's errors", async t => {
   t.equal(of(httpError(400, "bad mount")), "invalid_argument||bad mount");
   t.equal(of(httpError(409, "name in use")), "already_exists||name in use");
   t.equal(of(httpError(500, "oci error")), "internal||oci error");
+  t.equal(of(refusalError(502, "Bad Gateway\n")), "internal||Bad Gateway", "plain text");
+  t.equal(of(refusalError(500, "null")), "internal||null", "JSON without a message");
   t.match(of(httpError(409, "removal of container a is already in progress")), /^unavailable/);
   t.match(of(httpError(503, "busy")), /^unavailable/);
   const replaced = "client version 1.41 is too old. Minimum supported API version is 1.44";
