@@ -338,26 +338,33 @@ export class Namespaces {
     };
   }
 
-  /** Creates the pair of devices for a container. The Engine moves one end into the container. */
+  /**
+   * Creates the pair of devices for a container. One end is in the host's namespace, and the Engine
+   * moves it into the container. A single program does it all, because each one delays the start.
+   */
   async plug(plan: NetworkPlan, end: LocalEnd): Promise<void> {
     const { device, mac } = end;
     // The Engine must be able to set the IPv6 address, even if the tunnel is too small for IPv6.
     const mtu = Math.max(plan.tunnel.mtu, end.addr6 === undefined ? 0 : MTU_MIN.ipv6);
-    const ns = namespaceOf(plan.networkId);
-    await this.#quietly(["ip", "link", "del", `${device}c`]);
-    await this.#batch("ip", null, [
-      `link add ${device}c mtu ${mtu} type veth peer name ${device} mtu ${mtu} netns ${ns}`,
-    ]);
-    await this.#batch("ip", plan.networkId, [
+    const lines = [
+      `link add ${device} mtu ${mtu} type veth peer name ${device}c mtu ${mtu} netns ${process.pid}`,
+      // By default, proxy ARP answers after a random time of up to 0.8 s.
+      `ntable change name arp_cache dev ${device} proxy_delay 0`,
       `link set ${device} up`,
       ...usable(plan, end).flatMap(addr => [
         ...gatewaysAt(plan, addr).map(gateway => `addr replace ${gateway} dev ${device} nodad`),
         `route replace ${hostPrefix(addr)} dev ${device}`,
         `neigh replace ${addr} lladdr ${mac} dev ${device} nud permanent`,
       ]),
-    ]);
-    const key = `/proc/sys/net/ipv4/neigh/${device}/proxy_delay`;
-    await this.#inside(plan.networkId, ["sh", "-e", "-c", `echo 0 >${key}`]);
+    ];
+    try {
+      await this.#batch("ip", plan.networkId, lines);
+    } catch (error) {
+      if (!errorMessage(error).includes("File exists")) throw error;
+      // An interrupted attempt has left the pair.
+      await this.#quietly(["ip", "link", "del", `${device}c`]);
+      await this.#batch("ip", plan.networkId, lines);
+    }
   }
 
   async unplug(networkId: string, device: string): Promise<void> {

@@ -357,7 +357,7 @@ class Intact extends HostTables {
 
   override async run(command: readonly string[], input = ""): Promise<string> {
     const text = command.join(" ");
-    const made = /^link add \S+c .* peer name (\S+)/m.exec(input)?.[1];
+    const made = /^link add (\S+) .* peer name \1c /m.exec(input)?.[1];
     if (made !== undefined) this.devices.add(made);
     if (input.includes("link show vx0")) return JSON.stringify([{ addr_info: [] }, TUNNEL]);
     if (text.endsWith("-j link show")) {

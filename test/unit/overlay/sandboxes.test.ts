@@ -68,6 +68,27 @@ t.test("two networks of a container get two devices, also at the same time", asy
   t.same(commands.unplugged, []);
 });
 
+t.test("one program connects a container, and replaces a pair that was left", async t => {
+  const pairs = new Set<string>();
+  const programs: string[] = [];
+  const run = async (command: readonly string[], input = ""): Promise<string> => {
+    programs.push(command.join(" "));
+    if (command.includes("del")) pairs.delete(command.at(-1) ?? "");
+    const outside = / peer name (\w+) /.exec(input)?.[1];
+    if (outside === undefined) return "";
+    if (pairs.has(outside)) throw new Error("RTNETLINK answers: File exists");
+    pairs.add(outside);
+    return "";
+  };
+  const namespaces = new Namespaces({ commands: { run }, logger: silentLogger });
+  const batch = "ip -n swarmd-a -batch -";
+  await namespaces.plug(planOf("a"), end("va"));
+  t.same(programs.splice(0), [batch]);
+  await namespaces.plug(planOf("a"), end("va"));
+  t.same(programs, [batch, "ip link del vac", batch]);
+  t.same([...pairs], ["vac"]);
+});
+
 t.test("an unfinished device is removed before the next one is created", async t => {
   const commands = new OneContainer();
   const namespaces = new Namespaces({ commands, logger: silentLogger });
