@@ -268,9 +268,11 @@ export class NetworkPrograms {
   async #remove(networkId: string): Promise<void> {
     if (this.#deps.inUse(networkId)) return;
     this.#closeDns(networkId);
-    this.#programs.delete(networkId);
+    const wasHere = this.#programs.delete(networkId);
     this.#deps.audits.forget(networkId);
-    await this.#deps.namespaces.remove(networkId);
+    // Each change of the cluster's hosts leads here, for an ingress network without published ports.
+    const { namespaces } = this.#deps;
+    if (wasHere || (await namespaces.exists(networkId))) await namespaces.remove(networkId);
     this.#syncHost();
   }
 

@@ -91,6 +91,20 @@ t.test("keys of other hosts are saved at once, for a daemon that is killed", asy
   await endOverlay(overlay);
 });
 
+t.test("a new host starts no program on a node that has no namespace", async t => {
+  const commands = new HostTables();
+  const { overlay } = await overlayNode(t, { commands, wireguard: "none" });
+  const withoutPorts = ingress("in", 4_096).filter(({ kind }) => kind === "network");
+  overlay.apply({ changes: [SELF_ROW, ...withoutPorts], isComplete: true });
+  await overlay.programmed();
+  const programs = t.capture(commands, "run", commands.run);
+  const item = { ...SELF, id: "other", index: 2, publicKey: "" };
+  overlay.apply({ changes: [{ action: "update", kind: "host", item }], isComplete: false });
+  await overlay.programmed();
+  t.same(programs.args(), []);
+  await endOverlay(overlay);
+});
+
 t.test("a network that the cluster removes leaves the Engine at once", async t => {
   const commands = new HostTables();
   const onEngine = ["db", "web"];
