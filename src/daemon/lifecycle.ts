@@ -55,7 +55,7 @@ import {
 } from "./membership/new-cluster.ts";
 import { OwnApiCredentials } from "./node/api-credentials.ts";
 import { clusterOf } from "./node/ca-backend.ts";
-import type { ClusterNode } from "./node/cluster-node.ts";
+import type { ClusterNode, LocalEngine } from "./node/cluster-node.ts";
 import { newRaftId } from "./node/manager-side.ts";
 import { RunningNode } from "./node/running-node.ts";
 
@@ -95,7 +95,6 @@ export class Lifecycle implements NodeLifecycle {
   readonly #runDir: string;
   readonly #deps: LifecycleDeps;
   readonly #identity: IdentityStore;
-  readonly #engineInfo: EngineInfo;
   readonly #files: MembershipFiles;
   readonly #events = new SwarmEventRelay();
   readonly #credentials: OwnApiCredentials;
@@ -116,8 +115,7 @@ export class Lifecycle implements NodeLifecycle {
     this.#deps = deps;
     this.#credentials = new OwnApiCredentials(deps);
     this.#identity = identity;
-    const { dataDir, engineSocket: socketPath } = options.config;
-    this.#engineInfo = new EngineInfo({ ...deps, engine: new DockerEngine({ socketPath }, deps) });
+    const { dataDir } = options.config;
     this.#files = new MembershipFiles({ dataDir }, { identity, logger: deps.logger });
     this.#fatal.promise.catch(() => undefined);
     this.#addresses = new AddressWatch({
@@ -290,16 +288,17 @@ export class Lifecycle implements NodeLifecycle {
       if (request.forceNewCluster) this.#deps.logger.warn("no cluster state here: beginning anew");
       await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
       return this.#allOrNothing(async () => {
-        const { engineSocket } = this.#config;
+        const local = this.#localEngine();
+        local.engineInfo.askAhead();
         const [founding, hostNetworks] = await Promise.all([
           newFounding(request, this.#deps),
-          networksOfHost(engineSocket, signal, this.#deps),
+          networksOfHost(local.engineInfo, signal, this.#deps),
         ]);
         const raftId = newRaftId(this.#deps.rng);
         const managers = [addresses.advertiseAddr];
         const state: NodeState = { format: 1, ...addresses, raftId, raftJoined: false, managers };
         await this.#files.begin(founding.certificate, state);
-        const running = this.#start(state, "bootstrap");
+        const running = this.#start(state, "bootstrap", local);
         const limit = AbortSignal.any([
           signal,
           timeoutSignal(this.#deps.clock, "forming the cluster", INIT_WAIT_MS),
@@ -322,7 +321,8 @@ export class Lifecycle implements NodeLifecycle {
       this.#mustBeOut();
       const addresses = resolveAddresses(request, this.#config);
       const managers = request.remoteAddrs.map(addr => formatHostPort(parseHostPort(addr)));
-      this.#engineInfo.askAhead();
+      const local = this.#localEngine();
+      local.engineInfo.askAhead();
       const allowed = refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
       const host = { advertiseAddr: addresses.advertiseAddr, allowed };
       const identity = await askAdmission(request, host, signal, this.#deps);
@@ -330,7 +330,7 @@ export class Lifecycle implements NodeLifecycle {
       const inTime = await this.#allOrNothing(async () => {
         try {
           await this.#files.begin(identity, state);
-          const running = this.#start(state, "join");
+          const running = this.#start(state, "join", local);
           if (identity.role === "manager") return await running.becameManager(signal);
           await running.becameReady(signal);
           return true;
@@ -468,11 +468,17 @@ export class Lifecycle implements NodeLifecycle {
     if (isIn) throw new SwarmError("unavailable", ALREADY_IN);
   }
 
-  #start(state: NodeState, mode: StartMode): RunningNode {
+  /** Each node gets a new client, because the Engine may have been replaced since the last one. */
+  #localEngine(): LocalEngine {
+    const engine = new DockerEngine({ socketPath: this.#config.engineSocket }, this.#deps);
+    return { engine, engineInfo: new EngineInfo({ ...this.#deps, engine }) };
+  }
+
+  #start(state: NodeState, mode: StartMode, local = this.#localEngine()): RunningNode {
     this.#running = new RunningNode({ config: this.#config, runDir: this.#runDir, state }, mode, {
       ...this.#deps,
+      ...local,
       identity: this.#identity,
-      engineInfo: this.#engineInfo,
       stateFile: this.#files.stateFile,
       events: this.#events,
       credentials: this.#credentials,

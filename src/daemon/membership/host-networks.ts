@@ -2,8 +2,8 @@ import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import { DockerEngine } from "../../engine/docker-engine.ts";
 import type { InfoAnswer } from "../../worker/docker/answers.ts";
+import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import { networksInUse } from "../../worker/docker/host-networks.ts";
 
 /** A slow Engine must not prevent a new cluster. */
@@ -11,13 +11,11 @@ const ASK_TIMEOUT_MS = 2_000;
 
 /** The networks of this host and its Engine, before a worker runs that reports them. */
 export async function networksOfHost(
-  engineSocket: string,
+  info: EngineInfo,
   signal: AbortSignal,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<readonly string[]> {
-  const engine = new DockerEngine({ socketPath: engineSocket }, { clock });
-  const ask = (inner: AbortSignal): Promise<InfoAnswer> =>
-    engine.call<InfoAnswer>({ method: "GET", path: "/info" }, inner);
+  const ask = (inner: AbortSignal): Promise<InfoAnswer> => info.read(inner);
   try {
     const what = "asking the Docker Engine for its address pools";
     return await networksInUse(await withDeadline(clock, what, ASK_TIMEOUT_MS, signal, ask));

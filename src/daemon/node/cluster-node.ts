@@ -9,7 +9,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { OnRead } from "../../base/on-read.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
-import { DockerEngine } from "../../engine/docker-engine.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { ImageStore } from "../../images/store.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
 import { ImageTaker, type NodeImages } from "../../images/taker.ts";
@@ -46,7 +46,13 @@ export interface ClusterNodeOptions {
   readonly state: NodeState;
 }
 
-export interface ClusterNodeDeps {
+/** All parts of a node share one client, so that the Engine is asked for its version only once. */
+export interface LocalEngine {
+  readonly engine: DockerEngine;
+  readonly engineInfo: EngineInfo;
+}
+
+export interface ClusterNodeDeps extends LocalEngine {
   readonly identity: IdentityStore;
   readonly stateFile: NodeStateFile;
   /** Gets the cluster's events while this node is a manager. */
@@ -54,7 +60,6 @@ export interface ClusterNodeDeps {
   readonly credentials: OwnApiCredentials;
   readonly commands: HostCommands;
   readonly probe: HostProbe;
-  readonly engineInfo: EngineInfo;
   /** The requests to this host's API. */
   readonly requests: RequestLog;
   /** The resources of the daemon's settings, which may change. */
@@ -98,8 +103,7 @@ export class ClusterNode {
       { limits: RAFT_CLIENT_LIMITS },
       { identity, clock, logger, isLast },
     );
-    const engine = new DockerEngine({ socketPath: options.config.engineSocket }, { clock });
-    const store = new ImageStore(engine, deps);
+    const store = new ImageStore(deps.engine, deps);
     const managers = (): readonly string[] => this.#managersForImages();
     const dial = (addr: string, onread?: OnRead): Promise<Duplex> =>
       this.#clients.http(addr, onread);
@@ -237,15 +241,15 @@ export class ClusterNode {
 
   async #runWorker(signal: AbortSignal): Promise<void> {
     const { config, runDir } = this.#options;
-    const { identity, commands, probe, engineInfo, requests, ownResources } = this.#deps;
+    const { identity, commands, probe, engine, engineInfo, requests, ownResources } = this.#deps;
     const { clock, rng, logger } = this.#deps;
     const { nodeId, clusterId } = identity.current();
-    const { dataDir, engineSocket, pluginSocket, apiAddr } = config;
+    const { dataDir, pluginSocket, apiAddr } = config;
     const addr = this.state.advertiseAddr;
     const dataPathAddr = dataPathAddrOf(this.state);
     this.#worker = await WorkerSide.open(
       {
-        ...{ dataDir, runDir, engineSocket, pluginSocket, apiAddr },
+        ...{ dataDir, runDir, pluginSocket, apiAddr },
         ...{ nodeId, clusterId, addr, dataPathAddr },
       },
       {
@@ -260,6 +264,7 @@ export class ClusterNode {
         images: this.#images,
         commands,
         probe,
+        engine,
         engineInfo,
         requests,
         ownResources,

@@ -11,7 +11,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { withEdge } from "../../edge/agent.ts";
 import { EdgeProxy } from "../../edge/proxy.ts";
-import { DockerEngine } from "../../engine/docker-engine.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { NodeImages } from "../../images/taker.ts";
 import type { OverlayFacts } from "../../metrics/core/node-families.ts";
 import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
@@ -49,7 +49,6 @@ export interface WorkerSideOptions {
   readonly dataDir: string;
   /** Folder for secrets and configs of running tasks. */
   readonly runDir: string;
-  readonly engineSocket: string;
   readonly nodeId: string;
   readonly clusterId: string;
   /** host:port, for display. */
@@ -72,6 +71,7 @@ export interface WorkerSideDeps {
   readonly images: NodeImages;
   readonly commands: HostCommands;
   readonly probe: HostProbe;
+  readonly engine: DockerEngine;
   readonly engineInfo: EngineInfo;
   readonly requests: RequestLog;
   /** The resources of the daemon's settings, which may change. */
@@ -83,7 +83,6 @@ export interface WorkerSideDeps {
 
 interface Parts {
   readonly store: LevelLocalStore;
-  readonly engine: DockerEngine;
   readonly dataPath: DataPath;
 }
 
@@ -100,9 +99,9 @@ export class WorkerSide {
   private constructor(
     options: WorkerSideOptions,
     deps: WorkerSideDeps,
-    { store, engine, dataPath }: Parts,
+    { store, dataPath }: Parts,
   ) {
-    const { commands, clock, rng, logger } = deps;
+    const { engine, commands, clock, rng, logger } = deps;
     const { nodeId, clusterId } = options;
     this.#known = deps.known;
     const outbox = new StatusOutbox();
@@ -182,11 +181,10 @@ export class WorkerSide {
   }
 
   static async open(options: WorkerSideOptions, deps: WorkerSideDeps): Promise<WorkerSide> {
-    const engine = new DockerEngine({ socketPath: options.engineSocket }, { clock: deps.clock });
     const opening = LevelLocalStore.open(workerDirOf(options.dataDir));
     try {
-      const [dataPath, store] = await Promise.all([openDataPath(options, deps, engine), opening]);
-      return new WorkerSide(options, deps, { store, engine, dataPath });
+      const [dataPath, store] = await Promise.all([openDataPath(options, deps), opening]);
+      return new WorkerSide(options, deps, { store, dataPath });
     } catch (error) {
       // The store stays locked until it is closed. The caller needs the first error only.
       await opening.then(store => store.close()).catch(() => undefined);
@@ -316,14 +314,10 @@ async function overlayMemoryDir(
   }
 }
 
-async function openDataPath(
-  options: WorkerSideOptions,
-  deps: WorkerSideDeps,
-  engine: DockerEngine,
-): Promise<DataPath> {
+async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): Promise<DataPath> {
   const { pluginSocket, nodeId, clusterId, dataPathAddr: addr } = options;
   if (pluginSocket === "") return new NoDataPath("the daemon was started without them");
-  const { commands, clock, rng, probe } = deps;
+  const { engine, commands, clock, rng, probe } = deps;
   const networks = new EngineNetworks({ clusterId }, { engine });
   const logger = deps.logger.child({ part: "overlay" });
   const dir = join(workerDirOf(options.dataDir), "overlay");

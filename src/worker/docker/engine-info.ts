@@ -13,8 +13,8 @@ export interface EngineInfoDeps {
 }
 
 /**
- * The Engine's description of itself. The Engine starts programs for it, so a node that joins a cluster
- * asks for it once and ahead of time.
+ * The Engine's description of itself. The Engine starts programs for it, so a node that founds or joins
+ * a cluster asks for it once and ahead of time.
  */
 export class EngineInfo {
   readonly #deps: EngineInfoDeps;

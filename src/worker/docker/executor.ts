@@ -114,6 +114,7 @@ export class DockerExecutor implements Executor {
   readonly #complete = new Set<string>();
   /** Containers can use all files that swarmd writes. */
   #sharesFiles = false;
+  #hasWatched = false;
 
   constructor(options: DockerExecutorOptions, deps: DockerExecutorDeps) {
     this.#clusterId = options.clusterId;
@@ -389,7 +390,8 @@ export class DockerExecutor implements Executor {
     });
     const call: EngineCall = { method: "GET", path: "/events", query: { filters } };
     // The last stream may have ended because the Engine was replaced.
-    this.#engine.forgetVersion();
+    if (this.#hasWatched) this.#engine.forgetVersion();
+    this.#hasWatched = true;
     const messages = await this.#engine.messages(call, signal, EVENTS_TIMEOUT_MS);
     this.#requirements.engineStarted();
     yield { kind: "connected", engine: await this.#engineRun(signal) };

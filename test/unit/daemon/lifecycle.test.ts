@@ -124,6 +124,16 @@ async function twoNodes(t: Test, role: "worker" | "manager", clock = clockWith({
   return { first, second, hosts: [one, two] as const, engine: two.engine };
 }
 
+t.test("a new node asks its Engine once for what makes the Engine start programs", async t => {
+  const { first, second, hosts } = await twoNodes(t, "worker");
+  for (const { engine } of hosts) {
+    await eventually(() => engine.requests.includes("GET /containers/json"), { what: "the audit" });
+    const costly = engine.requests.filter(request => /^GET \/(version|info)$/.test(request));
+    t.same(costly, ["GET /version", "GET /info"]);
+  }
+  await Promise.all([first.close(), second.close()]);
+});
+
 /** Two managers. The Engine of the second one does not end its containers. */
 async function twoManagers(t: Test, clock = clockWith({})) {
   const { first, second, engine } = await twoNodes(t, "manager", clock);
