@@ -12,7 +12,8 @@ const CONTEXT = 0x80;
  * from then on.
  */
 const FIRST_GENERALIZED_YEAR = 2050;
-const DER_SHORT_LENGTH_MAX = 0x7f;
+/** By default, forge tries to parse each key and signature as DER too, and mostly throws. */
+const PARSING = { strict: true, parseAllBytes: true, decodeBitStrings: false };
 
 const TAG = {
   boolean: 1,
@@ -82,7 +83,7 @@ export function decodeDer(bytes: Uint8Array, what: string): Asn1 {
   let node: Asn1;
   let same: boolean;
   try {
-    node = asn1.fromDer(binary(bytes), true);
+    node = asn1.fromDer(binary(bytes), PARSING);
     same = encodeDer(node).equals(bytes);
   } catch (error) {
     throw new SwarmError("invalid_argument", `${what} is not valid DER`, {}, error);
@@ -106,11 +107,10 @@ export function oidText(node: Asn1 | undefined): string {
 /** The bytes of a BIT STRING without unused bits. Null for other nodes. */
 export function bitStringBytes(node: Asn1 | undefined): Buffer | null {
   if (node === undefined || node.tagClass !== UNIVERSAL || node.type !== TAG.bitString) return null;
-  // forge parses a BIT STRING whose content happens to be DER. The encoding shows the bytes.
-  const encoded = encodeDer(node);
-  const lengthByte = encoded[1] ?? 0;
-  const header = lengthByte <= DER_SHORT_LENGTH_MAX ? 2 : 2 + (lengthByte & DER_SHORT_LENGTH_MAX);
-  return encoded[header] === 0 ? encoded.subarray(header + 1) : null;
+  const { value } = node;
+  return typeof value === "string" && value[0] === "\0"
+    ? Buffer.from(value.slice(1), "latin1")
+    : null;
 }
 
 /** The bytes of an OCTET STRING. Null for other nodes. */

@@ -39,7 +39,8 @@ interface Tbs {
   readonly subject: Asn1;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  readonly publicKey: KeyObject;
+  /** The public key. */
+  readonly spki: Buffer;
   readonly extensions: Asn1;
 }
 
@@ -50,15 +51,15 @@ export async function createRootCa(deps: {
   readonly name?: Asn1;
 }): Promise<RootCa> {
   const { privateKey, keyPem } = await newKeyPair();
-  const publicKey = createPublicKey(privateKey);
+  const spki = spkiDer(createPublicKey(privateKey));
   const name = deps.name ?? nameNode({ commonName: CA_COMMON_NAME });
   const tbs = {
     issuer: name,
     subject: name,
     notBeforeMs: deps.nowMs - ROOT_BACKDATE_MS,
     notAfterMs: deps.nowMs + ROOT_CA_LIFE_MS,
-    publicKey,
-    extensions: rootExtensions(keyId(publicKey), null),
+    spki,
+    extensions: rootExtensions(keyId(spki), null),
   };
   return { certPem: issue(tbs, privateKey, deps.rng), keyPem };
 }
@@ -70,13 +71,12 @@ export async function createRootCa(deps: {
 function crossSignRoot(next: RootCa, present: RootCa, rng: Rng): string {
   const nextCert = parseCertificate(next.certPem, "the next root certificate");
   const cert = parseCertificate(present.certPem, "the root certificate");
-  const { publicKey } = nextCert;
   const tbs = {
     issuer: decodeDer(subjectDer(cert), "the root's subject"),
     subject: decodeDer(subjectDer(nextCert), "the next root's subject"),
     notBeforeMs: validityOf(nextCert).notBeforeMs,
     notAfterMs: Math.min(validityOf(nextCert).notAfterMs, validityOf(cert).notAfterMs),
-    publicKey,
+    spki: spkiDer(nextCert.publicKey),
     extensions: rootExtensions(subjectKeyIdOf(nextCert), subjectKeyIdOf(cert)),
   };
   return issue(tbs, loadCaKey(present.keyPem, "the root key"), rng);
@@ -156,14 +156,15 @@ export function signNodeCertificate(
     expiryMs: request.expiryMs,
     rootNotAfterMs: validityOf(rootCert).notAfterMs,
   });
+  const spki = spkiDer(request.publicKey);
   const tbs = {
     issuer: decodeDer(subjectDer(rootCert), "the root's subject"),
     subject: nameNode(plan),
     notBeforeMs: plan.notBeforeMs,
     notAfterMs: plan.notAfterMs,
-    publicKey: request.publicKey,
+    spki,
     extensions: leafExtensions({
-      keyId: keyId(request.publicKey),
+      keyId: keyId(spki),
       issuerKeyId: subjectKeyIdOf(parseCertificate(issuerPemOf(root), "the issuer")),
       uses: ["server", "client"],
       names: plan.dnsNames,
@@ -196,14 +197,15 @@ export function signLeaf(
 ): string {
   const { publicKey, subject, use, names, notBeforeMs, notAfterMs } = request;
   const issuer = parseCertificate(root.certPem, "the root certificate");
+  const spki = spkiDer(publicKey);
   const tbs = {
     issuer: decodeDer(subjectDer(issuer), "the root's subject"),
     subject: nameNode({ commonName: subject }),
     notBeforeMs,
     notAfterMs: Math.min(notAfterMs, validityOf(issuer).notAfterMs),
-    publicKey,
+    spki,
     extensions: leafExtensions({
-      keyId: keyId(publicKey),
+      keyId: keyId(spki),
       issuerKeyId: subjectKeyIdOf(issuer),
       uses: [use],
       names,
@@ -220,7 +222,7 @@ function issue(parts: Tbs, signer: KeyObject, rng: Rng): string {
     parts.issuer,
     der.sequence(der.time(parts.notBeforeMs), der.time(parts.notAfterMs)),
     parts.subject,
-    decodeDer(spkiDer(parts.publicKey), "the public key"),
+    decodeDer(parts.spki, "the public key"),
     der.explicit(3, parts.extensions),
   );
   return encodePem("CERTIFICATE", signedDer(tbs, signer));

@@ -84,13 +84,13 @@ export function keyDigest(publicKey: KeyObject): string {
 }
 
 /** swarmd's identifier of a key: the first 160 bits of the SHA-256 of its SPKI (RFC 7093 2). */
-export function keyId(publicKey: KeyObject): Buffer {
-  return createHash("sha256").update(spkiDer(publicKey)).digest().subarray(0, 20);
+export function keyId(spki: Buffer): Buffer {
+  return createHash("sha256").update(spki).digest().subarray(0, 20);
 }
 
 /** The identifier of OpenSSL and CFSSL: the SHA-1 of the key's bits (RFC 5280 4.2.1.2). */
-export function commonKeyId(publicKey: KeyObject): Buffer {
-  const [, bits] = sequenceItems(decodeDer(spkiDer(publicKey), "the public key"));
+export function commonKeyId(spki: Buffer): Buffer {
+  const [, bits] = sequenceItems(decodeDer(spki, "the public key"));
   return createHash("sha1")
     .update(bitStringBytes(bits) ?? "")
     .digest();

@@ -10,7 +10,7 @@ import {
   sequenceItems,
 } from "./asn1.ts";
 import { splitCertificates, subjectKeyIdOf } from "./certificate.ts";
-import { commonKeyId, keyId } from "./keys.ts";
+import { commonKeyId, keyId, spkiDer } from "./keys.ts";
 import { EXTENSION, subjectKey } from "./x509-parts.ts";
 
 const TBS_EXTENSIONS = 3;
@@ -32,8 +32,8 @@ function copiesOf(root: X509Certificate): readonly string[] {
   const own = subjectKeyIdOf(root);
   // A root without an identifier matches every one.
   if (own === null) return [];
-  const { publicKey } = root;
-  return [keyId(publicKey), commonKeyId(publicKey)]
+  const spki = spkiDer(root.publicKey);
+  return [keyId(spki), commonKeyId(spki)]
     .filter(id => !id.equals(own))
     .map(id => renamed(root, id));
 }
