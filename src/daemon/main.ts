@@ -17,6 +17,7 @@ import { isHostStopping } from "../system/host-stopping.ts";
 import { KernelRng, newIdSource } from "../system/kernel-rng.ts";
 import { newLogger } from "../system/logger.ts";
 import { LoopMonitor } from "../system/loop-monitor.ts";
+import { MemoryTrimmer } from "../system/memory-trimmer.ts";
 import { maxOpenFiles } from "../system/open-files.ts";
 import { PassedSockets } from "../system/passed-sockets.ts";
 import { processReport } from "../system/process-report.ts";
@@ -184,11 +185,13 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
       { lifecycle, requests, loopHealth: () => loop.health(), ...shared },
     );
     const metrics = newMetricsServer(config, lifecycle, loop, logger);
+    const trimmer = new MemoryTrimmer(shared);
     try {
       loop.start();
       await api.start();
       await metrics?.start();
       logger.info("ready", { socket: config.socket });
+      await trimmer.start();
       const signal = await Promise.race([stopped.promise, lifecycle.failed]);
       logger.info("stopping", { signal });
     } finally {
@@ -198,6 +201,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
       await requests.flushed();
       await metrics?.close();
       loop.stop();
+      trimmer.stop();
     }
   } catch (error) {
     logger.error("the daemon ends", { error: errorMessage(error) });

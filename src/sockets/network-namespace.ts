@@ -44,7 +44,7 @@ interface CLibrary {
   readonly home: number;
 }
 
-/** Created at the first use, because commands and managers need none of it. */
+/** Created at the first use, because commands need none of it. */
 const loaded: { library?: Promise<CLibrary> } = {};
 
 function cLibrary(): Promise<CLibrary> {
