@@ -73,7 +73,7 @@ export async function findRuntime(home: string, architecture: Architecture): Pro
 }
 
 /** Returns the folder with the Node.js of swarmd's packages, which is fetched once. */
-async function runtimeFolder(architecture: Architecture): Promise<string> {
+export async function runtimeFolder(architecture: Architecture): Promise<string> {
   const cache = cacheFolder();
   const folder = join(cache, `node-${RUNTIME.version}-${architecture}`);
   if (existsSync(folder)) return folder;

@@ -1,69 +1,44 @@
-import { rm, writeFile } from "node:fs/promises";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Lab } from "../lab/lab.ts";
-import { must } from "../lab/run.ts";
-import { buildSwarmd } from "../support/build.ts";
-import { call } from "./cluster/api.ts";
-import { Cluster } from "./cluster/cluster.ts";
-import { disband, formOnce } from "./cluster/forming.ts";
+import { ARCHITECTURES, runtimeFolder } from "../../packaging/node.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
-import { measureMemory } from "./cluster/memory.ts";
-import type { Figures } from "./cluster/report.ts";
-import { measureRest } from "./cluster/rest.ts";
-import { Recorder } from "./cluster/samples.ts";
-import { scaleOnce } from "./cluster/services.ts";
-import { DOCKER, SWARMD, type System } from "./cluster/system.ts";
-import { frozenBuild } from "./cluster.ts";
-import { whileBusy } from "./compare/busy.ts";
-import { BUSY, comparison } from "./compare/table.ts";
-import { endPair, measureTraffic, type Pair, startPair } from "./compare/traffic.ts";
+import { besideEtcd, besideRelease } from "./compare/others.ts";
+import { Side } from "./compare/sides.ts";
+import { besideSwarmMode, CLUSTER_PARTS } from "./compare/swarm-mode.ts";
+import { comparison } from "./compare/table.ts";
 import { hasIperf, NEEDS_IPERF } from "./overlay/traffic.ts";
 
+const PARTS = [...CLUSTER_PARTS, "raft", "nodes"];
+const LAB = join(tmpdir(), "swarmd-compare");
 const HELP = `usage: npm run bench -- compare [flags]
 
-Measures all that users notice, for swarmd and for Docker's swarm mode, as root. Both have a cluster of
-three managers and two workers on this machine at the same time, and are measured in turn. "Busy" means
-that another program uses each core. Prints a table for docs/benchmarks.md.
+Measures all that users notice, in turn with what they would pick instead, as root. swarmd and Docker's
+swarm mode have a cluster of three managers and two workers each on this machine. Raft is compared with
+etcd, and 1,000 simulated nodes with the last release. "Busy" means that another program uses each core.
+Prints a table for docs/benchmarks.md.
 
-  --rounds N   how often each figure is taken (3)
+  --only LIST  ${PARTS.join(",")} (all)
+  --rounds N   how often each figure is taken; short ones more often (5)
+  --this-node  use the running Node.js instead of the one in swarmd's packages
   --json FILE  write every figure there
-  --lab DIR    the start of the names of the two labs' folders (${join(tmpdir(), "swarmd-compare")})
+  --lab DIR    the start of the names of the two labs' folders (${LAB})
 `;
 const MAX_ROUNDS = 100;
-/** The network of the replicas that have one, as in most stacks. */
-const NETWORK = "replicas";
-/** The answer of `version` comes soon, so that many figures cost little. */
-const VERSIONS_PER_ROUND = 5;
-
-/** One of the two clusters with its figures. */
-class Side {
-  readonly cluster: Cluster;
-  readonly quiet: Recorder;
-  readonly busy: Recorder;
-
-  constructor(system: System, lab: Lab) {
-    const tell = (when: string) => (line: string) => console.log(`${system.id}${when}: ${line}`);
-    this.cluster = new Cluster(lab, system);
-    this.quiet = new Recorder({ tell: tell("") });
-    this.busy = new Recorder({ tell: tell(BUSY) });
-  }
-
-  figures(): Figures {
-    const busy = Object.entries(this.busy.result()).map(([row, all]) => [`${row}${BUSY}`, all]);
-    return { ...this.quiet.result(), ...Object.fromEntries(busy) };
-  }
-}
 
 /** Runs the benchmark; returns the exit code. */
 export async function benchCompare(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
-      rounds: { type: "string", default: "3" },
+      only: { type: "string", default: PARTS.join(",") },
+      rounds: { type: "string", default: "5" },
+      "this-node": { type: "boolean", default: false },
       json: { type: "string" },
-      lab: { type: "string", default: join(tmpdir(), "swarmd-compare") },
+      lab: { type: "string", default: LAB },
       help: { type: "boolean", short: "h", default: false },
     },
   });
@@ -71,90 +46,55 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
     console.log(HELP);
     return 0;
   }
-  const rounds = Number(values.rounds);
-  if (!Number.isInteger(rounds) || rounds < 1 || rounds > MAX_ROUNDS) {
-    throw new Error(
-      `--rounds takes a whole number from 1 to ${MAX_ROUNDS}, not "${values.rounds}"`,
-    );
-  }
-  if (!(await hasIperf())) throw new Error(`this benchmark ${NEEDS_IPERF}`);
+  const [rounds, parts] = [readRounds(values.rounds), readParts(values.only)];
+  if (parts.has("traffic") && !(await hasIperf())) throw new Error(`this benchmark ${NEEDS_IPERF}`);
+  if (!values["this-node"]) return withPackagedNode(argv);
   const before = loadNow();
-  const bin = await frozenBuild(values.lab, await buildSwarmd());
-  const sides = [SWARMD, DOCKER].map(system => {
-    return new Side(system, Lab.open(`${values.lab}-${system.id}`));
-  });
+  const sides = { own: new Side("swarmd"), peer: new Side("beside it") };
+  const engine = CLUSTER_PARTS.some(part => parts.has(part))
+    ? await besideSwarmMode(sides, { parts, rounds, lab: values.lab })
+    : "none";
+  const dir = await mkdtemp(`${values.lab}-`);
   try {
-    for (const { cluster } of sides) {
-      await cluster.lab.down();
-      await cluster.lab.up({ mode: cluster.system.mode, swarmdBin: bin });
-    }
-    await measureAll(sides, rounds, bin);
-    const socket = sides[0]?.cluster.first.dockerSocketPath ?? "";
-    const { Version } = await call<{ readonly Version: string }>(socket, "GET", "/version");
-    const machine = await readMachine(Version);
-    const [own = {}, peer = {}] = sides.map(side => side.figures());
-    const { date, commit, cpu, engine, node } = machine;
-    console.log(`\n${comparison(own, peer)}\n`);
-    console.log(
-      `${date}, commit ${commit}, ${before} before. ${cpu}; Engine ${engine}; Node.js ${node}.`,
-    );
-    if (values.json !== undefined) {
-      await writeFile(values.json, `${JSON.stringify({ machine, own, peer }, null, 2)}\n`);
-    }
+    if (parts.has("raft")) await besideEtcd(sides, rounds, dir);
+    if (parts.has("nodes")) await besideRelease(sides, rounds, dir);
   } finally {
-    for (const { cluster } of sides) await cluster.lab.down();
-    await rm(`${values.lab}.build`, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
+  }
+  const machine = await readMachine(engine);
+  const [own, peer] = [sides.own.figures(), sides.peer.figures()];
+  const { date, commit, cpu, node } = machine;
+  console.log(`\n${comparison(own, peer)}\n`);
+  console.log(
+    `${date}, commit ${commit}, ${before} before. ${cpu}; Engine ${engine}; Node.js ${node}.`,
+  );
+  if (values.json !== undefined) {
+    await writeFile(values.json, `${JSON.stringify({ machine, own, peer }, null, 2)}\n`);
   }
   return 0;
 }
 
-/** Measures each row in turn on both sides, so that both have the same share of a busy machine. */
-async function measureAll(sides: readonly Side[], rounds: number, bin: string): Promise<void> {
-  const inTurn = async (measure: (side: Side, round: number) => Promise<void>): Promise<void> => {
-    for (let round = 1; round <= rounds; round += 1) {
-      for (const side of sides) await measure(side, round);
-    }
-  };
-  await inTurn(async ({ cluster, quiet }) => {
-    await formOnce(cluster, quiet);
-    await disband(cluster);
-  });
-  await whileBusy(() =>
-    inTurn(async ({ cluster, busy }, round) => {
-      await formOnce(cluster, busy);
-      if (round < rounds) await disband(cluster);
-    }),
-  );
-  await inTurn(({ cluster, quiet }, round) => scaleOnce(cluster, quiet, `scale-${round}`));
-  const network = { Name: NETWORK, Driver: "overlay" };
-  for (const { cluster } of sides) {
-    await cluster.on(cluster.first, "POST", "/networks/create", network);
+function readRounds(text: string): number {
+  const rounds = Number(text);
+  if (Number.isInteger(rounds) && rounds >= 1 && rounds <= MAX_ROUNDS) return rounds;
+  throw new Error(`--rounds takes a whole number from 1 to ${MAX_ROUNDS}, not "${text}"`);
+}
+
+function readParts(text: string): ReadonlySet<string> {
+  const parts = text.split(",");
+  const unknown = parts.find(part => !PARTS.includes(part));
+  if (unknown === undefined) return new Set(parts);
+  throw new Error(`--only takes some of ${PARTS.join(",")}, not "${unknown}"`);
+}
+
+/** Runs the benchmark with the Node.js that users have. Its memory and its speed differ from others'. */
+async function withPackagedNode(argv: readonly string[]): Promise<number> {
+  const architecture = ARCHITECTURES.find(one => one === process.arch);
+  if (architecture === undefined) {
+    throw new Error(`swarmd has no packages for ${process.arch}: add --this-node`);
   }
-  await inTurn(({ cluster, quiet }, round) =>
-    scaleOnce(cluster, quiet, `network-${round}`, NETWORK),
-  );
-  const pairs = new Map<Side, Pair>();
-  try {
-    for (const side of sides) pairs.set(side, await startPair(side.cluster));
-    const traffic = (when: "quiet" | "busy") =>
-      inTurn(async side => {
-        const pair = pairs.get(side);
-        if (pair !== undefined) await measureTraffic(pair, side[when]);
-      });
-    await traffic("quiet");
-    await whileBusy(() => traffic("busy"));
-  } finally {
-    for (const [{ cluster }, pair] of pairs) await endPair(cluster, pair);
-  }
-  // Both at the same time, because the time of each process is counted.
-  await Promise.all(sides.map(({ cluster, quiet }) => measureRest(cluster, quiet)));
-  await Promise.all(sides.map(({ cluster, quiet }) => measureMemory(cluster, quiet, "after load")));
-  await inTurn(async ({ cluster, quiet }) => {
-    const { system, first } = cluster;
-    const program = system.id === "swarmd" ? bin : "docker";
-    const command = [program, "-H", `unix://${system.socket(first)}`, "version"];
-    for (let i = 0; i < VERSIONS_PER_ROUND; i += 1) {
-      await quiet.timed("version", () => must("version", command));
-    }
-  });
+  const node = join(await runtimeFolder(architecture), "bin/node");
+  const args = ["--import=tsx", join(import.meta.dirname, "main.ts"), "compare", "--this-node"];
+  const [code] = await once(spawn(node, [...args, ...argv], { stdio: "inherit" }), "exit");
+  return typeof code === "number" ? code : 1;
 }

@@ -76,6 +76,12 @@ interface Usage {
   readonly workers: number;
 }
 
+/** The shares of one core during the quiet time after the trials. */
+interface Rest extends Usage {
+  /** In a second, of the leader first. */
+  readonly wakeUps: readonly number[];
+}
+
 interface Result {
   readonly name: string;
   readonly arrival: Crowd;
@@ -85,8 +91,7 @@ interface Result {
   readonly memory: readonly Rss[];
   readonly watched: readonly Watched[];
   readonly workersWatched: readonly Watched[];
-  /** The share of one core during the quiet time afterwards. */
-  readonly idle: Usage;
+  readonly idle: Rest;
   readonly clearedMs: number | null;
   /** The sessions before the failover. */
   readonly sessions: Sessions;
@@ -232,14 +237,17 @@ function usage(before: Cpu, after: Cpu, leader: number): Usage {
 /** After this time, the statuses and snapshots of the work have ended. */
 const SETTLE_MS = 3_000;
 
-async function idleOf(quorum: Quorum, leader: number, seconds: number): Promise<Usage> {
+async function idleOf(quorum: Quorum, leader: number, seconds: number): Promise<Rest> {
   await pause(SETTLE_MS);
   const before = quorum.cpu();
+  const woken = quorum.wakeUps();
   const startMs = performance.now();
   await pause(seconds * K);
   const used = usage(before, quorum.cpu(), leader);
   const tookS = (performance.now() - startMs) / K;
+  const wakeUps = quorum.wakeUps().map((count, i) => (count - (woken[i] ?? 0)) / tookS);
   return {
+    wakeUps: leaderFirst(wakeUps, leader),
     leader: used.leader / tookS,
     managers: used.managers / tookS,
     workers: used.workers / tookS,
@@ -296,6 +304,7 @@ ${crowdLines("all nodes ready", result.arrival)}
   longest turn of a loop   ${turn(result.watched)} ms managers (${turnCpu(result.watched)} ms of processor time, gc ${gc(result.watched)} ms), ${turn(result.workersWatched)} ms workers
   processor time           ${cpuS.leader.toFixed(2)} s leader, ${cpuS.managers.toFixed(2)} s managers, ${cpuS.workers.toFixed(2)} s workers
   at rest, of one core     ${percent(idle.leader)} leader, ${percent(idle.managers)} managers, ${percent(idle.workers)} workers
+  wake-ups at rest         ${idle.wakeUps.map(count => count.toFixed(0)).join(" / ")} a second
   changes of leader        ${result.leaderChanges}
   sessions opened          ${sessions.opened}${reasons.length > 0 ? `; ended: ${reasons.join(", ")}` : ""}`);
   const { failover } = result;

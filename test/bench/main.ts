@@ -14,7 +14,7 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
     load: () => import("./checks.ts"),
   },
   compare: {
-    what: "two clusters of five hosts: all that users notice, in turn with Docker's swarm mode",
+    what: "all that users notice, in turn with Docker's swarm mode, etcd and the last release",
     load: async () => {
       const { benchCompare } = await import("./compare.ts");
       process.exitCode = await benchCompare(process.argv.slice(3));
@@ -28,10 +28,14 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
     },
   },
   rest: {
-    what: "five hosts without any change: CPU, wake-ups and programs ([--peer]: Docker's too)",
+    what: "5 hosts and 1 000 simulated ones at rest: CPU, wake-ups, programs ([--peer]: Docker's)",
     load: async () => {
       const { benchCluster } = await import("./cluster.ts");
-      process.exitCode = await benchCluster(["--only", "rest", ...process.argv.slice(3)]);
+      const { benchControlPlane } = await import("./control-plane.ts");
+      const flags = process.argv.slice(3);
+      process.exitCode = await benchCluster(["--only", "rest", ...flags]);
+      if (process.exitCode !== 0 || flags.includes("--help") || flags.includes("-h")) return;
+      process.exitCode = await benchControlPlane(["--shape", "1000x1x1000"]);
     },
   },
   edge: {

@@ -40,15 +40,18 @@ export async function releaseUnavailable({ name, commit }: Release): Promise<str
   return code === 0 ? null : `the history of this checkout does not reach back to release ${name}`;
 }
 
-/**
- * Builds the release in a new folder with the packages of this checkout, and returns the path of
- * its program.
- */
-export async function buildRelease({ commit }: Release, dir: string): Promise<string> {
+/** Puts the release's source into a new folder, with the packages of this checkout. Returns it. */
+export async function unpackRelease({ commit }: Release, dir: string): Promise<string> {
   await mkdir(dir, { recursive: true });
   const unpack = 'git -C "$1" archive "$2" | tar -x -C "$3"';
   await must("unpack", ["sh", "-c", unpack, "sh", CHECKOUT, commit, dir]);
   await symlink(join(CHECKOUT, "node_modules"), join(dir, "node_modules"));
+  return dir;
+}
+
+/** Builds the release in a new folder, and returns the path of its program. */
+export async function buildRelease(release: Release, dir: string): Promise<string> {
+  await unpackRelease(release, dir);
   const build = 'cd "$1" && exec "$2" --import=tsx scripts/build.ts';
   const command = ["sh", "-c", build, "sh", dir, process.execPath];
   await must("build", command, { timeoutMs: BUILD_TIMEOUT_MS });

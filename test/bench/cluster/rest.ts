@@ -99,7 +99,7 @@ function ticksOf(pid: number): number {
 }
 
 /** How often a thread of the process waited and went on. */
-function wakeUpsOf(pid: number): number {
+export function wakeUpsOf(pid: number): number {
   const threads = readdirSync(`/proc/${pid}/task`);
   const counts = threads.map(thread => {
     const status = readFileSync(`/proc/${pid}/task/${thread}/status`, "utf8");

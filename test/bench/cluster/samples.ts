@@ -24,7 +24,7 @@ export class Recorder {
   }
 
   add(row: string, unit: Samples["unit"], value: number): void {
-    const rounded = Math.round(value * 10) / 10;
+    const rounded = Math.round(value * 100) / 100;
     const samples = this.#rows.get(row) ?? { unit, values: [] };
     this.#rows.set(row, samples);
     samples.values.push(rounded);

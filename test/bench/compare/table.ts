@@ -1,5 +1,5 @@
 import { cell, type Figures, isRate } from "../cluster/report.ts";
-import { quantile } from "../cluster/samples.ts";
+import { quantile, type Samples } from "../cluster/samples.ts";
 import { ON_NETWORK } from "../cluster/services.ts";
 
 /** Follows the name of a row whose figures were taken under load. */
@@ -8,43 +8,79 @@ export const BUSY = ", busy";
 interface Row {
   readonly id: string;
   readonly title?: string;
+  /** How many times better swarmd should be. Default: as good. */
+  readonly aim?: number;
 }
 
-/** The lines of the report in order. A line without a measurement is left out. */
-const ROWS: readonly Row[] = [
-  ...["", BUSY].flatMap(when => [
-    { id: `init, answered${when}`, title: `\`init\`${when}` },
-    { id: `manager join, answered${when}`, title: `a manager joins${when}` },
-    { id: `worker join, node ready${when}`, title: `a worker joins and is ready${when}` },
-  ]),
-  ...["", ON_NETWORK].flatMap(where => [
-    { id: `20 replicas running${where}` },
-    { id: `20 to 50 replicas${where}` },
-    { id: `removal of 50${where}`, title: `50 replicas removed${where}` },
-  ]),
-  ...["", BUSY].flatMap(when => [
-    { id: `throughput${when}`, title: `container to container${when}` },
-    { id: `new connections${when}`, title: `new connections to a container${when}` },
-    { id: `look-ups of a name${when}` },
-  ]),
-  { id: "CPU of the leader at rest" },
-  { id: "CPU of a manager at rest", title: "CPU of other managers at rest" },
-  { id: "CPU of a worker at rest" },
-  { id: "RSS of a manager, after load", title: "memory of a manager after load" },
-  { id: "RSS of a worker, after load", title: "memory of a worker after load" },
-  { id: "version", title: "`swarmd version`, `docker version`" },
-];
+/** Replicas should take at most 0.95 times as long. */
+const FASTER = 1 / 0.95;
 
-/** Returns a table in Markdown. Its last column says how many times better swarmd is. */
+/** The lines of the report in order, by peer. A line without a measurement is left out. */
+const ROWS: Readonly<Record<string, readonly Row[]>> = {
+  "Docker's swarm mode": [
+    { id: "CPU of the leader at rest" },
+    { id: "CPU of a manager at rest", title: "CPU of other managers at rest" },
+    { id: "CPU of a worker at rest" },
+    { id: "RSS of a manager, after load", title: "memory of a manager after load" },
+    { id: "RSS of a worker, after load", title: "memory of a worker after load" },
+    ...["", BUSY].flatMap(when => [
+      { id: `init, answered${when}`, title: `\`init\`${when}` },
+      { id: `manager join, answered${when}`, title: `a manager joins${when}` },
+      { id: `worker join, node ready${when}`, title: `a worker joins and is ready${when}` },
+    ]),
+    ...["", ON_NETWORK].flatMap(where => [
+      { id: `20 replicas running${where}`, aim: FASTER },
+      { id: `20 to 50 replicas${where}`, aim: FASTER },
+      { id: `removal of 50${where}`, title: `50 replicas removed${where}` },
+    ]),
+    ...["", BUSY].flatMap(when => [
+      { id: `throughput${when}`, title: `container to container${when}` },
+      { id: `new connections${when}`, title: `new connections to a container${when}` },
+      { id: `look-ups of a name${when}` },
+    ]),
+  ],
+  etcd: [
+    { id: "write, 1 in flight", title: "one write at a time" },
+    { id: "write, 16 in flight", title: "16 writes in flight" },
+    { id: "read, 16 in flight", title: "16 reads in flight" },
+  ],
+  "the last release": [{ id: "1,000 nodes ready", aim: 2 }, { id: "CPU of their leader at rest" }],
+  "`node -e 0`": [{ id: "version", title: "`swarmd version`", aim: 1 / 1.5 }],
+};
+
+/** Fewer figures have no middle half. */
+const LEAST_FOR_RANGE = 4;
+
+/** Returns a table in Markdown. */
 export function comparison(own: Figures, peer: Figures): string {
-  const lines = ROWS.flatMap(({ id, title = id }) => {
-    const [mine, theirs] = [own[id], peer[id]];
-    if (mine === undefined || theirs === undefined) return [];
-    const ratio = quantile(theirs.values, 0.5) / quantile(mine.values, 0.5);
-    const better = (isRate(mine) ? 1 / ratio : ratio).toFixed(2);
-    return [`| ${title} | ${cell(mine)} | ${cell(theirs)} | ${better} |`];
+  const lines = Object.entries(ROWS).flatMap(([name, rows]) => {
+    const measured = rows.flatMap(row => lineOf(row, own[row.id], peer[row.id]));
+    return measured.length === 0 ? [] : [`| **Beside ${name}** | | | | |`, ...measured];
   });
-  return ["| | swarmd | Docker swarm mode | times better |", "|---|---|---|---|", ...lines].join(
-    "\n",
-  );
+  const head = ["| | swarmd | beside it | times better | aim |", "|---|---|---|---|---|"];
+  return [...head, ...lines].join("\n");
+}
+
+function lineOf({ id, title = id, aim = 1 }: Row, own?: Samples, peer?: Samples): string[] {
+  if (own === undefined || peer === undefined) return [];
+  const ratios = timesBetter(own, peer);
+  const [low, middle, high] = [0.25, 0.5, 0.75].map(q => quantile(ratios, q).toFixed(2));
+  const range = ratios.length < LEAST_FOR_RANGE ? "" : ` (${low} to ${high})`;
+  const verdict = Number(middle) >= Number(aim.toFixed(2)) ? "met" : "**missed**";
+  const cells = [
+    title,
+    cell(own),
+    cell(peer),
+    `${middle}${range}`,
+    `${aim.toFixed(2)}: ${verdict}`,
+  ];
+  return [`| ${cells.join(" | ")} |`];
+}
+
+/** Compares each figure with the one that the peer had in the same turn. */
+function timesBetter(own: Samples, peer: Samples): readonly number[] {
+  return own.values.map((mine, i) => {
+    const theirs = peer.values[i] ?? Number.NaN;
+    return isRate(own) ? mine / theirs : theirs / mine;
+  });
 }

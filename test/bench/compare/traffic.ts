@@ -9,11 +9,8 @@ import { answers, connections, startServers, throughput } from "../overlay/traff
 
 const NETWORK = "traffic";
 const WAY_TIMEOUT_MS = 60_000;
-/**
- * The kernel chooses a core for each program. Look-ups take half as long on the name server's core as
- * on another, so one program says little.
- */
-const PROGRAMS_PER_ROUND = 5;
+/** The kernel chooses a core for each program, so many short ones say more than a long one. */
+const STREAM_SECONDS = 1;
 
 /** A client and a server in containers of two hosts, on a network of the cluster. */
 export interface Pair {
@@ -62,10 +59,8 @@ export async function measureTraffic(
   { client, address, resolver }: Pair,
   recorder: Recorder,
 ): Promise<void> {
-  recorder.add("throughput", "Gbit/s", await throughput(client, address));
-  for (let i = 0; i < PROGRAMS_PER_ROUND; i += 1) {
-    recorder.add("new connections", "/s", await connections(client, address));
-    const { perS } = await ask({ what: "", from: client, server: resolver, name: "server" });
-    recorder.add("look-ups of a name", "/s", perS);
-  }
+  recorder.add("throughput", "Gbit/s", await throughput(client, address, STREAM_SECONDS));
+  recorder.add("new connections", "/s", await connections(client, address));
+  const { perS } = await ask({ what: "", from: client, server: resolver, name: "server" });
+  recorder.add("look-ups of a name", "/s", perS);
 }

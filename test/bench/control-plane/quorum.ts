@@ -5,6 +5,7 @@ import type { PeerInfo } from "../../../src/raft/ports.ts";
 import type { Identity } from "../../../src/rpc/ports.ts";
 import { eventually } from "../../support/eventually.ts";
 import { TestCa } from "../../support/test-ca.ts";
+import { wakeUpsOf } from "../cluster/rest.ts";
 import type { Child } from "../raft/orders.ts";
 import { forkChild } from "../raft/swarmd-system.ts";
 import { cpuSeconds, freePorts, MEMBERS } from "../raft/system.ts";
@@ -190,6 +191,11 @@ export class Quorum {
   /** In the order of their start. */
   memory(): readonly Rss[] {
     return this.#managers.map(child => rssOf(pidOf(child)));
+  }
+
+  /** The wake-ups of the managers so far, in the order of their start. */
+  wakeUps(): readonly number[] {
+    return this.#managers.map(child => wakeUpsOf(pidOf(child)));
   }
 
   /** Returns the leader and its term. */

@@ -62,13 +62,13 @@ async function iperf(where: string, command: readonly string[]): Promise<number>
   return (JSON.parse(text) as IperfResult).end.sum_received.bits_per_second / BITS_PER_GBIT;
 }
 
-const client = (address: string): string[] => [
-  ...["iperf3", "-J", "-c", address, "-p", `${IPERF_PORT}`, "-t", `${SECONDS}`],
+const client = (address: string, seconds = SECONDS): string[] => [
+  ...["iperf3", "-J", "-c", address, "-p", `${IPERF_PORT}`, "-t", `${seconds}`],
 ];
 
 /** Returns the throughput of a TCP stream in Gbit/s. */
-export function throughput(from: Place, address: string): Promise<number> {
-  return iperf(from.host.name, enter(from, client(address)));
+export function throughput(from: Place, address: string, seconds = SECONDS): Promise<number> {
+  return iperf(from.host.name, enter(from, client(address, seconds)));
 }
 
 /** Measures the same from outside the cluster. */
