@@ -31,6 +31,11 @@ export interface LocalStore {
 const TASK_PREFIX = "task/";
 const TASK_END = "task0";
 const DESCRIPTION_KEY = "description";
+/**
+ * LevelDB keeps each version of a row in memory until this many bytes are written; by default 4 MB. The
+ * rows are read only at the start, so a cache is of no use.
+ */
+const MEMORY = { writeBufferSize: 256 * 1024, cacheSize: 256 * 1024 } as const;
 
 async function open(db: ClassicLevel<string, string>): Promise<void> {
   const { location: path } = db;
@@ -63,7 +68,7 @@ export class LevelLocalStore implements LocalStore {
    * used now, for example because the disk is full.
    */
   static async open(dir: string): Promise<LevelLocalStore> {
-    const db = new ClassicLevel<string, string>(dir);
+    const db = new ClassicLevel<string, string>(dir, MEMORY);
     await open(db);
     return new LevelLocalStore(db);
   }
