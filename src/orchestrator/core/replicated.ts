@@ -1,6 +1,7 @@
 import { readService } from "../../model/service/read-service.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
-import { isUp } from "./nodes.ts";
+import { isGone, isUp, nodeOf } from "./nodes.ts";
 import { createInSlot, isExhausted, planRestarts } from "./restart.ts";
 
 /** New tasks in one plan. The next plan continues when these are stored. */
@@ -43,10 +44,11 @@ function removeExtra(draft: ServiceDraft, occupied: readonly Slot[], replicas: n
   for (const slot of orderByWorth(draft, occupied).slice(replicas)) removeSlot(draft, slot);
 }
 
-/** The node of the slot, if its live tasks are on one node. */
-function nodeOfSlot(slot: Slot): string {
+/** The node of the slot, if its live tasks are on one node and that node is not down. */
+function nodeOfSlot(view: StateView, slot: Slot): string {
   const wanted = wantedOf(slot);
-  return wanted.length === 1 ? (wanted[0]?.nodeId ?? "") : "";
+  const nodeId = wanted.length === 1 ? (wanted[0]?.nodeId ?? "") : "";
+  return isGone(nodeOf(view, nodeId)) ? "" : nodeId;
 }
 
 /**
@@ -61,7 +63,7 @@ function orderByWorth({ view }: ServiceDraft, slots: readonly Slot[]): Slot[] {
   );
   const copies = new Map<string, number>();
   const ranked = byState.map(slot => {
-    const node = nodeOfSlot(slot);
+    const node = nodeOfSlot(view, slot);
     if (node === "") return { slot, rank: Number.MAX_SAFE_INTEGER };
     const rank = (copies.get(node) ?? 0) + 1;
     copies.set(node, rank);

@@ -390,6 +390,32 @@ t.test("the restart delay grows whatever the task history limit", t => {
   t.end();
 });
 
+t.test("scaling down removes a replica on a lost host before one that runs", t => {
+  for (const Condition of ["none", "on-failure", "any"] as const) {
+    const sim = new SimCluster(1);
+    sim.addNodes(2);
+    const web = (replicas: number): ServiceSpec => ({
+      ...spec("a", replicas),
+      TaskTemplate: { ContainerSpec: { Image: "a" }, RestartPolicy: { Condition } },
+    });
+    sim.addService("web", web(4));
+    rest(sim, 8);
+    const lost = sim.running("web")[0]?.nodeId ?? "";
+    const others = sim.running("web").filter(task => task.nodeId !== lost);
+    sim.setNode(lost, "down", "active");
+    sim.settle();
+    sim.updateService("web", web(2));
+    rest(sim, 8);
+    const left = sim.running("web").filter(task => task.nodeId !== lost);
+    t.same(
+      left.map(task => task.id).sort(),
+      others.map(task => task.id).sort(),
+      `with the restart condition ${Condition}`,
+    );
+  }
+  t.end();
+});
+
 t.test("a removed service leaves nothing behind", t => {
   const sim = new SimCluster(8);
   sim.addNodes(2);
