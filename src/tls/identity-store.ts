@@ -201,7 +201,7 @@ export class IdentityStore implements IdentitySource {
     ]);
     await syncPrivateDir(path);
     // These links lead through `current`. The sync of `current` also makes them durable.
-    await Promise.all(FILES.map(file => this.#linkOnce(file)));
+    await Promise.all(FILES.map(file => this.#link(file, join(CURRENT, file))));
     await this.#link(CURRENT, name);
     await syncPrivateDir(this.#dir);
     await this.#removeOthers(name);
@@ -209,15 +209,14 @@ export class IdentityStore implements IdentitySource {
 
   /** Replaces any file of this name with a link, atomically. */
   async #link(name: string, target: string): Promise<void> {
-    const temporary = join(this.#dir, `${name}.tmp`);
+    const path = join(this.#dir, name);
+    const present = await linkTarget(path);
+    if (present === target) return;
+    if (present === null) return symlink(target, path);
+    const temporary = `${path}.tmp`;
     await removeTree(temporary);
     await symlink(target, temporary);
-    await renamePrivate(temporary, join(this.#dir, name));
-  }
-
-  async #linkOnce(file: string): Promise<void> {
-    const wanted = join(CURRENT, file);
-    if ((await linkTarget(join(this.#dir, file))) !== wanted) await this.#link(file, wanted);
+    await renamePrivate(temporary, path);
   }
 
   async #removeOthers(keep: string): Promise<void> {
