@@ -1,4 +1,4 @@
-import { quantile, type Samples } from "./samples.ts";
+import { median, quantile, type Samples } from "./samples.ts";
 
 /** The target in ms or MB. Besides, the result should be better than the peer's. */
 interface Aim {
@@ -63,7 +63,7 @@ function single(value: number, unit: Samples["unit"]): string {
 export function cell(samples: Samples | undefined): string {
   if (samples === undefined) return "-";
   const { values, unit } = samples;
-  const middle = single(quantile(values, 0.5), unit);
+  const middle = single(median(values), unit);
   if (values.length === 1) return middle;
   const worst = isRate(samples) ? Math.min(...values) : Math.max(...values);
   return `${middle} / ${single(worst, unit)} (${values.length})`;
@@ -79,11 +79,11 @@ function aimText(aim: Aim, unit: Samples["unit"]): string {
 
 /** Whether the row meets its targets: its own, and to be no worse than the peer. */
 function verdict(own: Samples, peer: Samples | undefined, aim: Aim): "met" | "MISSED" | "-" {
-  const p50 = quantile(own.values, 0.5);
+  const p50 = median(own.values);
   const checks: boolean[] = [];
   if (aim.p50 !== undefined) checks.push(p50 <= aim.p50);
   if (aim.max !== undefined) checks.push(quantile(own.values, 0.99) <= aim.max);
-  if (peer !== undefined) checks.push(p50 < quantile(peer.values, 0.5));
+  if (peer !== undefined) checks.push(p50 < median(peer.values));
   if (checks.length === 0) return "-";
   return checks.every(Boolean) ? "met" : "MISSED";
 }
@@ -96,9 +96,7 @@ export function tableOf(own: Figures, peer: Figures | null): string[][] {
     if (mine === undefined) return [];
     const theirs = peer?.[id];
     const ratio =
-      theirs === undefined
-        ? "-"
-        : (quantile(theirs.values, 0.5) / quantile(mine.values, 0.5)).toFixed(1);
+      theirs === undefined ? "-" : (median(theirs.values) / median(mine.values)).toFixed(1);
     const less = theirs === undefined ? "" : "below peer";
     const aims = [aimText(aim, mine.unit), less].filter(part => part !== "").join(", ");
     return [[id, cell(mine), cell(theirs), ratio, aims, verdict(mine, theirs, aim)]];

@@ -14,6 +14,12 @@ export function quantile(values: readonly number[], q: number): number {
   return sorted[rank - 1] ?? Number.NaN;
 }
 
+/** Of an even number of values, the mean of the two in the middle. */
+export function median(values: readonly number[]): number {
+  const negated = values.map(value => -value);
+  return (quantile(values, 0.5) - quantile(negated, 0.5)) / 2;
+}
+
 /** All measurements of a system, by row id. */
 export class Recorder {
   readonly #rows = new Map<string, { unit: Samples["unit"]; values: number[] }>();

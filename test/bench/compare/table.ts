@@ -1,5 +1,5 @@
 import { cell, type Figures, isRate } from "../cluster/report.ts";
-import { quantile, type Samples } from "../cluster/samples.ts";
+import { median, quantile, type Samples } from "../cluster/samples.ts";
 import { ON_NETWORK } from "../cluster/services.ts";
 
 /** Follows the name of a row whose figures were taken under load. */
@@ -64,7 +64,8 @@ export function comparison(own: Figures, peer: Figures): string {
 function lineOf({ id, title = id, aim = 1 }: Row, own?: Samples, peer?: Samples): string[] {
   if (own === undefined || peer === undefined) return [];
   const ratios = timesBetter(own, peer);
-  const [low, middle, high] = [0.25, 0.5, 0.75].map(q => quantile(ratios, q).toFixed(2));
+  const [low, high] = [0.25, 0.75].map(q => quantile(ratios, q).toFixed(2));
+  const middle = median(ratios).toFixed(2);
   const range = ratios.length < LEAST_FOR_RANGE ? "" : ` (${low} to ${high})`;
   const verdict = Number(middle) >= Number(aim.toFixed(2)) ? "met" : "**missed**";
   const cells = [

@@ -1,6 +1,6 @@
 import t from "tap";
 import { alignedTable, tableOf } from "../../bench/cluster/report.ts";
-import { quantile, type Samples } from "../../bench/cluster/samples.ts";
+import { median, quantile, type Samples } from "../../bench/cluster/samples.ts";
 import { inTurn } from "../../bench/compare/sides.ts";
 import { comparison } from "../../bench/compare/table.ts";
 import { medians, type Row, tableOf as raftTable } from "../../bench/raft/report.ts";
@@ -22,6 +22,7 @@ t.test("quantiles are samples of the nearest rank", async t => {
   t.equal(quantile([1, 2, 3], 0.99), 3);
   t.equal(quantile([7], 0.99), 7);
   t.ok(Number.isNaN(quantile([], 0.5)));
+  t.same([median([3, 1, 2]), median([4, 1, 3, 2])], [2, 2.5], "the median favours no side");
 });
 
 t.test("the Raft benchmark shows the medians of its rounds", async t => {
@@ -87,7 +88,7 @@ t.test("the benchmark's table compares with the targets and with swarm mode", as
   const text = alignedTable(
     tableOf({ "init, answered": ms(1_234) }, { "init, answered": ms(500, 700) }),
   );
-  t.match(text, /init, answered +1\.23 s +500 ms \/ 700 ms \(2\) +0\.4 +below peer +MISSED/);
+  t.match(text, /init, answered +1\.23 s +600 ms \/ 700 ms \(2\) +0\.5 +below peer +MISSED/);
 });
 
 t.test("texts are cut to their columns", async t => {
