@@ -96,7 +96,7 @@ export function encodeMessage(message: Message, packer = new EntryPacker()): Wir
 export function decodeMessage(wire: WireMessage): Message | null {
   const kind = KINDS.get(wire.kind);
   if (kind === undefined) return null;
-  const entries = unpackEntries(wire.entries, wire.index + 1);
+  const entries = unpackEntries(withOwnMemory(wire.entries), wire.index + 1);
   if (entries === null) return null;
   return {
     kind,
@@ -113,6 +113,15 @@ export function decodeMessage(wire: WireMessage): Message | null {
     context: wire.context,
     noAnswer: wire.noAnswer,
   };
+}
+
+/**
+ * Small messages arrive in Node.js' pool of buffers, whose blocks have up to 64 KiB. Entries stay in
+ * memory until the next snapshot, and each would keep its whole block from being freed.
+ */
+function withOwnMemory(bytes: Uint8Array): Uint8Array {
+  const isShared = bytes.length > 0 && bytes.buffer.byteLength > 2 * bytes.length;
+  return isShared ? new Uint8Array(bytes) : bytes;
 }
 
 export function encodeMeta({ index, term, conf }: SnapshotMeta): WireMeta {

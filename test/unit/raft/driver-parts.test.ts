@@ -191,6 +191,18 @@ t.test("messages can be encoded, and local ones are never sent", async t => {
   );
 });
 
+t.test("a received entry does not keep a large block of memory alive", async t => {
+  const entries = [
+    { index: 1, term: 1, kind: "normal", data: new Uint8Array(100).fill(7) },
+  ] as const;
+  const wire = encodeMessage(newMessage("app", { entries })) ?? blankWire();
+  const block = Buffer.alloc(64 * 1024);
+  const inBlock = block.subarray(0, wire.entries.copy(block));
+  const [entry] = decodeMessage({ ...wire, entries: inBlock })?.entries ?? [];
+  t.same(entry, entries[0]);
+  t.equal(entry?.data.buffer.byteLength, inBlock.length);
+});
+
 function blankWire(): NonNullable<ReturnType<typeof encodeMessage>> {
   const wire = encodeMessage(newMessage("heartbeat", {}));
   if (wire === null) throw new Error("a heartbeat travels");
