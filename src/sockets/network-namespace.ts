@@ -1,6 +1,7 @@
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { closeSync, fstatSync, openSync, writeSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { createServer, isIPv6, type Server, Socket } from "node:net";
 import { getSystemErrorMap } from "node:util";
 import { errorMessage, SwarmError } from "../base/errors.ts";
@@ -9,6 +10,9 @@ import { errorMessage, SwarmError } from "../base/errors.ts";
  * Sockets in the network namespaces of containers and overlay networks. The kernel creates a socket
  * in the namespace of the calling thread, where it stays. Node.js cannot change its namespace, so
  * these functions call the C library. A namespace is given by a file, such as /proc/PID/ns/net.
+ *
+ * The daemon's pid and /proc/net stand for the namespace of the main thread, which is that of a
+ * container for moments. So other programs and threads use `homeNamespace` and `readHostRoutes`.
  */
 
 /** Constants of Linux, which are equal on all processors that swarmd supports. */
@@ -40,12 +44,26 @@ interface CLibrary {
   ) => number;
   readonly bind: (socket: number, address: Uint8Array, size: number) => number;
   readonly errno: () => number;
-  /** The open namespace of the main thread. */
-  readonly home: number;
 }
 
 /** Created at the first use, because commands need none of it. */
-const loaded: { library?: Promise<CLibrary> } = {};
+const loaded: { library?: Promise<CLibrary>; home?: number } = {};
+
+/** Returns the open namespace of the host. The first call comes before the thread leaves it. */
+function home(): number {
+  loaded.home ??= openSync("/proc/thread-self/ns/net", "r");
+  return loaded.home;
+}
+
+/** Returns a file that names the host's network namespace to other programs. */
+export function homeNamespace(): string {
+  return `/proc/${process.pid}/fd/${home()}`;
+}
+
+/** Returns the host's IPv4 routes as in /proc/net/route. Without /proc, the text is empty. */
+export function readHostRoutes(): Promise<string> {
+  return readFile("/proc/thread-self/net/route", "utf8").catch(() => "");
+}
 
 function cLibrary(): Promise<CLibrary> {
   loaded.library ??= loadLibrary();
@@ -61,7 +79,6 @@ async function loadLibrary(): Promise<CLibrary> {
     setsockopt: library.func("int setsockopt(int, int, int, const void *, uint32_t)"),
     bind: library.func("int bind(int, const void *, uint32_t)"),
     errno: koffi.errno,
-    home: openSync("/proc/thread-self/ns/net", "r"),
   };
 }
 
@@ -146,14 +163,15 @@ function bindSocket(library: CLibrary, fd: number, { host, port }: Endpoint): vo
  * meanwhile, so nothing here is asynchronous.
  */
 function newSocket(library: CLibrary, path: string, family: number, type: number): number {
+  const host = home();
   const namespace = openSync(path, "r");
   try {
     // The host's own network needs no rights.
-    const isHome = fstatSync(namespace).ino === fstatSync(library.home).ino;
+    const isHome = fstatSync(namespace).ino === fstatSync(host).ino;
     if (!isHome && library.setns(namespace, CLONE_NEWNET) < 0) throw systemError(library.errno());
     const fd = library.socket(family, type | SOCK_CLOEXEC, 0);
     const errno = library.errno();
-    if (!isHome && library.setns(library.home, CLONE_NEWNET) < 0) endProcess(library.errno());
+    if (!isHome && library.setns(host, CLONE_NEWNET) < 0) endProcess(library.errno());
     if (fd < 0) throw systemError(errno);
     return fd;
   } finally {

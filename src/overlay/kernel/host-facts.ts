@@ -5,6 +5,7 @@ import { networkInterfaces } from "node:os";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
+import { readHostRoutes } from "../../sockets/network-namespace.ts";
 import { UPLINK } from "../core/names.ts";
 import {
   hostTableScript,
@@ -251,7 +252,7 @@ export function localAddresses(): ReadonlySet<string> {
 }
 
 async function defaultDevice(): Promise<string> {
-  const routes = await readFile("/proc/net/route", "utf8").catch(() => "");
+  const routes = await readHostRoutes();
   return /^(\S+)\t00000000\t/m.exec(routes)?.[1] ?? "";
 }
 

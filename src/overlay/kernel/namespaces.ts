@@ -4,6 +4,7 @@ import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { addressesOf, MTU_MIN } from "../../model/state/overlay.ts";
 import { familyOf, type IpFamily } from "../../model/text/ip.ts";
+import { homeNamespace } from "../../sockets/network-namespace.ts";
 import {
   parseAddresses,
   parseFdb,
@@ -346,8 +347,9 @@ export class Namespaces {
     const { device, mac } = end;
     // The Engine must be able to set the IPv6 address, even if the tunnel is too small for IPv6.
     const mtu = Math.max(plan.tunnel.mtu, end.addr6 === undefined ? 0 : MTU_MIN.ipv6);
+    const outside = `name ${device}c mtu ${mtu} netns ${homeNamespace()}`;
     const lines = [
-      `link add ${device} mtu ${mtu} type veth peer name ${device}c mtu ${mtu} netns ${process.pid}`,
+      `link add ${device} mtu ${mtu} type veth peer ${outside}`,
       // By default, proxy ARP answers after a random time of up to 0.8 s.
       `ntable change name arp_cache dev ${device} proxy_delay 0`,
       `link set ${device} up`,

@@ -1,17 +1,14 @@
-import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import { hostNetworks } from "../../model/state/host-networks.ts";
+import { readHostRoutes } from "../../sockets/network-namespace.ts";
 import type { InfoAnswer } from "./answers.ts";
-
-const ROUTES = "/proc/net/route";
 
 /** IPv4 networks that the host uses itself (addresses and routes), and its Engine's pools. */
 export async function networksInUse(
   info: Pick<InfoAnswer, "DefaultAddressPools">,
 ): Promise<readonly string[]> {
   const addresses = Object.values(networkInterfaces()).flatMap(all => all ?? []);
-  // Without /proc there are no overlay networks either.
-  const routes = await readFile(ROUTES, "utf8").catch(() => "");
+  const routes = await readHostRoutes();
   return hostNetworks([
     ...addresses.flatMap(({ family, cidr }) => (family === "IPv4" && cidr !== null ? cidr : [])),
     ...parseRouteTable(routes),

@@ -7,6 +7,7 @@ import { Namespaces } from "../../../src/overlay/kernel/namespaces.ts";
 import { Sandboxes } from "../../../src/overlay/kernel/sandboxes.ts";
 import { LocalState } from "../../../src/overlay/local-state.ts";
 import { NamespaceRepairs } from "../../../src/overlay/upkeep/namespace-repairs.ts";
+import { homeNamespace } from "../../../src/sockets/network-namespace.ts";
 
 /** The devices of a container, as `ip` lists and renames them. */
 class OneContainer implements Commands {
@@ -76,6 +77,11 @@ t.test("one program connects a container, and replaces a pair that was left", as
     if (command.includes("del")) pairs.delete(command.at(-1) ?? "");
     const outside = / peer name (\w+) /.exec(input)?.[1];
     if (outside === undefined) return "";
+    t.match(
+      input,
+      ` netns ${homeNamespace()}\n`,
+      "the daemon's pid may name a container's network",
+    );
     if (pairs.has(outside)) throw new Error("RTNETLINK answers: File exists");
     pairs.add(outside);
     return "";

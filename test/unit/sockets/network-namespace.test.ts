@@ -1,10 +1,17 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, readlinkSync } from "node:fs";
+import { openSync, readFileSync, readlinkSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { resolve } from "node:path";
+import koffi from "koffi";
 import t, { type Test } from "tap";
-import { bindUdp, connectTcp, listenTcp } from "../../../src/sockets/network-namespace.ts";
+import {
+  bindUdp,
+  connectTcp,
+  homeNamespace,
+  listenTcp,
+  readHostRoutes,
+} from "../../../src/sockets/network-namespace.ts";
 import { eventually } from "../../support/eventually.ts";
 
 const OWN = "/proc/self/ns/net";
@@ -43,6 +50,21 @@ t.test("sockets belong to the given namespace, and the process to its own", { sk
   t.equal(port.port, 53, "the server listens on the requested port");
   await t.rejects(connectTcp(OWN, endpoint, signal), { code: "ECONNREFUSED" });
   await t.rejects(connectTcp(there, { host: "::1", port: 53 }, signal), { code: "ECONNREFUSED" });
+});
+
+t.test("the host's network stays known while the main thread is in another", { skip }, async t => {
+  const there = await newNamespace(t);
+  execFileSync("nsenter", [`--net=${there}`, "ip", "route", "add", "192.0.2.0/24", "dev", "lo"]);
+  const [host, routes] = [readlinkSync(OWN), await readHostRoutes()];
+  const setns = koffi.load(null).func("int setns(int, int)");
+  const file = homeNamespace();
+  t.equal(setns(openSync(there, "r"), 0), 0);
+  try {
+    t.equal(String(execFileSync("readlink", [file])).trim(), host);
+    t.equal(await readHostRoutes(), routes);
+  } finally {
+    setns(openSync(file, "r"), 0);
+  }
 });
 
 t.test("a socket that cannot be opened is an error with the reason", async t => {
