@@ -15,6 +15,7 @@ import type { NamespaceRepairs } from "../upkeep/namespace-repairs.ts";
 import { RetryingWorker, type RetryingWorkerDeps } from "../upkeep/retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
 import type { Flows } from "./flows.ts";
+import { inodeOf } from "./host-facts.ts";
 import type { HostProgram } from "./host-rules.ts";
 import type { Namespaces } from "./namespaces.ts";
 
@@ -270,9 +271,10 @@ export class NetworkPrograms {
     this.#closeDns(networkId);
     const wasHere = this.#programs.delete(networkId);
     this.#deps.audits.forget(networkId);
-    // Each change of the cluster's hosts leads here, for an ingress network without published ports.
-    const { namespaces } = this.#deps;
-    if (wasHere || (await namespaces.exists(networkId))) await namespaces.remove(networkId);
+    // Start no program without need: each change of hosts leads here while no port is published.
+    if (wasHere || (await inodeOf(namespaceOf(networkId))) !== null) {
+      await this.#deps.namespaces.remove(networkId);
+    }
     this.#syncHost();
   }
 
