@@ -13,11 +13,13 @@ export async function measureMemory(
   when: "idle" | "after load",
 ): Promise<void> {
   await sleep(QUIET_MS);
+  const leader = await cluster.leader();
   for (const host of cluster.hosts) {
     const pid = await cluster.system.pid(host);
     if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
-    recorder.add(`RSS of a ${host.role}, ${when}`, "MB", kilobytes(pid, "status", "VmRSS"));
-    recorder.add(`PSS of a ${host.role}, ${when}`, "MB", kilobytes(pid, "smaps_rollup", "Pss"));
+    const who = host.name === leader?.name ? "the leader" : `a ${host.role}`;
+    recorder.add(`RSS of ${who}, ${when}`, "MB", kilobytes(pid, "status", "VmRSS"));
+    recorder.add(`PSS of ${who}, ${when}`, "MB", kilobytes(pid, "smaps_rollup", "Pss"));
   }
 }
 

@@ -34,12 +34,14 @@ export const ROWS: readonly Row[] = [
     { id: `wake-ups of ${who} at rest` },
     { id: `programs on ${who}'s host` },
   ]),
-  { id: "RSS of a manager, idle", aim: { max: 120 } },
-  { id: "RSS of a manager, after load", aim: { max: 120 } },
-  { id: "PSS of a manager, after load" },
-  { id: "RSS of a worker, idle", aim: { max: 90 } },
-  { id: "RSS of a worker, after load", aim: { max: 90 } },
-  { id: "PSS of a worker, after load" },
+  ...["the leader", "a manager", "a worker"].flatMap((who, i) => {
+    const aim = { max: [120, 120, 90][i] ?? 0 };
+    return [
+      { id: `RSS of ${who}, idle`, aim },
+      { id: `RSS of ${who}, after load`, aim },
+      { id: `PSS of ${who}, after load` },
+    ];
+  }),
 ];
 
 export type Figures = Readonly<Record<string, Samples>>;

@@ -20,6 +20,21 @@ export function median(values: readonly number[]): number {
   return (quantile(values, 0.5) - quantile(negated, 0.5)) / 2;
 }
 
+/** With fewer values, even the lowest and the highest often lie on the same side of the median. */
+const LEAST_FOR_INTERVAL = 5;
+
+/**
+ * Returns the range that holds the true median in about 95 % of all runs, for any distribution. The
+ * number of values below that median is binomial, so two standard deviations of it are √n.
+ */
+export function medianInterval(values: readonly number[]): readonly [number, number] | null {
+  const count = values.length;
+  if (count < LEAST_FOR_INTERVAL) return null;
+  const outside = Math.max(0, Math.round(count / 2 - Math.sqrt(count)) - 1);
+  const inside = [...values].sort((a, b) => a - b).slice(outside, count - outside);
+  return [Math.min(...inside), Math.max(...inside)];
+}
+
 /** All measurements of a system, by row id. */
 export class Recorder {
   readonly #rows = new Map<string, { unit: Samples["unit"]; values: number[] }>();

@@ -1,5 +1,5 @@
 import { cell, type Figures, isRate } from "../cluster/report.ts";
-import { median, quantile, type Samples } from "../cluster/samples.ts";
+import { median, medianInterval, type Samples } from "../cluster/samples.ts";
 import { ON_NETWORK } from "../cluster/services.ts";
 
 /** Follows the name of a row whose figures were taken under load. */
@@ -21,7 +21,8 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     { id: "CPU of the leader at rest" },
     { id: "CPU of a manager at rest", title: "CPU of other managers at rest" },
     { id: "CPU of a worker at rest" },
-    { id: "RSS of a manager, after load", title: "memory of a manager after load" },
+    { id: "RSS of the leader, after load", title: "memory of the leader after load" },
+    { id: "RSS of a manager, after load", title: "memory of other managers after load" },
     { id: "RSS of a worker, after load", title: "memory of a worker after load" },
     ...["", BUSY].flatMap(when => [
       { id: `init, answered${when}`, title: `\`init\`${when}` },
@@ -48,9 +49,6 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   "`node -e 0`": [{ id: "version", title: "`swarmd version`", aim: 1 / 1.5 }],
 };
 
-/** Fewer figures have no middle half. */
-const LEAST_FOR_RANGE = 4;
-
 /** Returns a table in Markdown. */
 export function comparison(own: Figures, peer: Figures): string {
   const lines = Object.entries(ROWS).flatMap(([name, rows]) => {
@@ -64,18 +62,22 @@ export function comparison(own: Figures, peer: Figures): string {
 function lineOf({ id, title = id, aim = 1 }: Row, own?: Samples, peer?: Samples): string[] {
   if (own === undefined || peer === undefined) return [];
   const ratios = timesBetter(own, peer);
-  const [low, high] = [0.25, 0.75].map(q => quantile(ratios, q).toFixed(2));
-  const middle = median(ratios).toFixed(2);
-  const range = ratios.length < LEAST_FOR_RANGE ? "" : ` (${low} to ${high})`;
-  const verdict = Number(middle) >= Number(aim.toFixed(2)) ? "met" : "**missed**";
+  const interval = medianInterval(ratios);
+  const range = interval === null ? "" : ` (${interval.map(end => end.toFixed(2)).join(" to ")})`;
+  const middle = median(ratios);
   const cells = [
     title,
     cell(own),
     cell(peer),
-    `${middle}${range}`,
-    `${aim.toFixed(2)}: ${verdict}`,
+    `${middle.toFixed(2)}${range}`,
+    `${aim.toFixed(2)}: ${verdict(interval ?? [middle, middle], aim)}`,
   ];
   return [`| ${cells.join(" | ")} |`];
+}
+
+function verdict([low, high]: readonly [number, number], aim: number): string {
+  if (low >= aim) return "met";
+  return high < aim ? "**missed**" : "within noise";
 }
 
 /** Compares each figure with the one that the peer had in the same turn. */

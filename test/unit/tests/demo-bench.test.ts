@@ -1,6 +1,6 @@
 import t from "tap";
 import { alignedTable, tableOf } from "../../bench/cluster/report.ts";
-import { median, quantile, type Samples } from "../../bench/cluster/samples.ts";
+import { median, medianInterval, quantile, type Samples } from "../../bench/cluster/samples.ts";
 import { inTurn } from "../../bench/compare/sides.ts";
 import { comparison } from "../../bench/compare/table.ts";
 import { medians, type Row, tableOf as raftTable } from "../../bench/raft/report.ts";
@@ -25,6 +25,14 @@ t.test("quantiles are samples of the nearest rank", async t => {
   t.same([median([3, 1, 2]), median([4, 1, 3, 2])], [2, 2.5], "the median favours no side");
 });
 
+t.test("the interval of a median has the ranks of the sign test's table", async t => {
+  const ranks = (count: number): number[] => Array.from({ length: count }, (_, i) => count - i);
+  t.equal(medianInterval(ranks(4)), null);
+  t.same(medianInterval(ranks(9)), [2, 8]);
+  t.same(medianInterval(ranks(18)), [5, 14]);
+  t.same(medianInterval(ranks(45)), [16, 30]);
+});
+
 t.test("the Raft benchmark shows the medians of its rounds", async t => {
   const row = (system: string, count: number, p50Ms: number): Row => {
     const rates = { count, failed: 0, seconds: 2, p50Ms, p99Ms: 9, p999Ms: 9 };
@@ -46,7 +54,11 @@ t.test(
         .at(-1);
     t.equal(
       line("20 replicas running", ms(100, 100, 300, 300, 500), ms(110, 120, 330, 270, 550)),
-      "| 20 replicas running | 300 ms / 500 ms (5) | 270 ms / 550 ms (5) | 1.10 (1.10 to 1.10) | 1.05: met |",
+      "| 20 replicas running | 300 ms / 500 ms (5) | 270 ms / 550 ms (5) | 1.10 (0.90 to 1.20) | 1.05: within noise |",
+    );
+    t.match(
+      line("20 replicas running", ms(100, 100, 300, 300, 500), ms(110, 120, 330, 330, 550)),
+      "| 1.10 (1.10 to 1.20) | 1.05: met |",
     );
     const rate = (value: number): Samples => ({ unit: "/s", values: [value] });
     t.match(line("write, 1 in flight", rate(90), rate(100)), "| 0.90 | 1.00: **missed** |");
