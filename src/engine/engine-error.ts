@@ -37,7 +37,7 @@ export function engineError(error: unknown, socketPath: string): SwarmError {
   return new SwarmError(known ? "unavailable" : "internal", text, {}, error);
 }
 
-/** Does the same for an answer that reports a failure. */
+/** Converts an answer of the Engine that reports a failure into an error that Executor documents. */
 export function refusalError(status: number, body: string): SwarmError {
   const words = withoutArguments(messageOf(body).trim());
   const details = { status };

@@ -6,7 +6,10 @@ import type { Logger } from "../base/logger.ts";
 export const TRIM_EVERY_MS = 30_000;
 /** mallopt(3): the free memory at the end of a heap above which glibc shortens the heap. */
 const M_TRIM_THRESHOLD = -1;
-/** Without this setting, glibc raises the threshold to twice the size of the largest freed block. */
+/**
+ * Without this setting, glibc raises the threshold to twice the size of the largest freed block. With
+ * it, large blocks also keep getting mappings of their own, which end when the block is freed.
+ */
 const TRIM_THRESHOLD_BYTES = 128 * 1024;
 
 export interface MemoryTrimmerDeps {

@@ -46,7 +46,7 @@ export interface ClusterNodeOptions {
   readonly state: NodeState;
 }
 
-/** All parts of a node share one client, so that the Engine is asked for its version only once. */
+/** All parts of a node share one client, so that a start needs only one request for the version. */
 export interface LocalEngine {
   readonly engine: DockerEngine;
   readonly engineInfo: EngineInfo;

@@ -53,8 +53,8 @@ function nodeOfSlot(view: StateView, slot: Slot): string {
 
 /**
  * Slots to keep first: the first copy on every node, then the second, and so on; among those the
- * running ones, then the lower numbers. Slots on no node or on several come last (SwarmKit
- * replicated/services.go), so scaling down thins out the fullest nodes.
+ * running ones, then the lower numbers. So scaling down thins out the fullest nodes (SwarmKit
+ * replicated/services.go). Slots on no node, on several or on a lost one come last.
  */
 function orderByWorth({ view }: ServiceDraft, slots: readonly Slot[]): Slot[] {
   const isRunning = (slot: Slot): boolean => wantedOf(slot).some(task => isUp(view, task));

@@ -114,6 +114,7 @@ export class DockerExecutor implements Executor {
   readonly #complete = new Set<string>();
   /** Containers can use all files that swarmd writes. */
   #sharesFiles = false;
+  /** Until the first stream of events, the version that the node read at its start is current. */
   #hasWatched = false;
 
   constructor(options: DockerExecutorOptions, deps: DockerExecutorDeps) {
