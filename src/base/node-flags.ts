@@ -10,9 +10,10 @@ export const UNREACHABLE_DEBUGGER = "--inspect-port=255.255.255.255:9229";
 /**
  * They prefer little memory to speed, because the daemon runs on each host beside the user's
  * programs. The young generation is small. The old one is collected when it has grown by 40 %,
- * while Node.js would let it double. A leader under load needs a third less memory. Below 40 MB the
- * old generation is not collected. This costs a busy leader some 10 MB, but otherwise a third of
- * the processor time of each commit would be spent on collecting the end of the log again and again.
+ * while Node.js would let it double. A leader under load needs a third less memory. Below 40 MB only
+ * `MemoryTrimmer` has the old generation collected. This costs a busy leader some 10 MB, but
+ * otherwise it would spend a third of the processor time of each commit on collecting the end of the
+ * log again and again.
  *
  * Only the daemon has them. With such flags Node.js compiles its own modules at each start, which
  * takes a third as long as the start itself.
@@ -21,4 +22,6 @@ export const DAEMON_HEAP_FLAGS = [
   "--max-semi-space-size=4",
   "--heap-growing-percent=40",
   "--initial-old-space-size=40",
+  // `MemoryTrimmer` calls `vm.measureMemory`, and the warning would break the format of the log.
+  "--disable-warning=ExperimentalWarning",
 ] as const;

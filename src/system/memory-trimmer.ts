@@ -1,9 +1,15 @@
+import { getHeapSpaceStatistics } from "node:v8";
+import { measureMemory } from "node:vm";
 import type { Clock, Timer } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 
 /** A call takes less than a millisecond on most nodes. */
 export const TRIM_EVERY_MS = 30_000;
+/** A heap that has grown by less is not worth a collection. */
+const GROWTH_BYTES = 4 * 1024 * 1024;
+/** V8 collects larger heaps by itself (`DAEMON_HEAP_FLAGS`), and each collection costs more there. */
+const SMALL_HEAP_BYTES = 48 * 1024 * 1024;
 /** mallopt(3): the free memory at the end of a heap above which glibc shortens the heap. */
 const M_TRIM_THRESHOLD = -1;
 /**
@@ -18,34 +24,58 @@ export interface MemoryTrimmerDeps {
 }
 
 /**
- * Returns freed memory to the kernel. glibc keeps it for later use, but V8 needs most of it only once:
- * 9 MB to parse the daemon's code, and 6 MB to optimise it.
+ * Returns unused memory to the kernel. V8 leaves garbage in a small heap for as long as nothing needs
+ * the room. glibc keeps freed memory for later use, but V8 needs most of it only once: 9 MB to parse
+ * the daemon's code, and 6 MB to optimise it.
  */
 export class MemoryTrimmer {
   readonly #deps: MemoryTrimmerDeps;
   #timer: Timer | null = null;
+  /** The smallest size of the heap since the last collection that was asked for. */
+  #leastHeapBytes = Number.POSITIVE_INFINITY;
 
   constructor(deps: MemoryTrimmerDeps) {
     this.#deps = deps;
   }
 
   async start(): Promise<void> {
-    try {
-      this.#repeat(await loadTrim());
-    } catch (error) {
-      // musl has no such functions, and returns freed memory by itself.
-      this.#deps.logger.debug("freed memory is not trimmed", { reason: errorMessage(error) });
-    }
+    // musl has no such functions, and returns freed memory by itself.
+    const trim = await loadTrim().catch((error: unknown) => this.#skip("malloc_trim", error));
+    this.#repeat(() => {
+      trim?.();
+      this.#collect().catch((error: unknown) => this.#skip("garbage collection", error));
+    });
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  #repeat(trim: () => void): void {
-    trim();
-    this.#timer = this.#deps.clock.setTimer("trim memory", TRIM_EVERY_MS, () => this.#repeat(trim));
+  #repeat(work: () => void): void {
+    work();
+    this.#timer = this.#deps.clock.setTimer("trim memory", TRIM_EVERY_MS, () => this.#repeat(work));
   }
+
+  async #collect(): Promise<void> {
+    const bytes = heapBytes();
+    this.#leastHeapBytes = Math.min(this.#leastHeapBytes, bytes);
+    if (bytes < this.#leastHeapBytes + GROWTH_BYTES || bytes > SMALL_HEAP_BYTES) return;
+    // To measure, V8 collects in small steps. `gc()` would hold the event loop for up to 100 ms.
+    await measureMemory({ execution: "eager" });
+    this.#leastHeapBytes = heapBytes();
+  }
+
+  #skip(step: string, error: unknown): null {
+    this.#deps.logger.debug("memory is not trimmed", { step, reason: errorMessage(error) });
+    return null;
+  }
+}
+
+/** Leaves out the young generation, which fills and empties also at rest. */
+function heapBytes(): number {
+  return getHeapSpaceStatistics()
+    .filter(space => !space.space_name.startsWith("new_"))
+    .reduce((bytes, space) => bytes + space.space_used_size, 0);
 }
 
 async function loadTrim(): Promise<() => void> {

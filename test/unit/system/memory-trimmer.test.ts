@@ -1,7 +1,11 @@
+import { spawnSync } from "node:child_process";
+import { resolve } from "node:path";
 import koffi from "koffi";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { DAEMON_HEAP_FLAGS } from "../../../src/base/node-flags.ts";
 import { MemoryTrimmer, TRIM_EVERY_MS } from "../../../src/system/memory-trimmer.ts";
+import { plainEnv } from "../../lab/run.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 /** As V8's parser takes them. glibc would give larger blocks a mapping of their own. */
@@ -27,4 +31,12 @@ t.test("freed memory below a block in use goes back to the kernel", { skip }, as
   t.ok(before - process.memoryUsage.rss() > (BLOCKS * BLOCK_BYTES) / 2);
   free(last);
   trimmer.stop();
+});
+
+t.test("garbage in a small heap is collected, without a warning in the log", async t => {
+  const program = resolve(import.meta.dirname, "../../support/small-heap.ts");
+  // V8's memory reducer collects once after the start, whatever the trimmer does.
+  const args = [...DAEMON_HEAP_FLAGS, "--no-memory-reducer", "--import=tsx", program];
+  const ended = spawnSync(process.execPath, args, { encoding: "utf8", env: plainEnv() });
+  t.same([ended.stdout, ended.stderr], ["collected", ""]);
 });
