@@ -25,6 +25,7 @@ import type { GenericResourceSpec } from "../model/service/service-spec.ts";
 import type { HostProbe } from "../overlay/host-probe.ts";
 import type { StartMode } from "../raft/driver/options.ts";
 import { formatHostPort, parseHostPort } from "../rpc/address.ts";
+import { readInterfaces } from "../sockets/interfaces.ts";
 import type { HostCommands } from "../system/host-commands.ts";
 import { IdentityStore } from "../tls/identity-store.ts";
 import { parseUnlockKey } from "../tls/unlock-key.ts";
@@ -35,9 +36,10 @@ import type { NodeState } from "./disk/node-state.ts";
 import type { RequestLog } from "./disk/request-log.ts";
 import { AddressWatch } from "./membership/address-watch.ts";
 import {
+  type AskedAddresses,
   hostOf,
   type Interfaces,
-  localInterfaces,
+  type NodeAddresses,
   resolveAddresses,
 } from "./membership/addresses.ts";
 import { askAdmission, takeBackAdmission } from "./membership/admission.ts";
@@ -86,7 +88,7 @@ export interface LifecycleDeps {
   readonly ids: IdSource;
   readonly logger: Logger;
   /** The addresses of this host. Tests have their own. */
-  readonly interfaces?: () => Interfaces;
+  readonly interfaces?: () => Promise<Interfaces>;
 }
 
 /** Takes the daemon into and out of clusters, one change at a time. */
@@ -120,12 +122,14 @@ export class Lifecycle implements NodeLifecycle {
     this.#fatal.promise.catch(() => undefined);
     this.#addresses = new AddressWatch({
       clock: deps.clock,
+      logger: deps.logger,
       // Without a setting, another interface could stand in for one that is down for a moment.
       state: () => {
         const follows = this.#changing === null && isInterface(this.#config.advertiseAddr);
         return follows ? (this.#running?.node.state ?? null) : null;
       },
-      moved: state => this.#moved(state),
+      interfaces: () => this.#interfaces(),
+      moved: (state, interfaces) => movedState(state, this.#config, interfaces),
       move: () => this.#move(),
     });
   }
@@ -152,7 +156,7 @@ export class Lifecycle implements NodeLifecycle {
 
   /** Returns the state with the present addresses, which is also on disk. */
   async #followAddresses(before: NodeState): Promise<NodeState> {
-    const state = this.#moved(before);
+    const state = movedState(before, this.#config, await this.#interfaces());
     if (state !== before) await this.#files.stateFile.save(state);
     if (state.advertiseAddr !== before.advertiseAddr) {
       const { advertiseAddr: to } = state;
@@ -161,8 +165,12 @@ export class Lifecycle implements NodeLifecycle {
     return state;
   }
 
-  #moved(state: NodeState): NodeState {
-    return movedState(state, this.#config, (this.#deps.interfaces ?? localInterfaces)());
+  #interfaces(): Promise<Interfaces> {
+    return (this.#deps.interfaces ?? readInterfaces)();
+  }
+
+  async #resolve(request: AskedAddresses): Promise<NodeAddresses> {
+    return resolveAddresses(request, this.#config, await this.#interfaces());
   }
 
   /** Starts the node again at its new address. Its containers keep running. */
@@ -283,7 +291,7 @@ export class Lifecycle implements NodeLifecycle {
         throw new SwarmError("unavailable", NODE_STATE_TEXT.locked);
       }
       this.#mustBeOut();
-      const addresses = resolveAddresses(request, this.#config);
+      const addresses = await this.#resolve(request);
       // As Docker does, start a new cluster if there is no state to recover.
       if (request.forceNewCluster) this.#deps.logger.warn("no cluster state here: beginning anew");
       await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
@@ -319,7 +327,7 @@ export class Lifecycle implements NodeLifecycle {
   join(request: JoinRequest, signal: AbortSignal): Promise<void> {
     return this.#change("join", async () => {
       this.#mustBeOut();
-      const addresses = resolveAddresses(request, this.#config);
+      const addresses = await this.#resolve(request);
       const managers = request.remoteAddrs.map(addr => formatHostPort(parseHostPort(addr)));
       const local = this.#localEngine();
       local.engineInfo.askAhead();
@@ -446,7 +454,7 @@ export class Lifecycle implements NodeLifecycle {
       identity: this.#identity,
       stateFile: this.#files.stateFile,
       dataDir: this.#config.dataDir,
-      addresses: request => resolveAddresses(request, this.#config),
+      addresses: request => this.#resolve(request),
       stop: () => this.#end(),
       start: state => {
         const isKnown = this.#running !== null;

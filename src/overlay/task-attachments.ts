@@ -185,7 +185,7 @@ export class TaskNetworkAttachments {
       name: `host ports ${[...numbers].join(", ")}`,
       networkId: null,
       families: this.#deps.local.facts.ipv6 ? ["ipv4", "ipv6"] : ["ipv4"],
-      judge: () => strandedBefore(numbers, localAddresses()),
+      judge: async () => strandedBefore(numbers, await localAddresses()),
     });
   }
 

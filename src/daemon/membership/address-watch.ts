@@ -1,15 +1,20 @@
 import type { Clock, Timer } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
 import type { NodeState } from "../disk/node-state.ts";
+import type { Interfaces } from "./addresses.ts";
 
 /** Between two looks at the addresses of the host. An address that is renewed is gone for less. */
 const LOOK_EVERY_MS = 10_000;
 
 export interface AddressWatchDeps {
   readonly clock: Clock;
+  readonly logger: Logger;
   /** The state of the running node; null if it is not to follow its host now. */
   readonly state: () => NodeState | null;
-  /** The same state with the present addresses of the host. */
-  readonly moved: (state: NodeState) => NodeState;
+  readonly interfaces: () => Promise<Interfaces>;
+  /** The same state with the addresses of these interfaces. */
+  readonly moved: (state: NodeState, interfaces: Interfaces) => NodeState;
   /** Starts the node again with its new addresses. */
   readonly move: () => Promise<void>;
 }
@@ -19,7 +24,7 @@ export class AddressWatch {
   readonly #deps: AddressWatchDeps;
   #timer: Timer | null = null;
   #found: string | null = null;
-  #moving: Promise<void> = Promise.resolve();
+  #looking: Promise<void> = Promise.resolve();
   #stopped = false;
 
   constructor(deps: AddressWatchDeps) {
@@ -28,28 +33,40 @@ export class AddressWatch {
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = this.#deps.clock.setTimer("host addresses", LOOK_EVERY_MS, () => this.#look());
+    this.#timer = this.#deps.clock.setTimer("host addresses", LOOK_EVERY_MS, () => {
+      this.#looking = this.#look().finally(() => this.start());
+    });
   }
 
   /** Waits for the end of a move. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
-    await this.#moving;
+    await this.#looking;
   }
 
-  #look(): void {
-    const found = this.#newAddresses();
+  async #look(): Promise<void> {
+    const interfaces = this.#deps.state() === null ? null : await this.#readInterfaces();
+    if (this.#stopped) return;
+    const found = interfaces === null ? null : this.#newAddresses(interfaces);
     const isLasting = found !== null && found === this.#found;
     this.#found = found;
-    if (isLasting) this.#moving = this.#deps.move().finally(() => this.start());
-    else this.start();
+    if (isLasting) await this.#deps.move();
   }
 
-  /** Null if the node has the right ones. */
-  #newAddresses(): string | null {
+  async #readInterfaces(): Promise<Interfaces | null> {
+    try {
+      return await this.#deps.interfaces();
+    } catch (error) {
+      this.#deps.logger.warn("cannot follow the host's addresses", { error: errorMessage(error) });
+      return null;
+    }
+  }
+
+  /** Null if the node has the right ones, or began to leave while the interfaces were read. */
+  #newAddresses(interfaces: Interfaces): string | null {
     const state = this.#deps.state();
-    const moved = state === null ? null : this.#deps.moved(state);
+    const moved = state === null ? null : this.#deps.moved(state, interfaces);
     if (moved === null || moved === state) return null;
     return `${moved.listenAddr} ${moved.advertiseAddr} ${moved.dataPathAddr}`;
   }

@@ -1,5 +1,4 @@
 import { isIP, isIPv4 } from "node:net";
-import { networkInterfaces } from "node:os";
 import { SwarmError } from "../../base/errors.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
 import { DEFAULT_CLUSTER_PORT } from "../../model/service/defaults.ts";
@@ -10,15 +9,6 @@ import type { NodeState } from "../disk/node-state.ts";
 export interface Interfaces {
   /** Addresses by interface name, loopback included. */
   readonly [name: string]: readonly { readonly address: string; readonly internal: boolean }[];
-}
-
-export function localInterfaces(): Interfaces {
-  return Object.fromEntries(
-    Object.entries(networkInterfaces()).map(([name, addresses]) => [
-      name,
-      (addresses ?? []).map(({ address, internal }) => ({ address, internal })),
-    ]),
-  );
 }
 
 const BAD_LISTEN =
@@ -156,8 +146,8 @@ export interface AskedAddresses {
 export function resolveAddresses(
   request: AskedAddresses,
   config: Pick<DaemonConfig, "listenAddr" | "advertiseAddr">,
+  interfaces: Interfaces,
 ): NodeAddresses {
-  const interfaces = localInterfaces();
   const asksToListen = !["", CLIENTS_LISTEN_ADDR].includes(request.listenAddr);
   const listenAddr = resolveListenAddr(
     asksToListen ? request.listenAddr : config.listenAddr,

@@ -26,7 +26,7 @@ const DEFAULT_LISTEN_ADDR = "0.0.0.0:2377";
 export interface NodeControl extends RecoverDeps {
   readonly dataDir: string;
   readonly stateFile: NodeStateFile;
-  addresses(request: AskedAddresses): NodeAddresses;
+  addresses(request: AskedAddresses): Promise<NodeAddresses>;
   /** Stops the node. Its containers keep running. */
   stop(): Promise<void>;
   /** Starts the node as an existing member. */
@@ -53,7 +53,7 @@ export async function forceNewGroup(
   }
   await checkQuorumLost(manager, host, signal);
   const before = node.state;
-  const state = { ...before, ...addressesAnew(host, request, before) };
+  const state = { ...before, ...(await addressesAnew(host, request, before)) };
   await host.stop();
   let next = before;
   let running: RunningNode;
@@ -75,7 +75,7 @@ export async function readRestorable(
   file: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): Promise<() => Promise<string>> {
-  const addresses = host.addresses(request);
+  const addresses = await host.addresses(request);
   const backup = await loadBackup(file, request.passphrase, host);
   if (!request.force) await checkClusterGone(backup, host, signal);
   const managers = [addresses.advertiseAddr];
@@ -103,11 +103,15 @@ export function backupOf(
 }
 
 /** The requested addresses, else the present ones. */
-function addressesAnew(host: NodeControl, request: InitRequest, present: NodeState): NodeAddresses {
+async function addressesAnew(
+  host: NodeControl,
+  request: InitRequest,
+  present: NodeState,
+): Promise<NodeAddresses> {
   const { listenAddr, advertiseAddr, dataPathAddr } = present;
   const { listening, advertised, dataPathInterface } = present;
   const asked = request.listenAddr === DEFAULT_LISTEN_ADDR ? "" : request.listenAddr;
-  const addresses = host.addresses({
+  const addresses = await host.addresses({
     listenAddr: asked === "" ? listenAddr : asked,
     advertiseAddr: request.advertiseAddr === "" ? advertiseAddr : request.advertiseAddr,
     dataPathAddr: request.dataPathAddr === "" ? dataPathAddr : request.dataPathAddr,

@@ -24,7 +24,7 @@ export interface FlowSearch {
   readonly networkId: string | null;
   readonly families: readonly IpFamily[];
   /** Called after the flows were read, so that the newest rules count. */
-  readonly judge: () => IsStranded;
+  readonly judge: () => IsStranded | Promise<IsStranded>;
 }
 
 /** Connections in the namespaces of networks and of the host, as the kernel tracks them. */
@@ -99,7 +99,7 @@ export class Flows {
 
   async #release({ networkId, families, judge }: FlowSearch): Promise<void> {
     const groups = parseFlowGroups(await this.#inside(networkId, listCommand(families)));
-    const stranded = groups.filter(judge()).map(selectFlows);
+    const stranded = groups.filter(await judge()).map(selectFlows);
     for (let at = 0; at < stranded.length; at += DELETED_AT_ONCE) {
       const lines = stranded.slice(at, at + DELETED_AT_ONCE);
       await this.#inside(networkId, DELETE_EACH, `${lines.join("\n")}\n`);

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { isIPv6 } from "node:net";
-import { networkInterfaces } from "node:os";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
+import { readInterfaces } from "../../sockets/interfaces.ts";
 import { readHostRoutes } from "../../sockets/network-namespace.ts";
 import { UPLINK } from "../core/names.ts";
 import {
@@ -236,8 +236,8 @@ export interface Underlay {
 
 /** The device with this address, else that of the default route. */
 export async function underlayOf(addr: string): Promise<Underlay> {
-  const interfaces = Object.entries(networkInterfaces());
-  const found = interfaces.find(([, addrs]) => addrs?.some(({ address }) => address === addr));
+  const interfaces = Object.entries(await readInterfaces());
+  const found = interfaces.find(([, addrs]) => addrs.some(({ address }) => address === addr));
   const device = found?.[0] ?? (await defaultDevice());
   const text = await readFile(`/sys/class/net/${device}/mtu`, "utf8").catch(() => "");
   // A tunnel without a source address uses IPv4.
@@ -246,9 +246,9 @@ export async function underlayOf(addr: string): Promise<Underlay> {
 }
 
 /** The addresses of this host's devices. */
-export function localAddresses(): ReadonlySet<string> {
-  const interfaces = Object.values(networkInterfaces());
-  return new Set(interfaces.flatMap(addrs => (addrs ?? []).map(({ address }) => address)));
+export async function localAddresses(): Promise<ReadonlySet<string>> {
+  const addrs = Object.values(await readInterfaces()).flat();
+  return new Set(addrs.map(({ address }) => address));
 }
 
 async function defaultDevice(): Promise<string> {

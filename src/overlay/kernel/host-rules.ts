@@ -143,7 +143,10 @@ export class HostProgram {
   /** A port may have been published or given back while clients sent to it. */
   #releaseFlows(rules: HostRules): void {
     const families: readonly IpFamily[] = rules.ipv6 ? ["ipv4", "ipv6"] : ["ipv4"];
-    const judge = (): IsStranded => strandedOnHost(this.#rules() ?? rules, localAddresses());
+    const judge = async (): Promise<IsStranded> => {
+      const addresses = await localAddresses();
+      return strandedOnHost(this.#rules() ?? rules, addresses);
+    };
     this.#deps.flows.release({ name: "host", networkId: null, families, judge });
   }
 

@@ -1,5 +1,6 @@
-import { networkInterfaces } from "node:os";
+import { isIPv4 } from "node:net";
 import { hostNetworks } from "../../model/state/host-networks.ts";
+import { readInterfaces } from "../../sockets/interfaces.ts";
 import { readHostRoutes } from "../../sockets/network-namespace.ts";
 import type { InfoAnswer } from "./answers.ts";
 
@@ -7,10 +8,10 @@ import type { InfoAnswer } from "./answers.ts";
 export async function networksInUse(
   info: Pick<InfoAnswer, "DefaultAddressPools">,
 ): Promise<readonly string[]> {
-  const addresses = Object.values(networkInterfaces()).flatMap(all => all ?? []);
+  const addresses = Object.values(await readInterfaces()).flat();
   const routes = await readHostRoutes();
   return hostNetworks([
-    ...addresses.flatMap(({ family, cidr }) => (family === "IPv4" && cidr !== null ? cidr : [])),
+    ...addresses.filter(one => isIPv4(one.address)).map(one => `${one.address}/${one.prefixBits}`),
     ...parseRouteTable(routes),
     ...(info.DefaultAddressPools ?? []).map(({ Base }) => Base),
   ]);

@@ -51,7 +51,7 @@ t.test("a running manager follows the interface of its setting to another addres
       probe: new HostProbe({ commands }),
       requests: new RequestLog({ dataDir }, { clock, logger: silentLogger }),
       ownResources: () => [],
-      interfaces: () => ({ lo: address === "" ? [] : [{ address, internal: true }] }),
+      interfaces: async () => ({ lo: address === "" ? [] : [{ address, internal: true }] }),
     },
   );
   const { signal } = new AbortController();

@@ -145,7 +145,7 @@ t.test("addresses", async t => {
 t.test("the daemon's listen address applies if the client names none", async t => {
   const config = { listenAddr: "127.0.0.1:4000", advertiseAddr: "" };
   const listen = (listenAddr: string): string =>
-    resolveAddresses({ listenAddr, advertiseAddr: "", dataPathAddr: "" }, config).listenAddr;
+    resolveAddresses({ listenAddr, advertiseAddr: "", dataPathAddr: "" }, config, {}).listenAddr;
   t.equal(listen(""), "127.0.0.1:4000");
   t.equal(
     listen("0.0.0.0:2377"),

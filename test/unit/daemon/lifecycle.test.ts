@@ -48,7 +48,7 @@ interface Host {
   readonly engine: FakeEngine;
   open(parts?: {
     readonly advertiseAddr?: string;
-    readonly interfaces?: () => Record<string, { address: string; internal: boolean }[]>;
+    readonly interfaces?: () => Promise<Record<string, { address: string; internal: boolean }[]>>;
     readonly clock?: Clock;
   }): Promise<Lifecycle>;
 }
@@ -181,7 +181,7 @@ t.test("a locked manager stays locked if it cannot start", async t => {
   await before.close();
 
   const interfaces: Record<string, { address: string; internal: boolean }[]> = {};
-  const node = await host.open({ advertiseAddr: "eth9", interfaces: () => interfaces });
+  const node = await host.open({ advertiseAddr: "eth9", interfaces: async () => interfaces });
   await t.rejects(node.init(initRequest(host.addr, { forceNewCluster: true }), never), {
     message: /swarm unlock/,
   });
