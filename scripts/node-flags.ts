@@ -1,4 +1,4 @@
-import { DAEMON_HEAP_FLAGS, UNREACHABLE_DEBUGGER } from "../src/base/node-flags.ts";
+import { DAEMON_FLAGS, UNREACHABLE_DEBUGGER } from "../src/base/node-flags.ts";
 
 /**
  * The flags of Node.js for all commands.
@@ -11,11 +11,11 @@ import { DAEMON_HEAP_FLAGS, UNREACHABLE_DEBUGGER } from "../src/base/node-flags.
 const COMMAND_FLAGS = ["--use-openssl-ca", UNREACHABLE_DEBUGGER, "--"] as const;
 
 /** The flags of Node.js for the daemon. */
-export const NODE_FLAGS = [...DAEMON_HEAP_FLAGS, ...COMMAND_FLAGS] as const;
+export const NODE_FLAGS = [...DAEMON_FLAGS, ...COMMAND_FLAGS] as const;
 
 /** Returns a line of the shell that runs the script with its arguments. */
 export function startLine(node: string, script: string): string {
-  const heap = `[ "$1" != daemon ] || heap="${DAEMON_HEAP_FLAGS.join(" ")}"`;
+  const heap = `[ "$1" != daemon ] || heap="${DAEMON_FLAGS.join(" ")}"`;
   return `heap=; ${heap}; exec ${node} $heap ${COMMAND_FLAGS.join(" ")} ${script} "$@"`;
 }
 

@@ -4,7 +4,7 @@ import { mkdir } from "node:fs/promises";
 // biome-ignore lint/style/noRestrictedImports: a command has nothing else to do meanwhile.
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
-import { DAEMON_HEAP_FLAGS } from "../../src/base/node-flags.ts";
+import { DAEMON_FLAGS } from "../../src/base/node-flags.ts";
 import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -78,7 +78,7 @@ export async function ensureDaemon(context: CliContext): Promise<void> {
   const log = openSync(DAEMON_LOG, "a", 0o640);
   const entry = process.argv[1] ?? "swarmd";
   const args = [
-    ...DAEMON_HEAP_FLAGS,
+    ...DAEMON_FLAGS,
     ...process.execArgv,
     "--",
     entry,

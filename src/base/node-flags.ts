@@ -8,7 +8,7 @@
 export const UNREACHABLE_DEBUGGER = "--inspect-port=255.255.255.255:9229";
 
 /**
- * They prefer little memory to speed, because the daemon runs on each host beside the user's
+ * These flags prefer little memory to speed, because the daemon runs on each host beside the user's
  * programs. The young generation is small. The old one is collected when it has grown by 40 %,
  * while Node.js would let it double. A leader under load needs a third less memory. Below 40 MB only
  * `MemoryTrimmer` has the old generation collected. This costs a busy leader some 10 MB, but
@@ -18,7 +18,7 @@ export const UNREACHABLE_DEBUGGER = "--inspect-port=255.255.255.255:9229";
  * Only the daemon has them. With such flags Node.js compiles its own modules at each start, which
  * takes a third as long as the start itself.
  */
-export const DAEMON_HEAP_FLAGS = [
+export const DAEMON_FLAGS = [
   "--max-semi-space-size=4",
   "--heap-growing-percent=40",
   "--initial-old-space-size=40",

@@ -8,7 +8,7 @@ import type { Logger } from "../base/logger.ts";
 export const TRIM_EVERY_MS = 30_000;
 /** A heap that has grown by less is not worth a collection. */
 const GROWTH_BYTES = 4 * 1024 * 1024;
-/** V8 collects larger heaps by itself (`DAEMON_HEAP_FLAGS`), and each collection costs more there. */
+/** V8 collects larger heaps by itself (`DAEMON_FLAGS`), and each collection costs more there. */
 const SMALL_HEAP_BYTES = 48 * 1024 * 1024;
 /** mallopt(3): the free memory at the end of a heap above which glibc shortens the heap. */
 const M_TRIM_THRESHOLD = -1;

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t from "tap";
 import { NODE_FLAGS, SCRIPT_HEAD } from "../../../scripts/node-flags.ts";
-import { DAEMON_HEAP_FLAGS } from "../../../src/base/node-flags.ts";
+import { DAEMON_FLAGS } from "../../../src/base/node-flags.ts";
 import { plainEnv } from "../../lab/run.ts";
 
 t.test("a debugger that a signal opens early cannot be reached", async t => {
@@ -27,7 +27,7 @@ t.test("the program starts with the shells of all distributions", async t => {
     heap: "--no-such-flag",
     PATH: `${dirname(process.execPath)}:${process.env["PATH"]}`,
   };
-  const common = NODE_FLAGS.filter(flag => !DAEMON_HEAP_FLAGS.some(own => own === flag));
+  const common = NODE_FLAGS.filter(flag => !DAEMON_FLAGS.some(own => own === flag));
   const hasBusybox = spawnSync("busybox", ["true"]).status === 0;
   for (const shell of [[], ["sh"], ...(hasBusybox ? [["busybox", "sh"]] : [])]) {
     for (const [command, flags] of [
