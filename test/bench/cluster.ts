@@ -23,7 +23,7 @@ Measures a cluster of three managers and two workers on this machine, as root.
 
   --peer          measure Docker's own swarm mode the same way, in the same run
   --trials N      how often the leader is killed (10); cut off and stopped half as often
-  --rounds N      how often the cluster is formed and services run (3)
+  --rounds N      how often the cluster is formed, services run, and rest is watched (3)
   --only LIST     forming,services,failover,power,rest,memory (all)
   --json FILE     write every figure there
   --lab DIR       folder of the lab it makes and removes (${join(tmpdir(), "swarmd-bench")})
@@ -168,7 +168,7 @@ async function runParts(cluster: Cluster, recorder: Recorder, options: Options):
   const fewer = Math.ceil(trials / 2);
   await measureForming(cluster, recorder, parts.has("forming") ? rounds : 1);
   if (parts.has("memory")) await measureMemory(cluster, recorder, "idle");
-  if (parts.has("rest")) await measureRest(cluster, recorder);
+  if (parts.has("rest")) await measureRest(cluster, recorder, rounds);
   if (parts.has("services")) await measureServices(cluster, recorder, rounds);
   if (parts.has("memory")) await measureMemory(cluster, recorder, "after load");
   if (parts.has("failover")) {

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -183,6 +183,7 @@ async function measure(
   const idle = await idleOf(quorum, now.leader, options.idleS);
   const { heap } = options;
   if (heap !== null) {
+    await mkdir(heap, { recursive: true });
     const fileOf = (who: string): string => join(heap, `${scenario.id}-${who}.heapsnapshot`);
     await quorum.probeAll(who => ({ do: "heap", file: fileOf(who) }));
   }
@@ -219,6 +220,7 @@ async function startProfiles(quorum: Quorum, { profile }: Options): Promise<void
 
 async function writeProfiles(quorum: Quorum, { profile }: Options, of: string): Promise<void> {
   if (profile === null) return;
+  await mkdir(profile, { recursive: true });
   const fileOf = (who: string): string => join(profile, `${of}-${who}.cpuprofile`);
   await quorum.probeAll(who => ({ do: "profiled", file: fileOf(who) }));
 }

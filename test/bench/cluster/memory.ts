@@ -19,6 +19,7 @@ export async function measureMemory(
     if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
     const who = host.name === leader?.name ? "the leader" : `a ${host.role}`;
     recorder.add(`RSS of ${who}, ${when}`, "MB", kilobytes(pid, "status", "VmRSS"));
+    recorder.add(`anonymous memory of ${who}, ${when}`, "MB", kilobytes(pid, "status", "RssAnon"));
     recorder.add(`PSS of ${who}, ${when}`, "MB", kilobytes(pid, "smaps_rollup", "Pss"));
   }
 }

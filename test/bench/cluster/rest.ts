@@ -7,7 +7,8 @@ import { appService } from "./services.ts";
 
 /** After the last change, so that its work has ended. */
 const SETTLE_MS = 20_000;
-const WATCH_MS = 60_000;
+/** The length of a round. It contains all regular work, except the full audit every 5 minutes. */
+const WATCH_MS = 30_000;
 const TASKS = 20;
 const PORT = 18_080;
 /** Linux counts processor time in hundredths of a second (`USER_HZ`). */
@@ -28,7 +29,11 @@ interface Reading {
  * Measures what a cluster without any change costs its hosts: the daemon with the programs that it
  * starts, and the Engine, of one core.
  */
-export async function measureRest(cluster: Cluster, recorder: Recorder): Promise<void> {
+export async function measureRest(
+  cluster: Cluster,
+  recorder: Recorder,
+  rounds: number,
+): Promise<void> {
   const network = await cluster.on<{ readonly Id: string }>(
     cluster.first,
     "POST",
@@ -43,6 +48,12 @@ export async function measureRest(cluster: Cluster, recorder: Recorder): Promise
   });
   await cluster.untilRunning(id, TASKS);
   await sleep(SETTLE_MS);
+  for (let round = 0; round < rounds; round++) await watch(cluster, recorder);
+  await cluster.removeService(id);
+  await cluster.untilNoContainers();
+}
+
+async function watch(cluster: Cluster, recorder: Recorder): Promise<void> {
   const leader = await cluster.leader();
   const before = await readAll(cluster);
   await sleep(WATCH_MS);
@@ -58,8 +69,6 @@ export async function measureRest(cluster: Cluster, recorder: Recorder): Promise
     recorder.add(`wake-ups of ${who} at rest`, "/s", perSecond(to.wakeUps - from.wakeUps));
     recorder.add(`programs on ${who}'s host`, "/s", perSecond(to.lastPid - from.lastPid));
   }
-  await cluster.removeService(id);
-  await cluster.untilNoContainers();
 }
 
 async function readAll(cluster: Cluster): Promise<ReadonlyMap<string, Reading>> {

@@ -114,8 +114,8 @@ async function traffic(both: readonly Measured[], rounds: number): Promise<void>
 }
 
 /** Measures both at the same time, because the figures are those of each process. */
-async function rest(both: readonly Measured[]): Promise<void> {
-  await Promise.all(both.map(({ cluster, side }) => measureRest(cluster, side.quiet)));
+async function rest(both: readonly Measured[], rounds: number): Promise<void> {
+  await Promise.all(both.map(({ cluster, side }) => measureRest(cluster, side.quiet, rounds)));
   await Promise.all(
     both.map(({ cluster, side }) => measureMemory(cluster, side.quiet, "after load")),
   );

@@ -24,6 +24,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     { id: "RSS of the leader, after load", title: "memory of the leader after load" },
     { id: "RSS of a manager, after load", title: "memory of other managers after load" },
     { id: "RSS of a worker, after load", title: "memory of a worker after load" },
+    { id: "anonymous memory of a worker, after load", title: "the same without mapped files" },
     ...["", BUSY].flatMap(when => [
       { id: `init, answered${when}`, title: `\`init\`${when}` },
       { id: `manager join, answered${when}`, title: `a manager joins${when}` },
