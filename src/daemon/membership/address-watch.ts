@@ -24,7 +24,7 @@ export class AddressWatch {
   readonly #deps: AddressWatchDeps;
   #timer: Timer | null = null;
   #found: string | null = null;
-  #looking: Promise<void> = Promise.resolve();
+  #moving: Promise<void> = Promise.resolve();
   #stopped = false;
 
   constructor(deps: AddressWatchDeps) {
@@ -34,7 +34,7 @@ export class AddressWatch {
   start(): void {
     if (this.#stopped) return;
     this.#timer = this.#deps.clock.setTimer("host addresses", LOOK_EVERY_MS, () => {
-      this.#looking = this.#look().finally(() => this.start());
+      void this.#look().finally(() => this.start());
     });
   }
 
@@ -42,7 +42,7 @@ export class AddressWatch {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
-    await this.#looking;
+    await this.#moving;
   }
 
   async #look(): Promise<void> {
@@ -51,7 +51,8 @@ export class AddressWatch {
     const found = interfaces === null ? null : this.#newAddresses(interfaces);
     const isLasting = found !== null && found === this.#found;
     this.#found = found;
-    if (isLasting) await this.#deps.move();
+    if (isLasting) this.#moving = this.#deps.move();
+    await this.#moving;
   }
 
   async #readInterfaces(): Promise<Interfaces | null> {

@@ -51,9 +51,10 @@ export async function forceNewGroup(
       `only a manager that is up can be made a new cluster of; this node is none now${why}`,
     );
   }
+  const addresses = await addressesAnew(host, request, node.state);
   await checkQuorumLost(manager, host, signal);
   const before = node.state;
-  const state = { ...before, ...(await addressesAnew(host, request, before)) };
+  const state = { ...before, ...addresses };
   await host.stop();
   let next = before;
   let running: RunningNode;

@@ -1,10 +1,15 @@
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import t from "tap";
+import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
+import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
 import { RequestLog } from "../../../src/daemon/disk/request-log.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+import { AddressWatch } from "../../../src/daemon/membership/address-watch.ts";
+import type { Interfaces } from "../../../src/daemon/membership/addresses.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
 import { HostCommands } from "../../../src/system/host-commands.ts";
@@ -73,4 +78,62 @@ t.test("a running manager follows the interface of its setting to another addres
   t.equal(node.state().nodeAddr, "127.0.0.2");
   t.not(node.node, before);
   await node.close();
+});
+
+/** A watch on a host whose address has changed. Each read of the interfaces waits for the test. */
+function slowHost() {
+  const reads: Deferred<Interfaces>[] = [];
+  const host = { isMember: true, moves: 0 };
+  const state = { advertiseAddr: "10.0.0.1:2377" } as NodeState;
+  const watch = new AddressWatch({
+    clock,
+    logger: silentLogger,
+    state: () => (host.isMember ? state : null),
+    interfaces: () => {
+      const read = newDeferred<Interfaces>();
+      reads.push(read);
+      return read.promise;
+    },
+    moved: () => ({ ...state, advertiseAddr: "10.0.0.2:2377" }),
+    move: async () => {
+      host.moves += 1;
+    },
+  });
+  watch.start();
+  const nextRead = async (): Promise<Deferred<Interfaces>> => {
+    await eventually(() => reads.length > 0, { what: "a read of the interfaces" });
+    return reads.shift() as Deferred<Interfaces>;
+  };
+  return { host, watch, nextRead };
+}
+
+t.test("a node that begins to leave while its addresses are read does not move", async t => {
+  const { host, watch, nextRead } = slowHost();
+  (await nextRead()).resolve({});
+  const second = await nextRead();
+  host.isMember = false;
+  second.resolve({});
+  await setImmediate();
+  await watch.stop();
+  t.equal(host.moves, 0);
+});
+
+t.test("the watch goes on after a read has failed", async t => {
+  const { host, watch, nextRead } = slowHost();
+  (await nextRead()).reject(new Error("too many open files"));
+  (await nextRead()).resolve({});
+  (await nextRead()).resolve({});
+  await nextRead();
+  await watch.stop();
+  t.equal(host.moves, 1);
+});
+
+t.test("a stop does not wait for a read, whose answer then moves nothing", async t => {
+  const { host, watch, nextRead } = slowHost();
+  (await nextRead()).resolve({});
+  const second = await nextRead();
+  await watch.stop();
+  second.resolve({});
+  await setImmediate();
+  t.equal(host.moves, 0);
 });
