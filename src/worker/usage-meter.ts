@@ -23,7 +23,7 @@ export interface UsageMeterDeps {
     container: RunningContainer,
     signal: AbortSignal,
   ) => Promise<Reading | null>;
-  readonly readHost: () => Reading;
+  readonly readHost: () => Promise<Reading>;
 }
 
 interface Sample {
@@ -91,7 +91,7 @@ export class UsageMeter {
   async #sample(signal: AbortSignal): Promise<Sample> {
     const { clock, containers, readHost } = this.#deps;
     const atMs = clock.monoMs();
-    const host = readHost();
+    const host = await readHost();
     const tasks = new Map<string, Reading>();
     const what = "reading what containers use";
     await withDeadline(clock, what, SAMPLE_LIMIT_MS, signal, inTime =>

@@ -1,11 +1,13 @@
-import { cpus, freemem, totalmem } from "node:os";
+import { readFile } from "node:fs/promises";
+import { freemem, totalmem } from "node:os";
 import { isSwarmError } from "../../base/errors.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { type MemoryStats, usedMemory } from "../../model/node/usage.ts";
 import type { Reading, RunningContainer } from "../usage-meter.ts";
 import { readCgroupUsage } from "./cgroup-usage.ts";
 
-const NS_PER_MS = 1e6;
+/** Linux counts processor time in hundredths of a second (`USER_HZ`). */
+const NS_PER_TICK = 1e7;
 
 /** The part of an Engine's statistics of a container that is used here. */
 interface StatsAnswer {
@@ -38,9 +40,17 @@ export async function readContainerUsage(
   }
 }
 
-export function readHostUsage(): Reading {
-  const busyMs = cpus().reduce((sum, { times }) => {
-    return sum + times.user + times.nice + times.sys + times.irq;
-  }, 0);
-  return { cpuNs: busyMs * NS_PER_MS, memoryBytes: totalmem() - freemem() };
+/** `os.cpus` would also ask each processor for its speed, and hold the event loop meanwhile. */
+export async function readHostUsage(): Promise<Reading> {
+  const cpuNs = busyNsOf(await readFile("/proc/stat", "latin1"));
+  return { cpuNs, memoryBytes: totalmem() - freemem() };
+}
+
+/** Reads the first line of /proc/stat, which sums up all processors (proc_stat(5)). */
+export function busyNsOf(stat: string): number {
+  const [line = ""] = stat.split("\n", 1);
+  const [_name, user = 0, nice = 0, system = 0, _idle, _iowait, irq = 0] = line
+    .split(/ +/)
+    .map(Number);
+  return (user + nice + system + irq) * NS_PER_TICK;
 }

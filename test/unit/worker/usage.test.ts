@@ -1,7 +1,9 @@
+import { cpus } from "node:os";
 import t from "tap";
 import { withSignal } from "../../../src/base/async.ts";
 import { decodeNodeUsage, usageById } from "../../../src/model/node/usage.ts";
 import { readCgroupUsage } from "../../../src/worker/docker/cgroup-usage.ts";
+import { busyNsOf, readHostUsage } from "../../../src/worker/docker/usage-readings.ts";
 import { type Reading, UsageMeter } from "../../../src/worker/usage-meter.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { drive } from "../../support/virtual-run.ts";
@@ -24,7 +26,7 @@ function busyHost() {
       if (id === "hangs") return withSignal(new Promise(() => undefined), signal);
       return id === "ended" ? null : reading();
     },
-    readHost: reading,
+    readHost: async () => reading(),
   });
   const read = () => drive(clock, meter.read(never));
   return { clock, running, read, meter, reads: () => reads };
@@ -122,4 +124,19 @@ t.test("the load of a container comes from the kernel, wherever its accounts are
   t.same(await readCgroupUsage(one, version1), { cpuNs: 42, memoryBytes: 4_000 });
   t.equal(await readCgroupUsage({ ...one, pid: 8 }, version1), null, "others share the account");
   t.equal(await readCgroupUsage({ ...one, pid: 9 }, version1), null, "the container has ended");
+});
+
+t.test("a host is busy with programs and interrupts, not while it waits", async t => {
+  const stat = "cpu  100 20 3 7000 500 4 60 90 0 0\ncpu0 50 10 1 3500 250 2 30 45 0 0\n";
+  t.equal(busyNsOf(stat), 1.27 * NS_PER_S);
+});
+
+t.test("the host's processor time is the one that Node.js reads", async t => {
+  const busyMs = (): number =>
+    cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0);
+  // Node.js adds four times for each processor, which the kernel has rounded down to 10 ms.
+  const roundingMs = cpus().length * 4 * 10;
+  const before = busyMs();
+  const readMs = (await readHostUsage()).cpuNs / 1e6;
+  t.ok(readMs >= before && readMs <= busyMs() + roundingMs, `${readMs} ms after ${before} ms`);
 });
