@@ -22,6 +22,8 @@ const MAX_BYTES = 64 * 1024 * 1024;
 const MAX_FILE_BYTES = 1024 * 1024;
 /** Lines that wait for a slow disk. Further ones are dropped. */
 const MAX_WAITING = 10_000;
+/** The time of a file is coarser than the clock, so it can be earlier than that of its last line. */
+const FILE_TIME_LAG_MS = 2_000;
 const ENDING = ".jsonl";
 
 export interface RequestLogOptions {
@@ -171,7 +173,7 @@ export class RequestLog implements RequestStore {
     await this.#writing;
     let page: RequestPage = { requests: [], until: null };
     for (const { name, path, mtimeMs } of await this.#files()) {
-      if (mtimeMs < filter.sinceMs) continue;
+      if (mtimeMs + FILE_TIME_LAG_MS < filter.sinceMs) continue;
       if (page.until !== null && name > nameOf(page.until)) break;
       const requests = await requestsIn(path, filter, signal).catch(emptyIfMissing);
       page = joinPages([page, { requests, until: null }]);

@@ -44,8 +44,10 @@ t.test("requests are found by time, person and project", async t => {
   t.same(await objects(), ["shop", "shop_web", "shop_web.1.x", "shopping"]);
   t.same(await objects({ project: "shop" }), ["shop", "shop_web", "shop_web.1.x"]);
   t.same(await objects({ person: "ann" }), ["shop", "shop_web.1.x"]);
-  t.same(await objects({ sinceMs: beganMs + 1 }), ["shop_web.1.x", "shopping"]);
   const [file = ""] = await readdir(dir);
+  // Some file systems count in whole seconds.
+  await utimes(join(dir, file), beganMs / 1_000, beganMs / 1_000);
+  t.same(await objects({ sinceMs: beganMs + 1 }), ["shop_web.1.x", "shopping"]);
   t.equal((await stat(join(dir, file))).mode & 0o777, 0o600);
   t.equal((await stat(dir)).mode & 0o777, 0o700);
   await appendFile(join(dir, file), '{"time":"2026-');
