@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { openSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
-// biome-ignore lint/style/noRestrictedImports: a command has nothing else to do meanwhile.
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { DAEMON_FLAGS } from "../../src/base/node-flags.ts";
