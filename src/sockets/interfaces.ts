@@ -39,7 +39,7 @@ const loaded: { reader?: Promise<ReadEntries>; last?: Promise<unknown> } = {};
 export async function readInterfaces(): Promise<HostInterfaces> {
   loaded.reader ??= loadReader();
   const read = await loaded.reader;
-  // One call at a time, because Raft's writes need the other threads of the pool.
+  // Each read waits for the one before, so that Raft's writes keep the other threads of the pool.
   const entries = (loaded.last ?? Promise.resolve()).then(read, read);
   loaded.last = entries;
   const byName = new Map<string, InterfaceAddress[]>();

@@ -64,7 +64,7 @@ export class AddressWatch {
     }
   }
 
-  /** Null if the node has the right ones, or began to leave while the interfaces were read. */
+  /** Returns null if the node has the right addresses, or has begun to leave meanwhile. */
   #newAddresses(interfaces: Interfaces): string | null {
     const state = this.#deps.state();
     const moved = state === null ? null : this.#deps.moved(state, interfaces);
