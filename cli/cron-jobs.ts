@@ -9,7 +9,7 @@ export const CRON_PATH = "/swarmd/v1/cron";
 /** Returns the schedule of the service with its last and next run, or null if it has none. */
 export async function cronJobOf(client: ApiClient, service: ApiService): Promise<CronJob | null> {
   if (readService(service.Spec).schedule === null) return null;
-  // COMPAT(0.3): a daemon of release 0.1 knows no schedules.
+  // COMPAT(0.1): a daemon of release 0.1 knows no schedules.
   const query = { service: service.ID };
   const jobs = await orNull(client.get<readonly CronJob[]>(CRON_PATH, query));
   return jobs?.[0] ?? null;

@@ -8,7 +8,7 @@ export const VOLUMES_PATH = "/swarmd/v1/volumes";
  * of its id.
  */
 export async function volumesOn(client: ApiClient, node: string): Promise<readonly VolumeView[]> {
-  // COMPAT(0.3): a daemon of release 0.1 knows no stateful services.
+  // COMPAT(0.1): a daemon of release 0.1 knows no stateful services.
   const volumes = (await orNull(client.get<readonly VolumeView[]>(VOLUMES_PATH))) ?? [];
   return volumes.filter(({ nodeId, hostname }) => hostname === node || nodeId.startsWith(node));
 }

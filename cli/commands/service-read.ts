@@ -92,7 +92,7 @@ async function fetchService(client: ApiClient, ref: string, pretty: boolean): Pr
   const service = await client.get<ApiService>(path, { insertDefaults: pretty });
   if (!pretty) return service;
   const cronJob = await cronJobOf(client, service);
-  // COMPAT(0.3): a daemon of release 0.1 does not know the author.
+  // COMPAT(0.1): a daemon of release 0.1 does not know the author.
   const author = await orNull(client.get<SpecAuthor | null>(`/swarmd/v1${path}/author`));
   return { ...service, ...(cronJob && { cronJob }), ...(author && { author }) };
 }

@@ -18,7 +18,7 @@ import type { ControlService } from "./service.ts";
 const LOGS_OP = "logs";
 
 interface ForwardedLogRequest extends LogRequest {
-  /** COMPAT(0.3): the other manager reads several lines in one message. Absent in 0.1. */
+  /** COMPAT(0.1): the other manager reads several lines in one message. Absent in 0.1. */
   readonly inBatches?: boolean;
 }
 

@@ -259,7 +259,7 @@ export class Dispatcher {
     return { body: { $case: "heartbeat", value: { clockMs: this.#deps.clock.nowMs() } } };
   }
 
-  /** COMPAT(0.3): nodes of release 0.1 do not send their time. */
+  /** COMPAT(0.1): nodes of release 0.1 do not send their time. */
   #behindMs(clockMs: number): number {
     return clockMs === 0 ? 0 : this.#deps.clock.nowMs() - clockMs;
   }
@@ -295,7 +295,7 @@ export class Dispatcher {
     const { nodeId } = session;
     const { descriptionJson, addr, process } = hello;
     const before = this.#sessions.get(nodeId)?.process ?? "";
-    // COMPAT(0.3): release 0.1 does not name its processes.
+    // COMPAT(0.1): release 0.1 does not name its processes.
     if (before !== "" && process !== "" && before !== process) await this.#refuseCopy(nodeId);
     session.process = process;
     await this.#presence.arrived(nodeId, descriptionJson, decodeAddr(addr));

@@ -42,7 +42,7 @@ export const NO_LINE: LogLine = {
 /** A line from the node itself. The connection says which one it is. */
 export type NodeLogLine = Omit<LogLine, "nodeId">;
 
-/** The lines of a message. COMPAT(0.3): release 0.1 sends a single one, in other fields. */
+/** The lines of a message. COMPAT(0.1): release 0.1 sends a single one, in other fields. */
 export function linesOf<L extends NodeLogLine>(
   message: L & { readonly lines: readonly L[] },
 ): readonly L[] {

@@ -81,7 +81,7 @@ export class LevelLocalStore implements LocalStore {
   }
 
   /**
-   * COMPAT(0.3): removes credentials that release 0.1 stored. LevelDB keeps deleted rows in its files until
+   * COMPAT(0.1): removes credentials that release 0.1 stored. LevelDB keeps deleted rows in its files until
    * it compacts them.
    */
   async #removeCredentials(records: readonly TaskRecord[]): Promise<void> {

@@ -32,6 +32,11 @@ export const RELEASES: readonly Release[] = [
     commit: "4a7aa2c49d4d12bd94082406b32967a681411244",
     failsWithOwnRoot: false,
   },
+  {
+    name: "0.2.0 (edb29d6a)",
+    commit: "edb29d6ac4f907daec88e96ffd7acf488ca22a9f",
+    failsWithOwnRoot: false,
+  },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */

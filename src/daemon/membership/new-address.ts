@@ -32,7 +32,7 @@ export function movedState(
 
 function followListening(state: NodeState, setting: string, interfaces: Interfaces): NodeState {
   const { listening, listenAddr: present, advertiseAddr } = state;
-  // COMPAT(0.3): release 0.1 did not record where the address came from.
+  // COMPAT(0.1): release 0.1 did not record where the address came from.
   if (listening === undefined) return { ...state, listening: { setting, asked: true } };
   const isNew = listening.setting !== setting;
   if (!isNew && (listening.asked || isIP(hostOf(setting)) !== 0)) return state;

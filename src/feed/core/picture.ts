@@ -16,7 +16,7 @@ export type FeedLine =
   | {
       readonly kind: "ready" | "resumed";
       readonly index: number;
-      /** COMPAT(0.3): managers of release 0.1 do not send it. */
+      /** COMPAT(0.1): managers of release 0.1 do not send it. */
       readonly cluster?: string;
     }
   | {

@@ -38,7 +38,7 @@ export interface LogSubscription {
     /** Epoch ms; 0 for the beginning. */
     readonly sinceMs: number;
   };
-  /** COMPAT(0.3): the manager reads several lines in one message. Absent in release 0.1. */
+  /** COMPAT(0.1): the manager reads several lines in one message. Absent in release 0.1. */
   readonly inBatches?: boolean;
 }
 

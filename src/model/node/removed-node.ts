@@ -7,7 +7,7 @@ export function nodeRemoved(message: string): SwarmError {
   return new SwarmError("permission_denied", message, { reason: REASON });
 }
 
-/** COMPAT(0.3): managers of release 0.1 give no reason, and end their message like this. */
+/** COMPAT(0.1): managers of release 0.1 give no reason, and end their message like this. */
 const FIRST_RELEASE = / was removed from the (?:swarm|cluster)$/;
 
 export function isNodeRemoved({ code, details, message }: SwarmError): boolean {

@@ -409,7 +409,7 @@ export function taskError({
   status,
   volumeNote = "",
 }: Pick<Task, "status" | "volumeNote">): string {
-  // COMPAT(0.3): release 0.1 stored what nodes sent, whatever its type.
+  // COMPAT(0.1): release 0.1 stored what nodes sent, whatever its type.
   const texts = [status.err, volumeNote].filter(text => typeof text === "string" && text !== "");
   return texts.join("; ");
 }

@@ -32,7 +32,7 @@ export function isSeeking(task: Task): boolean {
 }
 
 /**
- * Returns the nodes that can list their volumes. COMPAT(0.3): nodes of release 0.1 cannot; for them, the
+ * Returns the nodes that can list their volumes. COMPAT(0.1): nodes of release 0.1 cannot; for them, the
  * records in the state decide.
  */
 function answeringNodes(view: StateView): readonly Node[] {

@@ -33,7 +33,7 @@ export function forwardChanges(listing: string): readonly (readonly string[])[] 
   // Positions start at 1.
   let position = users + 2;
   for (const rule of ACCEPT_RULES) {
-    // COMPAT(0.3): release 0.1 put them before the users' rules.
+    // COMPAT(0.1): release 0.1 put them before the users' rules.
     if (lines.includes(["-A", USER_CHAIN, ...rule].join(" "))) {
       changes.push(["-D", USER_CHAIN, ...rule]);
     }

@@ -12,12 +12,12 @@ export interface MeshKeyPair {
   readonly publicKey: string;
 }
 
-/** COMPAT(0.3): the file of release 0.1 has one key pair. */
+/** COMPAT(0.1): the file of release 0.1 has one key pair. */
 type OldFile = Omit<MeshKeyPair, "generation">;
 type Stored = { readonly keys: readonly MeshKeyPair[] } | OldFile;
 
 export interface MeshKeysOptions {
-  /** COMPAT(0.3): release 0.1 kept the keys here. */
+  /** COMPAT(0.1): release 0.1 kept the keys here. */
   readonly dir: string;
   /** On a tmpfs. Null if there is none: then a restart of the daemon makes new keys. */
   readonly memoryDir: string | null;

@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import t from "tap";
 import ts from "typescript";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
+import { RELEASES } from "../../support/releases.ts";
 
 /**
  * Checks the rules of this repository. Each message names the solution. A rule that only readers
@@ -146,12 +147,7 @@ t.test("docs/architecture.md names every folder, and no other", async t => {
   t.same(named.filter(path => path?.startsWith("src/")).sort(), [...expected].sort());
 });
 
-t.test("code for earlier releases names the release that may delete it", async t => {
-  const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
-  const numberOf = (release: string): number => {
-    const [major = 0, minor = 0] = release.split(".").map(Number);
-    return major * 1_000 + minor;
-  };
+t.test("code for earlier releases names the release that it serves", async t => {
   const faults: string[] = [];
   for (const { path, text } of product) {
     const lines = text.split("\n");
@@ -160,7 +156,8 @@ t.test("code for earlier releases names the release that may delete it", async t
       const place = `${path}:${i + 1}: ${line.trim()}`;
       if (release !== undefined) {
         t.comment(place);
-        if (numberOf(version) >= numberOf(release)) faults.push(`${place}: delete it now`);
+        const isReleased = RELEASES.some(({ name }) => name.startsWith(`${release}.`));
+        if (!isReleased) faults.push(`${place}: ${release} is not an earlier release`);
       } else if (/\bCOMPAT\b/.test(line)) faults.push(`${place}: write COMPAT(RELEASE): REASON`);
       const mentions = /\b(release|swarmd) 0\.\d/i.test(line);
       const comment = lines.slice(Math.max(0, i - 2), i + 1).join();

@@ -41,7 +41,7 @@ export interface IssueCertificateRequest {
   /** host:port of a new manager's cluster port. Empty for workers. */
   advertiseAddr: string;
   hostname: string;
-  /** The new node's clock, in milliseconds since 1970. COMPAT(0.3): absent from release 0.1. */
+  /** The new node's clock, in milliseconds since 1970. COMPAT(0.1): absent from release 0.1. */
   clockMs?: number | undefined;
 }
 

@@ -53,7 +53,7 @@ export interface LogLine_AttrsEntry {
 }
 
 /**
- * Several lines if the request has `inBatches`. COMPAT(0.3): otherwise one line in the fields 1 to 6,
+ * Several lines if the request has `inBatches`. COMPAT(0.1): otherwise one line in the fields 1 to 6,
  * for managers of release 0.1.
  */
 export interface LogLines {

@@ -29,7 +29,7 @@ export const protobufPackage = "swarmd.v1";
 export const protobufFileName = "swarmd/v1/dispatcher.proto";
 
 export interface LeaseRequest {
-  /** The network's id, or its name. COMPAT(0.3): leaders of 0.1 know ids only. */
+  /** The network's id, or its name. COMPAT(0.1): leaders of 0.1 know ids only. */
   networkId: string;
   /** Whether the address is to be an IPv6 address. */
   ipv6: boolean;
@@ -42,7 +42,7 @@ export interface Lease {
   taskId: string;
   /** The address with its prefix length. */
   address: string;
-  /** The id of the requested network. COMPAT(0.3): empty from 0.1. */
+  /** The id of the requested network. COMPAT(0.1): empty from 0.1. */
   networkId: string;
 }
 
@@ -87,7 +87,7 @@ export interface Hello {
   addr: string;
   /**
    * A random number of this run of the daemon. It tells two hosts with copies of one data directory
-   * apart. COMPAT(0.3): empty from release 0.1.
+   * apart. COMPAT(0.1): empty from release 0.1.
    */
   process: string;
 }
@@ -97,7 +97,7 @@ export interface Description {
 }
 
 export interface Heartbeat {
-  /** The sender's clock, in milliseconds since 1970. COMPAT(0.3): 0 from release 0.1. */
+  /** The sender's clock, in milliseconds since 1970. COMPAT(0.1): 0 from release 0.1. */
   clockMs: number;
   /**
    * From a node: its daemon ends now and starts again soon. The answer confirms that the cluster has
@@ -186,7 +186,7 @@ export interface Redirect {
 }
 
 /**
- * Several lines if the subscription has `inBatches`. COMPAT(0.3): otherwise one line in the fields 2
+ * Several lines if the subscription has `inBatches`. COMPAT(0.1): otherwise one line in the fields 2
  * to 6, for managers of release 0.1.
  */
 export interface LogChunk {
