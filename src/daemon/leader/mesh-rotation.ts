@@ -7,7 +7,7 @@ import {
 } from "../../control/core/mesh-rotation.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import type { Cluster } from "../../model/state/rows.ts";
-import { type DutyDeps, onChanges } from "./on-changes.ts";
+import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
 export interface MeshRotationDeps extends DutyDeps {
   readonly newKey: () => string;

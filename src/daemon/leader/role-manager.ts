@@ -1,6 +1,6 @@
 import type { Member } from "../../model/state/rows.ts";
 import type { RaftNode } from "../../raft/ports.ts";
-import { type DutyDeps, onChanges } from "./on-changes.ts";
+import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
 export interface RoleManagerDeps extends DutyDeps {
   readonly raft: RaftNode;

@@ -3,7 +3,7 @@ import { sleep } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
 import { issuerPemOf, newJoinToken, type SigningRoot } from "../../pki/ca.ts";
-import { type DutyDeps, onChanges } from "./on-changes.ts";
+import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
 /** Number of certificates whose result is cached. */
 const MAX_KNOWN = 20_000;

@@ -1,9 +1,9 @@
 import t from "tap";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { CertificateOrders } from "../../../src/daemon/leader/certificate-orders.ts";
 import { AccountKey } from "../../../src/edge/acme/account.ts";
 import { certificateId } from "../../../src/edge/acme/certificate-id.ts";
+import { CertificateOrders } from "../../../src/edge/acme/certificate-orders.ts";
 import { renewalIn } from "../../../src/edge/core/orders.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
 import { newKeyPairSync } from "../../../src/pki/keys.ts";

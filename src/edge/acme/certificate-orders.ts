@@ -2,14 +2,14 @@ import { createHash, X509Certificate } from "node:crypto";
 import { allOf } from "../../base/async.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import { AcmeClient, type RenewalAdvice } from "../../edge/acme/client.ts";
-import { planOrders, renewalIn, renewalMs, retryMs, wantedNames } from "../../edge/core/orders.ts";
 import type { Change } from "../../model/state/change.ts";
 import { EDGE_ID } from "../../model/state/edge.ts";
 import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
 import { type Validity, validityOf } from "../../pki/certificate.ts";
 import { loadPrivateKey, newKeyPair } from "../../pki/keys.ts";
-import { type DutyDeps, onChanges } from "./on-changes.ts";
+import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
+import { planOrders, renewalIn, renewalMs, retryMs, wantedNames } from "../core/orders.ts";
+import { AcmeClient, type RenewalAdvice } from "./client.ts";
 
 /** Orders at the same time. */
 const ORDERS_MAX = 4;

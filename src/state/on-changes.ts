@@ -1,8 +1,8 @@
-import { newDeferred, withSignal } from "../../base/async.ts";
-import { type Clock, sleep } from "../../base/clock.ts";
-import { errorMessage, isSwarmError } from "../../base/errors.ts";
-import type { Logger } from "../../base/logger.ts";
-import type { StateStore } from "../../state/ports.ts";
+import { newDeferred, withSignal } from "../base/async.ts";
+import { type Clock, sleep } from "../base/clock.ts";
+import { errorMessage, isSwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { StateStore } from "./ports.ts";
 
 /** Pause before a failed step is repeated. */
 const RETRY_MS = 1_000;
