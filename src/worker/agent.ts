@@ -24,7 +24,7 @@ import type { TaskWork } from "./core/task-work.ts";
 import { DependencyStore } from "./dependency-store.ts";
 import { DescriptionCache } from "./description-cache.ts";
 import { EngineWatch } from "./engine-watch.ts";
-import type { Executor } from "./executor.ts";
+import type { ContainerEvent, Executor } from "./executor.ts";
 import type { LocalStore, TaskRecord } from "./local-store.ts";
 import { readTaskLogs } from "./logs/task-logs.ts";
 import type { TaskNetworks } from "./networks.ts";
@@ -109,7 +109,7 @@ export class Agent implements AgentPort {
     this.#engine = new EngineWatch(options, {
       ...deps,
       onConnected: signal => this.#onEngine(signal),
-      onContainer: event => runners.get(event.taskId)?.onContainer(event),
+      onContainer: event => this.#runnerOf(event)?.onContainer(event),
       onLooked: () => this.#startRunners(),
       onLost: lost => this.#setEngineLost(lost),
     });
@@ -380,6 +380,11 @@ export class Agent implements AgentPort {
     await this.describe();
     await this.#audit.once(signal);
     for (const runner of this.#runners.values()) runner.recheck();
+  }
+
+  #runnerOf(event: ContainerEvent): TaskRunner | undefined {
+    if (event.kind !== "disconnected") return this.#runners.get(event.taskId);
+    return [...this.#runners.values()].find(runner => runner.containerId === event.containerId);
   }
 
   #startRunners(): void {

@@ -31,6 +31,8 @@ export interface EngineRun {
 export type ExecutorEvent =
   /** Events arrive from now on. For everything before, list the containers. */
   | { readonly kind: "connected"; readonly engine: EngineRun }
+  /** A container was disconnected from a network. That also happens when it ends. */
+  | { readonly kind: "disconnected"; readonly containerId: string }
   /** A container of this cluster was told to stop, was started or has changed: inspect it. */
   | {
       readonly kind: "stopping" | "started" | "changed";

@@ -7,6 +7,7 @@ import type { Rng } from "../base/rng.ts";
 import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
 import { taskName } from "../model/node/task-context.ts";
 import { readService } from "../model/service/read-service.ts";
+import { byFamily } from "../model/state/overlay.ts";
 import { isTerminal } from "../model/state/task-state.ts";
 import { decideCompanion } from "./core/companion-machine.ts";
 import {
@@ -169,6 +170,8 @@ export class TaskRunner implements Partner {
       this.#isStoppedByOthers = stopReason === null;
       return;
     }
+    // The runner itself stops the container.
+    if (kind === "disconnected" && stopReason !== null) return;
     if (kind === "started") this.#isStoppedByOthers = false;
     // The runner itself started the container.
     if (kind === "started" && status.state === "starting") return;
@@ -306,12 +309,13 @@ export class TaskRunner implements Partner {
   }
 
   #input(mayRestart: boolean): MachineInput {
-    const { goal, status, stopReason } = this.#record;
+    const { assigned, goal, status, stopReason } = this.#record;
     const container = this.#container;
     return {
       goal,
       status,
       container,
+      addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
       checks: this.#checks.standing,
       stopReason,
       failure: this.#failure,
@@ -380,7 +384,8 @@ export class TaskRunner implements Partner {
     const { networks, clock } = this.#deps;
     const { assigned, goal, stopReason } = this.#record;
     if (!isEnding(goal)) {
-      if (stopReason !== "unhealthy" || assigned.task.networks.length === 0) return;
+      const isUnfit = stopReason === "unhealthy" || stopReason === "disconnected";
+      if (!isUnfit || assigned.task.networks.length === 0) return;
       // The other nodes learn from the status that the task is unhealthy. They do not confirm it,
       // so this waits for a moment.
       await sleep(clock, UNHEALTHY_NEWS_MS, signal);

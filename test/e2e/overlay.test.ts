@@ -354,6 +354,21 @@ t.test("overlay networks", { skip }, async t => {
     t.pass();
   });
 
+  await t.test("a task that loses its network is replaced; leaving a swarm costs none", async t => {
+    const from = await one("app");
+    const host = lab.host(from.host);
+    const addresses = ["--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2379"];
+    await host.docker(["swarm", "init", ...addresses, "--data-path-port", "7789"]);
+    await host.docker(["swarm", "leave", "--force"]);
+    t.match(await fetch(from, `http://web${PAGE}`), / v1 /);
+    await host.docker(["network", "disconnect", "blue", from.id]);
+    const failed = await until("the task fails", async () =>
+      (await tasksOf(m1, "app")).find(({ Status }) => Status.State === "failed"),
+    );
+    t.match(failed?.Status.Err, /disconnected from one of its networks/);
+    await serving("app", hosts.length);
+  });
+
   await t.test("packets pass while swarmd is away, and names return with it", async t => {
     const from = await one("app");
     const host = lab.host(from.host);

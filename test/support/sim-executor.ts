@@ -4,6 +4,7 @@ import { SwarmError } from "../../src/base/errors.ts";
 import { taskName } from "../../src/model/node/task-context.ts";
 import type { CheckTarget } from "../../src/model/service/options/checks.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
+import { byFamily } from "../../src/model/state/overlay.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
 import {
   ABSENT_CONTAINER,
@@ -159,6 +160,15 @@ export class SimExecutor implements Executor {
     }
   }
 
+  /** Disconnects a task's container from its last network, as `docker network disconnect` does. */
+  disconnectTask(taskId: string): void {
+    for (const container of this.#containers.values()) {
+      if (container.taskId !== taskId) continue;
+      this.#change(container, { addresses: container.view.addresses.slice(0, -1) });
+      this.#publish(container, "disconnected");
+    }
+  }
+
   /** Removes a task's container from outside. */
   deleteTask(taskId: string): void {
     for (const [id, container] of this.#containers) {
@@ -229,7 +239,7 @@ export class SimExecutor implements Executor {
       timers: new Set(),
       startedMs: 0,
       network: 0,
-      view: { ...ABSENT_CONTAINER, phase: "created", id },
+      view: { ...ABSENT_CONTAINER, phase: "created", id, addresses: addressesOf(work) },
     });
     this.#options.onCreated?.(work);
     return { id, existed: false };
@@ -432,6 +442,10 @@ export class SimExecutor implements Executor {
       this.#watchers.delete(watcher);
     }
   }
+}
+
+function addressesOf({ assigned }: TaskWork): readonly string[] {
+  return assigned.task.networks.map(({ addresses }) => byFamily(addresses).addr);
 }
 
 function imageOf(work: TaskWork): string {

@@ -29,6 +29,8 @@ export interface ContainerView {
   readonly finishedAtMs: number;
   /** Published host-mode ports. */
   readonly ports: readonly PortConfig[];
+  /** Its IPv4 address on each network that it is connected to. */
+  readonly addresses: readonly string[];
 }
 
 export const ABSENT_CONTAINER: ContainerView = {
@@ -41,6 +43,7 @@ export const ABSENT_CONTAINER: ContainerView = {
   error: "",
   finishedAtMs: 0,
   ports: [],
+  addresses: [],
 };
 
 /** One container of this cluster as a listing shows it. */

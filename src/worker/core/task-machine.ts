@@ -67,13 +67,15 @@ export interface StepFailure {
 }
 
 /** Why swarmd stops the container. It is saved before the stop. */
-export type StopReason = "shutdown" | "unhealthy";
+export type StopReason = "shutdown" | "unhealthy" | "disconnected";
 
 export interface MachineInput {
   readonly goal: Goal;
   readonly status: TaskStatus;
   /** Null if unknown, after a restart, a failure or an event. Then the next step is `inspect`. */
   readonly container: ContainerView | null;
+  /** The task's IPv4 address on each of its networks. */
+  readonly addresses: readonly string[];
   /** The result of the checks that labels define, for the running container. */
   readonly checks: Standing;
   readonly stopReason: StopReason | null;
@@ -109,6 +111,7 @@ export interface Decision {
 
 export const ENGINE_LOST_TEXT = waitReason("engineLost", {});
 const LOST_TEXT = "the task's container has gone: it was removed without swarmd";
+export const DISCONNECTED_TEXT = "the task's container was disconnected from one of its networks";
 
 /** Returns the next step of a task, for every combination of inputs. */
 export function decide(input: MachineInput): Decision {
@@ -221,7 +224,8 @@ function start(input: MachineInput): Decision {
       : step("start", input);
   }
   if (container.phase !== "running") return ended(input, container);
-  if (mustStop(input, container)) return stop(input, "unhealthy");
+  const reason = reasonToStop(input, container);
+  if (reason !== null) return stop(input, reason);
   const isChecked = container.health !== "starting" && input.checks.isReady;
   // Services that only wait for the start need not wait for the checks.
   if (!isChecked && input.status.pid !== container.pid) {
@@ -260,12 +264,14 @@ function run(input: MachineInput): Decision {
   // The process is another one: somebody restarted the container, and the task continues.
   if (container.pid !== input.status.pid) return reportRunning(input, container);
   const isSaid = isUnhealthy(input.status);
-  if (!isSaid && !mustStop(input, container)) return sayReadiness(input);
+  const reason = reasonToStop(input, container);
+  if (!isSaid && reason === null) return sayReadiness(input);
   // Report this first, so that other nodes send no more connections. Stop the container afterwards.
   if (!isSaid && input.stopReason === null) {
-    return report(input, { err: UNHEALTHY_TEXT, health: "unhealthy" });
+    const err = reason === "disconnected" ? DISCONNECTED_TEXT : UNHEALTHY_TEXT;
+    return report(input, { err, health: "unhealthy" });
   }
-  return stop(input, "unhealthy");
+  return stop(input, reason ?? "unhealthy");
 }
 
 /** A running task that is not ready goes on without new connections until it is ready again. */
@@ -279,12 +285,14 @@ function sayReadiness(input: MachineInput): Decision {
 }
 
 /**
- * Whether the container must stop. A requested stop is completed even if the container becomes
- * healthy again.
+ * Why the running container must stop; null if it may run. A requested stop is completed even if the
+ * container becomes healthy again.
  */
-function mustStop(input: MachineInput, container: ContainerView): boolean {
-  const isUnfit = container.health === "unhealthy" || !input.checks.isLive;
-  return isUnfit || input.stopReason !== null;
+function reasonToStop(input: MachineInput, container: ContainerView): StopReason | null {
+  if (input.stopReason !== null) return input.stopReason;
+  if (input.addresses.some(address => !container.addresses.includes(address)))
+    return "disconnected";
+  return container.health === "unhealthy" || !input.checks.isLive ? "unhealthy" : null;
 }
 
 /** Stops the container, or kills it if a stop has failed or timed out. */
@@ -322,6 +330,7 @@ function finish(input: MachineInput, container: ContainerView): Decision {
 }
 
 function exitCause(input: MachineInput, container: ContainerView): string {
+  if (input.stopReason === "disconnected") return DISCONNECTED_TEXT;
   if (input.stopReason === "unhealthy")
     return input.checks.isLive ? UNHEALTHY_TEXT : input.checks.why;
   if (container.error !== "") return container.error;

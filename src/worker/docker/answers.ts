@@ -29,7 +29,14 @@ export interface InspectAnswer {
   };
   readonly NetworkSettings: {
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>>;
+    readonly Networks?: Readonly<Record<string, EndpointAnswer>> | null;
   };
+}
+
+interface EndpointAnswer {
+  /** Empty while the container stops or starts. */
+  readonly IPAddress?: string;
+  readonly IPAMConfig?: { readonly IPv4Address?: string } | null;
 }
 
 export interface VolumeAnswer {
@@ -78,6 +85,9 @@ export function containerView(answer: InspectAnswer): ContainerView {
     error: state.Error,
     finishedAtMs: epochMs(state.FinishedAt),
     ports: boundPorts(answer.NetworkSettings.Ports ?? {}),
+    addresses: Object.values(answer.NetworkSettings.Networks ?? {}).flatMap(
+      ({ IPAddress, IPAMConfig }) => IPAddress || IPAMConfig?.IPv4Address || [],
+    ),
   };
 }
 

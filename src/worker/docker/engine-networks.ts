@@ -194,7 +194,9 @@ export class EngineNetworks {
       Driver: NETWORK_DRIVER,
       EnableIPv6: network.subnets.some(({ subnet }) => familyOf(subnet) === "ipv6"),
       Internal: network.internal,
-      Attachable: true,
+      // An Engine that leaves swarm mode disconnects all containers from attachable networks. Local
+      // networks accept plain containers without this flag.
+      Attachable: false,
       Options: { [NETWORK_OPTION]: network.id },
       Labels: {
         [CLUSTER_LABEL]: this.#options.clusterId,

@@ -72,7 +72,7 @@ const STOP_TIMEOUT_MS = 30_000;
 
 const MS_PER_S = 1000;
 /** Events after which the container is inspected again. */
-const WATCHED_EVENTS = ["kill", "start", "die", "oom", "destroy", "health_status"];
+const WATCHED_EVENTS = ["kill", "start", "die", "oom", "destroy", "health_status", "disconnect"];
 /** The default signal of `docker kill`. `docker stop` and `restart` begin with another one. */
 const SIGKILL = "9";
 
@@ -384,11 +384,8 @@ export class DockerExecutor implements Executor {
   }
 
   async *watch(signal: AbortSignal): AsyncGenerator<ExecutorEvent, void> {
-    const filters = JSON.stringify({
-      type: ["container"],
-      event: WATCHED_EVENTS,
-      label: [`${CLUSTER_LABEL}=${this.#clusterId}`],
-    });
+    // No filter for the cluster's label: events of networks have no labels.
+    const filters = JSON.stringify({ type: ["container", "network"], event: WATCHED_EVENTS });
     const call: EngineCall = { method: "GET", path: "/events", query: { filters } };
     // The last stream may have ended because the Engine was replaced.
     if (this.#hasWatched) this.#engine.forgetVersion();
@@ -397,7 +394,7 @@ export class DockerExecutor implements Executor {
     this.#requirements.engineStarted();
     yield { kind: "connected", engine: await this.#engineRun(signal) };
     for await (const message of messages) {
-      const event = containerEvent(message as EventAnswer);
+      const event = containerEvent(message as EventAnswer, this.#clusterId);
       if (event !== null) yield event;
     }
     throw new SwarmError("unavailable", "the Docker Engine closed its stream of events");
@@ -431,8 +428,14 @@ function requirementsOf({ assigned }: TaskWork): readonly string[] {
 }
 
 /** Null if the event does not matter. */
-function containerEvent({ Action: action, Actor: actor }: EventAnswer): ContainerEvent | null {
-  const { [TASK_LABEL]: taskId, signal } = actor?.Attributes ?? {};
+function containerEvent(
+  { Action: action, Actor: actor }: EventAnswer,
+  clusterId: string,
+): ContainerEvent | null {
+  const attributes = actor?.Attributes ?? {};
+  const { [TASK_LABEL]: taskId, signal, container = "" } = attributes;
+  if (action === "disconnect") return { kind: "disconnected", containerId: container };
+  if (attributes[CLUSTER_LABEL] !== clusterId) return null;
   if (taskId === undefined || (action === "kill" && (signal ?? SIGKILL) === SIGKILL)) return null;
   const kind = action === "kill" ? "stopping" : action === "start" ? "started" : "changed";
   return { kind, taskId, containerId: actor?.ID ?? "" };

@@ -5,7 +5,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSubscription } from "../../../src/model/node/assignment.ts";
 import type { Secret, TaskStatus } from "../../../src/model/state/rows.ts";
 import { taskStateOrder } from "../../../src/model/state/task-state.ts";
-import { ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
+import { DISCONNECTED_TEXT, ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { EngineOutage } from "../../../src/worker/engine-outage.ts";
 import { ENGINE_LOST_REPORT_MS } from "../../../src/worker/engine-watch.ts";
 import { RESTART_WINDOW_MS } from "../../../src/worker/task-runner.ts";
@@ -699,6 +699,24 @@ t.test("a task runs when its networks are complete, also after a crash", async t
   await node.reaches("b", "shutdown");
   isComplete = true;
   await node.reaches("a", "running");
+  await node.stop();
+});
+
+t.test("a task fails if its container loses a network, also while swarmd is away", async t => {
+  const node = await startedNode();
+  const networks = [
+    { networkId: "back", addresses: ["10.0.1.5/24", "fd00::5/64"], aliases: [] },
+    { networkId: "in", addresses: ["10.0.0.5/24"], aliases: [] },
+  ];
+  for (const id of ["a", "b", "c"]) await node.want({ id, task: { networks } });
+  for (const id of ["a", "b", "c"]) await node.reaches(id, "running");
+  node.executor.disconnectTask("a");
+  t.match(await node.reaches("a", "failed"), { err: DISCONNECTED_TEXT });
+  await node.stop();
+  node.executor.disconnectTask("b");
+  await node.start();
+  t.match(await node.reaches("b", "failed"), { err: DISCONNECTED_TEXT });
+  t.same(node.running(), ["c"]);
   await node.stop();
 });
 

@@ -58,6 +58,7 @@ function given(g: Given): MachineInput {
     goal: g.goal ?? "running",
     status: { ...STATUS, state: g.state ?? "assigned", err: g.err ?? "" },
     container: g.container === undefined ? ABSENT_CONTAINER : g.container,
+    addresses: [],
     checks: READY,
     stopReason: null,
     failure: g.failure ?? null,
@@ -468,6 +469,7 @@ const view = fc.record({
   error: fc.constantFrom("", "no such file"),
   finishedAtMs: fc.constant(5),
   ports: fc.constant([]),
+  addresses: fc.subarray(["10.0.0.5"]),
 }) as fc.Arbitrary<ContainerView>;
 
 const anyInput: fc.Arbitrary<MachineInput> = fc.record({
@@ -478,8 +480,14 @@ const anyInput: fc.Arbitrary<MachineInput> = fc.record({
     err: fc.constantFrom("", ENGINE_LOST_TEXT, WAITS_TEXT),
   }) as fc.Arbitrary<TaskStatus>,
   container: fc.option(view),
+  addresses: fc.subarray(["10.0.0.5"]),
   checks: fc.constantFrom(READY, WAITING, DEAD),
-  stopReason: fc.constantFrom(null, "shutdown" as const, "unhealthy" as const),
+  stopReason: fc.constantFrom(
+    null,
+    "shutdown" as const,
+    "unhealthy" as const,
+    "disconnected" as const,
+  ),
   failure: fc.option(
     fc.record({
       step: fc.constantFrom<StepKind>(
