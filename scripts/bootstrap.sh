@@ -45,6 +45,8 @@ cfssl golang-cfssl
 haproxy haproxy
 pebble pebble
 pebble-challtestsrv pebble
+caddy caddy
+lego lego
 git git
 debootstrap debootstrap
 ssh openssh-client

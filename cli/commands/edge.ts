@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
-import type { EdgeView, SiteView } from "../../src/model/answers/edge-view.ts";
+import type { EdgeView, SiteView, StartedEdge } from "../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -52,21 +52,45 @@ interface StartFlags {
   readonly ca?: string;
   readonly caRoot?: string;
   readonly email?: string;
+  readonly eabKid?: string;
+  readonly eabKeyFile?: string;
   readonly nodes: readonly string[];
 }
 
 async function start(context: CliContext, flags: StartFlags): Promise<void> {
   const { ca, caRoot, email, nodes } = flags;
-  const view = await context.client().post<EdgeView>(`${PATH}/on`, {
+  const binding = await readBinding(context, flags);
+  const view = await context.client().post<StartedEdge>(`${PATH}/on`, {
+    ...binding,
     ...(ca !== undefined && { Authority: ca, AuthorityRoot: "" }),
     ...(caRoot !== undefined && { AuthorityRoot: readText(caRoot) }),
     ...(email !== undefined && { Email: email }),
     ...(nodes.length > 0 && { Constraints: nodes.filter(constraint => constraint !== "") }),
   });
+  // COMPAT(0.2): managers of release 0.2 ignore the binding.
+  if (binding !== null && view.warning === undefined) {
+    throw new CliError(
+      "the edge is on, but without external account binding: upgrade all managers and run the command again",
+    );
+  }
   const hosts = view.nodes.filter(({ problem }) => problem === "").map(node => node.hostname);
   context.out(`The edge is on${hosts.length === 0 ? "" : `: ${hosts.join(", ")}`}\n`);
   context.out(`Certificates come from ${view.authority}\n`);
+  if (view.warning) context.warn(`No certificates can be ordered yet: ${view.warning}`);
   printProblems(context, view);
+}
+
+/** The key comes from a file, because other users of the machine can read arguments. */
+async function readBinding(
+  context: CliContext,
+  { eabKid, eabKeyFile }: StartFlags,
+): Promise<object | null> {
+  if (eabKid === undefined && eabKeyFile === undefined) return null;
+  if (eabKid === undefined || eabKeyFile === undefined) {
+    throw new CliError("--eab-kid and --eab-key-file must be used together");
+  }
+  const key = eabKeyFile === "-" ? await context.secret("HMAC key: ") : readText(eabKeyFile);
+  return { EabKeyID: eabKid, EabKey: key.trim() };
 }
 
 async function importCertificate(
@@ -170,6 +194,8 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
     .option("--ca <url>", "directory of another certificate authority (ACME)")
     .option("--ca-root <file>", "root certificate of that authority")
     .option("--email <address>", "where the authority can reach you")
+    .option("--eab-kid <id>", "key ID for external account binding (ZeroSSL, Google)")
+    .option("--eab-key-file <file>", "file with its HMAC key, or - for standard input")
     .option(
       "--nodes <constraint>",
       "only these nodes, such as node.labels.edge==true; '' for all",

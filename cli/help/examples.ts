@@ -38,7 +38,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "cron run": "swarmd cron run backup",
   "cron suspend": "swarmd cron suspend backup",
   "cron resume": "swarmd cron resume backup",
-  "edge on": "swarmd edge on --email admin@example.com",
+  "edge on": "swarmd edge on",
   "edge off": "swarmd edge off",
   "edge ls": "swarmd edge ls",
   "edge logs": "swarmd edge logs --follow shop.example.com",

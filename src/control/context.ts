@@ -3,7 +3,7 @@ import type { Person } from "../model/access/person.ts";
 import type { Change } from "../model/state/change.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { RaftView } from "./operations.ts";
-import type { MembershipPort, NodeAsker, TokenSource } from "./ports.ts";
+import type { AccountOpener, MembershipPort, NodeAsker, TokenSource } from "./ports.ts";
 
 /** What operations can use. `view` is the live state, read synchronously. */
 export interface OperationContext {
@@ -15,6 +15,7 @@ export interface OperationContext {
   readonly by: string;
   readonly members: MembershipPort;
   readonly tokens: TokenSource;
+  readonly openAccount: AccountOpener;
   readonly signal: AbortSignal;
   /** Null while this manager does not lead. */
   readonly asker: NodeAsker | null;

@@ -9,7 +9,7 @@ import type {
   MeshStatus,
   NetworkStatus,
 } from "../model/answers/data-path-status.ts";
-import type { EdgeView } from "../model/answers/edge-view.ts";
+import type { EdgeView, StartedEdge } from "../model/answers/edge-view.ts";
 import type { ServicePlan, TasksPlan } from "../model/answers/service-plan.ts";
 import type { SlotTie, VolumeView } from "../model/answers/slot-views.ts";
 import type { SeenRequest } from "../model/node/edge-requests.ts";
@@ -17,6 +17,7 @@ import type { ConnectQuestion } from "../model/node/tunnel.ts";
 import type { ClusterUsage } from "../model/node/usage.ts";
 import type { PrivilegedSetting } from "../model/service/privileged.ts";
 import type { PortConfig } from "../model/service/service-spec.ts";
+import type { AccountBinding } from "../model/state/edge.ts";
 import type {
   Cluster,
   Config,
@@ -246,18 +247,20 @@ export interface Operations {
   "edge.get": { args: None; result: EdgeView };
   /** Starts to serve host names, or changes the given settings. */
   "edge.on": {
-    args: Partial<Pick<Edge, "authority" | "authorityRootPem" | "email" | "constraints">>;
-    result: EdgeView;
+    args: Partial<Pick<Edge, "authority" | "authorityRootPem" | "email" | "constraints">> & {
+      readonly binding?: AccountBinding;
+    };
+    result: StartedEdge;
   };
   "edge.off": { args: None; result: EdgeView };
   /** Orders the certificate of a name now. */
   "edge.retry": { args: { readonly name: string }; result: None };
-  /** Stores a certificate of the user. */
   /** The newest requests to a host name, the oldest first. The leader asks the nodes. */
   "edge.requests": {
     args: { readonly name: string; readonly afterMs: number; readonly count: number };
     result: readonly SeenRequest[];
   };
+  /** Stores a certificate of the user. */
   "edge.import": {
     args: { readonly name: string; readonly certificatePem: string; readonly keyPem: string };
     result: { readonly id: string; readonly expiresAtMs: number };
@@ -359,6 +362,9 @@ const PLAN_TIMEOUT_MS = 60_000;
 /** Nodes read the configuration of their images. */
 const IMAGES_TIMEOUT_MS = 15_000;
 
+/** The leader registers an account at the certificate authority. */
+const ACCOUNT_TIMEOUT_MS = 60_000;
+
 /** Managers read their files. */
 const REQUESTS_TIMEOUT_MS = 10_000;
 
@@ -411,7 +417,7 @@ export const OPERATION_TRAITS: { readonly [K in OperationName]: OperationTraits 
   "cron.suspend": { kind: "write", repeatable: true },
   "labels.understand": { kind: "write", repeatable: true },
   "edge.get": READ,
-  "edge.on": { kind: "write", repeatable: true },
+  "edge.on": { kind: "write", repeatable: true, timeoutMs: ACCOUNT_TIMEOUT_MS },
   "edge.off": { kind: "write", repeatable: true },
   "edge.retry": { kind: "write", repeatable: true },
   "edge.requests": { kind: "leader", repeatable: true },

@@ -1,6 +1,7 @@
 import type { LogMessage, LogSubscription } from "../model/node/assignment.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
 import type { NodeQuestion } from "../model/node/node-question.ts";
+import type { AccountRequest } from "../model/state/edge.ts";
 import type { Cluster, NextRoot, NodeRole } from "../model/state/rows.ts";
 import type { PeerInfo } from "../raft/ports.ts";
 import type { ManagerInfo, OperationArgs, OperationName, OperationResult } from "./operations.ts";
@@ -106,6 +107,12 @@ export interface TokenSource {
   /** Whether an external CA answers at one of the URLs, with a certificate of that root. */
   reachesCa(urls: readonly string[], rootPem: string, signal: AbortSignal): Promise<boolean>;
 }
+
+/**
+ * Registers an account at a certificate authority for host names, and returns its URL. Rejects with
+ * failed_precondition if the authority refuses.
+ */
+export type AccountOpener = (request: AccountRequest, signal: AbortSignal) => Promise<string>;
 
 export interface LeaderRequest {
   readonly op: string;

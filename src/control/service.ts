@@ -22,7 +22,14 @@ import {
   type RaftView,
 } from "./operations.ts";
 import { OPERATION_HANDLERS } from "./ops/table.ts";
-import type { LogRequest, LogSource, NodeAsker, RequestOrigin, TokenSource } from "./ports.ts";
+import type {
+  AccountOpener,
+  LogRequest,
+  LogSource,
+  NodeAsker,
+  RequestOrigin,
+  TokenSource,
+} from "./ports.ts";
 
 /** Other work gets a turn on the event loop after this long. */
 const MAX_SLICE_MS = 20;
@@ -31,6 +38,7 @@ export interface ControlServiceDeps {
   readonly store: StateStore;
   readonly raft: RaftNode;
   readonly tokens: TokenSource;
+  readonly openAccount: AccountOpener;
   /** The log broker of the present term; null while this manager does not lead. */
   readonly logs: () => LogSource | null;
   /** Asks nodes for the leader; null while this manager does not lead. */
@@ -123,7 +131,7 @@ export class ControlService {
   }
 
   #context({ key, nodeId, signal }: RequestOrigin): OperationContext {
-    const { store, tokens, clock } = this.#deps;
+    const { store, tokens, openAccount, clock } = this.#deps;
     const nowMs = clock.nowMs();
     const person = this.#person(key, nowMs);
     const by = person?.name ?? socketUser(store.view, nodeId);
@@ -134,6 +142,7 @@ export class ControlService {
       by,
       members: this.#members,
       tokens,
+      openAccount,
       signal,
       asker: this.#deps.asker(),
       pause: pauseOf(clock, signal),

@@ -19,25 +19,30 @@ import { alternativeNames, nameNode } from "./x509-parts.ts";
 
 const LABEL = "CERTIFICATE REQUEST";
 const WHAT = "the certificate request";
-/** The CA ignores the subject. It helps people who look at the request. */
+/** The cluster's CA ignores the subject. It helps people who look at the request. */
 const SUBJECT = { commonName: "swarmd" };
 
 /** The attribute that asks for extensions (RFC 2985 section 5.4.2). */
 const EXTENSION_REQUEST = "1.2.840.113549.1.9.14";
 
 /** Creates a signing request (PKCS#10, RFC 2986) in PEM. The key signs it. */
-export function makeCsr(
-  privateKey: KeyObject,
-  subject: Asn1 = nameNode(SUBJECT),
-  dnsNames: readonly string[] = [],
-): string {
+export function makeCsr(privateKey: KeyObject, subject: Asn1 = nameNode(SUBJECT)): string {
+  return signRequest(privateKey, subject, []);
+}
+
+/**
+ * The request for a host name. Its subject is empty: authorities take a common name for one more host
+ * name, and it could hold only 64 bytes.
+ */
+export function makeSiteCsr(privateKey: KeyObject, host: string): string {
+  const extensions = der.set(der.sequence(alternativeNames([host])));
+  const attribute = der.sequence(der.oid(EXTENSION_REQUEST), extensions);
+  return signRequest(privateKey, der.sequence(), [attribute]);
+}
+
+function signRequest(privateKey: KeyObject, subject: Asn1, attributes: readonly Asn1[]): string {
   const spki = decodeDer(spkiDer(createPublicKey(privateKey)), "the public key");
-  const names = der.set(der.sequence(alternativeNames(dnsNames)));
-  const attributes = dnsNames.length === 0 ? [] : [der.sequence(der.oid(EXTENSION_REQUEST), names)];
-  const info = der.sequence(
-    ...[der.smallInteger(0), subject, spki],
-    der.implicitList(0, ...attributes),
-  );
+  const info = der.sequence(der.smallInteger(0), subject, spki, der.implicitList(0, ...attributes));
   return encodePem(LABEL, signedDer(info, privateKey));
 }
 

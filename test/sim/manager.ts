@@ -95,6 +95,7 @@ export class SimManager {
       {
         store,
         raft,
+        openAccount: async () => "account",
         tokens: {
           newJoinToken: role => `token-${role}`,
           newUnlockKey: () => "unlock-key",

@@ -10,6 +10,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { ForwardingClient } from "../../src/control/client.ts";
 import type {
+  AccountOpener,
   ControlClient,
   LeaderTransport,
   LogSource,
@@ -215,6 +216,7 @@ export interface ControlRigOptions {
   readonly transport?: LeaderTransport;
   readonly logs?: LogSource;
   readonly asker?: NodeAsker;
+  readonly openAccount?: AccountOpener;
   readonly clock?: Clock;
   /** Whether an external CA answers at these URLs. By default, none does. */
   readonly reachesCa?: (urls: readonly string[], rootPem: string) => boolean;
@@ -256,6 +258,7 @@ export function controlRig(options: ControlRigOptions = {}): ControlRig {
       store,
       raft,
       clock,
+      openAccount: options.openAccount ?? (async () => "https://ca.example/accounts/1"),
       logs: () => options.logs ?? null,
       asker: () => options.asker ?? null,
       tokens: {

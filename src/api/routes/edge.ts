@@ -28,6 +28,9 @@ async function start(exchange: Exchange): Promise<void> {
     ...("AuthorityRoot" in body && { authorityRootPem: textIn(body, "AuthorityRoot") }),
     ...("Email" in body && { email: textIn(body, "Email") }),
     ...("Constraints" in body && { constraints: textsIn(body, "Constraints") }),
+    ...(("EabKeyID" in body || "EabKey" in body) && {
+      binding: { id: textIn(body, "EabKeyID"), key: textIn(body, "EabKey") },
+    }),
   };
   exchange.reply(200, await exchange.control().call("edge.on", settings, exchange.signal));
 }
@@ -90,7 +93,8 @@ export const EDGE_ROUTES = [
     handler: start,
     help:
       "Starts to serve host names, or changes the given settings: `Authority` (URL of an ACME directory), " +
-      "`AuthorityRoot` (PEM), `Email`, and `Constraints` for the nodes.",
+      "`AuthorityRoot` (PEM), `Email`, `Constraints` for the nodes, and `EabKeyID` with `EabKey` " +
+      "(external account binding).",
   },
   {
     method: "POST",

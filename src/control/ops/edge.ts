@@ -1,104 +1,23 @@
 import { X509Certificate } from "node:crypto";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
-import { AccountKey } from "../../edge/acme/account.ts";
-import { parseConstraints } from "../../model/service/constraint.ts";
+import { splitChain } from "../../edge/acme/public-trust.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
 import type { Change } from "../../model/state/change.ts";
-import { EDGE_ID } from "../../model/state/edge.ts";
 import { validityOf } from "../../pki/certificate.ts";
 import { loadCaKey } from "../../pki/keys.ts";
 import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
-import { checkEdgePorts } from "../core/host-names.ts";
 import { edgeView } from "../core/sites.ts";
 import type { OperationArgs, OperationResult } from "../operations.ts";
 
 /** Service operations that read or change host names hold this lock. */
 export const HOST_NAMES_LOCK = "host names";
 
-const ROOT_BYTES_MAX = 64 * 1024;
 /** A new certificate may come from a machine whose clock is ahead. */
 const CLOCK_ERROR_MS = 10 * 60_000;
-/** The hosts need this time until they answer the challenges of another account. */
-const NEW_ACCOUNT_MS = 15_000;
-const PEM_CERTIFICATES = /-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs;
 
 export function getEdge({ view, nowMs }: OperationContext): OperationResult<"edge.get"> {
   return edgeView(view, nowMs);
-}
-
-/** Let's Encrypt. */
-const DEFAULTS = {
-  authority: "https://acme-v02.api.letsencrypt.org/directory",
-  authorityRootPem: "",
-  email: "",
-  constraints: [],
-} as const;
-
-/**
- * Switches the edge on, or changes the given settings. Another authority gets another account, and is
- * soon asked for the certificates that failed before.
- */
-export async function startEdge(
-  ctx: OperationContext,
-  args: OperationArgs<"edge.on">,
-): Promise<OperationResult<"edge.on">> {
-  const account = await AccountKey.create();
-  await ctx.exclusive([HOST_NAMES_LOCK, "ports"], async () => {
-    const present = ctx.view.table("edge").get(EDGE_ID);
-    const { authority, authorityRootPem, email, constraints } = {
-      ...(present ?? DEFAULTS),
-      ...args,
-    };
-    checkAuthority(authority, authorityRootPem);
-    parseConstraints(constraints);
-    if (present === undefined) checkEdgePorts(ctx.view);
-    const settings = { authority, authorityRootPem, email, constraints };
-    const own = { accountKeyPem: account.pem, thumbprint: account.thumbprint, accountUrl: "" };
-    const fields = present?.authority === authority ? settings : { ...settings, ...own };
-    const change: Change =
-      present === undefined
-        ? { op: "create", table: "edge", row: { id: EDGE_ID, ...settings, ...own } }
-        : { op: "patch", table: "edge", id: EDGE_ID, fields };
-    const isSame =
-      present?.authority === authority && present.authorityRootPem === authorityRootPem;
-    await ctx.submit([change, ...(isSame ? [] : newTries(ctx))]);
-  });
-  return edgeView(ctx.view, ctx.nowMs);
-}
-
-/** Orders that have failed or are under way begin again. */
-function newTries({ view, nowMs }: OperationContext): readonly Change[] {
-  const fields = { order: null, orderAtMs: nowMs + NEW_ACCOUNT_MS };
-  return [...view.table("certificates").all()]
-    .filter(({ failures, order }) => failures > 0 || order !== null)
-    .map(({ id }): Change => ({ op: "patch", table: "certificates", id, fields }));
-}
-
-function checkAuthority(authority: string, rootPem: string): void {
-  const url = URL.canParse(authority) ? new URL(authority) : null;
-  if (url?.protocol !== "https:") {
-    throw new SwarmError("invalid_argument", `'${authority}' is no https URL of an ACME directory`);
-  }
-  if (rootPem === "") return;
-  if (rootPem.length > ROOT_BYTES_MAX) {
-    throw new SwarmError(
-      "invalid_argument",
-      `the authority's root is over ${ROOT_BYTES_MAX} bytes`,
-    );
-  }
-  readCertificate(rootPem, "the authority's root");
-}
-
-/**
- * The names and their certificates stay. The next `on` begins with the default settings and a new
- * account.
- */
-export async function stopEdge(ctx: OperationContext): Promise<OperationResult<"edge.off">> {
-  await ctx.exclusive([HOST_NAMES_LOCK], () =>
-    ctx.submit([{ op: "delete", table: "edge", id: EDGE_ID }]),
-  );
-  return edgeView(ctx.view, ctx.nowMs);
 }
 
 /**
@@ -133,7 +52,7 @@ export async function importCertificate(
   if (host === null) throw new SwarmError("invalid_argument", `'${name}' is no host name`);
   const id = isWildcard ? `*.${host}` : host;
   const certificate = readCertificate(certificatePem, "the certificate");
-  for (const one of certificatePem.match(PEM_CERTIFICATES) ?? []) {
+  for (const one of splitChain(certificatePem)) {
     readCertificate(one, "a certificate of the chain");
   }
   const key = loadCaKey(keyPem, "the key");
@@ -166,7 +85,7 @@ export async function importCertificate(
   return { id, expiresAtMs };
 }
 
-function readCertificate(pem: string, what: string): X509Certificate {
+export function readCertificate(pem: string, what: string): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (error) {

@@ -3,8 +3,9 @@ import type { OperationArgs, OperationName, OperationResult } from "../operation
 import { addAccess, listAccess, noteUse, removeAccess } from "./access.ts";
 import { listCronJobs, runCronJob, suspendCronJob } from "./cron.ts";
 import { doctor, networkStatus } from "./data-path.ts";
-import { getEdge, importCertificate, retryCertificate, startEdge, stopEdge } from "./edge.ts";
+import { getEdge, importCertificate, retryCertificate } from "./edge.ts";
 import { readEdgeRequests } from "./edge-requests.ts";
+import { startEdge, stopEdge } from "./edge-settings.ts";
 import { understandLabels } from "./foreign-labels.ts";
 import { listImages } from "./images.ts";
 import { listLeases, releaseLease } from "./leases.ts";

@@ -13,6 +13,7 @@ import { ControlService } from "../../control/service.ts";
 import { SwarmEventLog } from "../../control/swarm-events.ts";
 import type { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { DISPATCHER_ACCESS, dispatcherHandlers } from "../../dispatcher/server.ts";
+import { accountOpener } from "../../edge/acme/open-account.ts";
 import { Feed, type FeedStatus } from "../../feed/feed.ts";
 import { keepCopies } from "../../images/copies.ts";
 import { mayTake, neededNames } from "../../images/core/rights.ts";
@@ -118,7 +119,10 @@ export class Manager {
     const tokens = tokenSource({ ...deps, external });
     const logs = (): LogSource | null => leadership.dispatcher?.logs ?? null;
     const asker = (): NodeAsker | null => leadership.dispatcher;
-    const service = new ControlService({ nodeId }, { store, raft, tokens, logs, asker, clock });
+    const service = new ControlService(
+      { nodeId },
+      { store, raft, tokens, openAccount: accountOpener({ clock }), logs, asker, clock },
+    );
     const peers = (): readonly PeerInfo[] => store.members();
     this.control = new ForwardingClient(
       { nodeId },

@@ -1,4 +1,5 @@
-import { createHash, createPublicKey, type KeyObject, sign } from "node:crypto";
+import { createHash, createHmac, createPublicKey, type KeyObject, sign } from "node:crypto";
+import type { AccountBinding } from "../../model/state/edge.ts";
 import { loadPrivateKey, newKeyPair } from "../../pki/keys.ts";
 
 /** The key of an ACME account, with which every request is signed (RFC 8555 section 6.2). */
@@ -26,6 +27,14 @@ export class AccountKey {
   /** With a challenge's token, the answer to the challenge (RFC 8555 section 8.1). */
   get thumbprint(): string {
     return createHash("sha256").update(JSON.stringify(this.#jwk)).digest("base64url");
+  }
+
+  /** Proves that the owner of an account at the authority has this key (RFC 8555 section 7.3.4). */
+  bind(url: string, { id, key }: AccountBinding): object {
+    const head = encode(JSON.stringify({ alg: "HS256", kid: id, url }));
+    const payload = encode(JSON.stringify(this.#jwk));
+    const mac = createHmac("sha256", Buffer.from(key, "base64url")).update(`${head}.${payload}`);
+    return { protected: head, payload, signature: mac.digest("base64url") };
   }
 
   /** Returns the signed request. `account` is the account's URL; empty before it exists. */

@@ -7,24 +7,17 @@ import { EDGE_ID } from "../../model/state/edge.ts";
 import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
 import { type Validity, validityOf } from "../../pki/certificate.ts";
 import { loadPrivateKey, newKeyPair } from "../../pki/keys.ts";
-import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
+import { onChanges } from "../../state/on-changes.ts";
 import { planOrders, renewalIn, renewalMs, retryMs, wantedNames } from "../core/orders.ts";
 import { AcmeClient, type RenewalAdvice } from "./client.ts";
+import { type FirstLooksDeps, passFirstLook } from "./first-looks.ts";
+import { isProblem } from "./session.ts";
 
 /** Orders at the same time. */
 const ORDERS_MAX = 4;
 const ORDER_TIMEOUT_MS = 120_000;
-const LOOK_TIMEOUT_MS = 5_000;
-const LOOK_RETRY_MS = 30_000;
-/** Some networks cannot reach their own public address, so the order is placed after this time. */
-const LOOK_PATIENCE_MS = 10 * 60_000;
-/** The authority has lost its accounts. */
-const ACCOUNT_UNKNOWN = "urn:ietf:params:acme:error:accountDoesNotExist";
-
-export interface CertificateOrdersDeps extends DutyDeps {
-  /** Returns why the edge does not answer at a name; empty if it does. */
-  readonly look: (name: string, thumbprint: string, signal: AbortSignal) => Promise<string>;
-}
+/** Names that one step takes up. */
+const NAMES_MAX = 32;
 
 /** How often the authority is asked for the time of a renewal, unless it names a pause. */
 const ASK_MS = 6 * 60 * 60_000;
@@ -39,14 +32,15 @@ type Fields = Partial<Omit<SiteCertificate, "id" | "version" | "createdAtMs" | "
  * it continues, so another leader finishes it and orders nothing twice.
  */
 export class CertificateOrders {
-  readonly #deps: CertificateOrdersDeps;
-  #client: AcmeClient | null = null;
-  /** The account and the connection's root for which the client was made. */
+  readonly #deps: FirstLooksDeps;
+  /** Orders at the same time share it, so that only one registers the account. */
+  #client: Promise<AcmeClient> | null = null;
+  /** The settings for which the client was made. */
   #clientOf = "";
   /** When to ask for the time of a certificate's renewal, by host name. */
   readonly #askAtMs = new Map<string, number>();
 
-  constructor(deps: CertificateOrdersDeps) {
+  constructor(deps: FirstLooksDeps) {
     this.#deps = deps;
   }
 
@@ -70,9 +64,14 @@ export class CertificateOrders {
         signal,
       );
     }
-    // All of them have ended before the next step, so no order runs twice.
-    await allOf(due.slice(0, ORDERS_MAX).map(name => this.#obtain(edge, name, signal)));
-    if (due.length > 0) return 0;
+    if (due.length > 0) {
+      const names = due.slice(0, NAMES_MAX);
+      await this.#createRows(names, signal);
+      const passed = await passFirstLook(names, edge.thumbprint, this.#deps, signal);
+      // All of them have ended before the next step, so no order runs twice.
+      await allOf(passed.slice(0, ORDERS_MAX).map(name => this.#obtain(edge, name, signal)));
+      return 0;
+    }
     const askMs = await this.#followAdvice(edge, signal);
     const wakeMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, askMs);
     return Number.isFinite(wakeMs) ? Math.max(0, wakeMs - clock.nowMs()) : null;
@@ -86,7 +85,7 @@ export class CertificateOrders {
     const { store, clock } = this.#deps;
     const names = wantedNames(store.view);
     const rows = [...store.view.table("certificates").all()].filter(
-      row => names.has(row.id) && row.certificatePem !== "" && !row.imported && row.failures === 0,
+      row => names.has(row.id) && isIssuedBy(edge, row) && row.failures === 0,
     );
     const askAtMs = ({ id }: SiteCertificate): number => this.#askAtMs.get(id) ?? 0;
     const row = rows.find(one => askAtMs(one) <= clock.nowMs());
@@ -97,7 +96,7 @@ export class CertificateOrders {
       // A certificate must not end before its renewal, whatever the authority says.
       if (window !== null && window.endMs < row.expiresAtMs) {
         const orderAtMs = renewalIn(window, row.orderAtMs, shareOf(row));
-        if (orderAtMs !== row.orderAtMs) await this.#patch(row.id, { orderAtMs }, signal);
+        if (orderAtMs !== row.orderAtMs) await this.#patch(edge, row.id, { orderAtMs }, signal);
       }
     }
     return Math.min(...rows.map(askAtMs));
@@ -116,6 +115,7 @@ export class CertificateOrders {
       );
     } catch (error) {
       if (signal.aborted) throw error;
+      this.#client = null;
       logger.info("no renewal window", { name: id, reason: errorMessage(error) });
       return { window: null, retryAfterMs: 0 };
     }
@@ -124,21 +124,15 @@ export class CertificateOrders {
   /** Gets one certificate, or stores why there is none and when to try again. */
   async #obtain(edge: Edge, name: string, signal: AbortSignal): Promise<void> {
     const { store, clock, logger } = this.#deps;
-    const row = store.view.table("certificates").get(name) ?? (await this.#create(name, signal));
-    const isNew = row.certificatePem === "" && row.order === null && row.failures === 0;
-    // `swarmd edge retry` orders without a look.
-    const isAsked = (): boolean => store.view.table("certificates").get(name)?.orderAtMs === 0;
-    if (isNew && !isAsked() && Math.abs(clock.nowMs() - row.createdAtMs) < LOOK_PATIENCE_MS) {
-      const problem = await this.#look(edge, name, signal);
-      if (problem !== "" && !isAsked()) {
-        await this.#patch(name, { problem, orderAtMs: clock.nowMs() + LOOK_RETRY_MS }, signal);
-        return;
-      }
-    }
+    const row = store.view.table("certificates").get(name);
+    if (row === undefined) return;
     let fields: Fields;
     try {
       fields = await withDeadline(
-        ...([clock, `the certificate for ${name}`, ORDER_TIMEOUT_MS, signal] as const),
+        clock,
+        `the certificate for ${name}`,
+        ORDER_TIMEOUT_MS,
+        signal,
         inner => this.#order(edge, row, inner),
       );
       logger.info("a certificate was issued", { name });
@@ -149,7 +143,7 @@ export class CertificateOrders {
       logger.warn("no certificate was issued", { name, problem: errorMessage(error) });
     }
     this.#askAtMs.delete(name);
-    await this.#patch(name, fields, signal);
+    await this.#patch(edge, name, fields, signal);
   }
 
   /** Returns the fields to store after a failure. Forgets an account that the authority has lost. */
@@ -161,27 +155,17 @@ export class CertificateOrders {
   ): Promise<Fields> {
     // The next try asks for the authority's directory again, which may have changed.
     this.#client = null;
-    const { type = "", retryAfterMs = 0 } = isSwarmError(error) ? error.details : {};
-    if (type === ACCOUNT_UNKNOWN) await this.#patchEdge(edge, { accountUrl: "" }, signal);
+    if (isProblem(error, "accountDoesNotExist")) await this.#storeAccount(edge, "", signal);
+    const askedMs = isSwarmError(error) ? Number(error.details["retryAfterMs"] ?? 0) : 0;
     const failures = row.failures + 1;
+    const nowMs = this.#deps.clock.nowMs();
     return {
-      ...{ failures, problem: errorMessage(error) },
-      orderAtMs: this.#deps.clock.nowMs() + retryMs(failures, Number(retryAfterMs)),
+      failures,
+      problem: errorMessage(error),
+      orderAtMs: nowMs + retryMs(failures, askedMs, row.expiresAtMs - nowMs),
       // A slow authority may still issue the certificate, so its order is continued once.
       ...((isSwarmError(error, "failed_precondition") || row.order !== null) && { order: null }),
     };
-  }
-
-  async #look({ thumbprint }: Edge, name: string, signal: AbortSignal): Promise<string> {
-    const { clock, look } = this.#deps;
-    try {
-      return await withDeadline(clock, "the answer", LOOK_TIMEOUT_MS, signal, inner =>
-        look(name, thumbprint, inner),
-      );
-    } catch (error) {
-      if (signal.aborted) throw error;
-      return `the name does not lead to this cluster: ${errorMessage(error)}`;
-    }
   }
 
   async #order(edge: Edge, row: SiteCertificate, signal: AbortSignal): Promise<Fields> {
@@ -189,8 +173,9 @@ export class CertificateOrders {
     let { order } = row;
     if (order === null) {
       const { keyPem } = await newKeyPair();
-      order = { url: await client.order(row.id, row.certificatePem, signal), keyPem };
-      await this.#patch(row.id, { order }, signal);
+      const replacedPem = isIssuedBy(edge, row) ? row.certificatePem : "";
+      order = { url: await client.order(row.id, replacedPem, signal), keyPem };
+      await this.#patch(edge, row.id, { order }, signal);
     }
     const { url, keyPem } = order;
     const certificatePem = await client.finish(url, { name: row.id, keyPem }, signal);
@@ -201,7 +186,7 @@ export class CertificateOrders {
     }
     const validity = validityOf(certificate);
     const issued = { certificatePem, keyPem, expiresAtMs: validity.notAfterMs, order: null };
-    return { ...issued, ...this.#planRenewal(row, validity) };
+    return { ...issued, authority: edge.authority, ...this.#planRenewal(row, validity) };
   }
 
   /** With a wrong clock, a new certificate seems old. The leader must not order again and again. */
@@ -215,62 +200,59 @@ export class CertificateOrders {
     return { orderAtMs: nowMs + retryMs(failures), failures, problem };
   }
 
-  /** The account is registered at the first order. */
-  async #clientFor(edge: Edge, signal: AbortSignal): Promise<AcmeClient> {
-    const account = `${edge.thumbprint} ${edge.authorityRootPem}`;
-    if (this.#client !== null && this.#clientOf === account) return this.#client;
-    const client = new AcmeClient(
-      {
-        ...{ authority: edge.authority, rootPem: edge.authorityRootPem },
-        ...{ keyPem: edge.accountKeyPem, account: edge.accountUrl },
-      },
-      this.#deps,
-    );
-    if (edge.accountUrl === "") {
-      const accountUrl = await client.register(edge.email, signal);
-      await this.#patchEdge(edge, { accountUrl }, signal);
+  #clientFor(edge: Edge, signal: AbortSignal): Promise<AcmeClient> {
+    const settings = `${edge.thumbprint} ${edge.authorityRootPem}`;
+    if (this.#client === null || this.#clientOf !== settings) {
+      this.#client = this.#newClient(edge, signal);
+      this.#clientOf = settings;
     }
-    this.#client = client;
-    this.#clientOf = account;
+    return this.#client;
+  }
+
+  /** Registers the account, unless `swarmd edge on` has done so. */
+  async #newClient(edge: Edge, signal: AbortSignal): Promise<AcmeClient> {
+    const { authority, authorityRootPem: rootPem, accountKeyPem: keyPem, accountUrl } = edge;
+    const client = new AcmeClient({ authority, rootPem, keyPem, account: accountUrl }, this.#deps);
+    if (accountUrl === "") {
+      await this.#storeAccount(edge, await client.register(edge.email, signal), signal);
+    }
     return client;
   }
 
-  async #create(id: string, signal: AbortSignal): Promise<SiteCertificate> {
+  async #createRows(names: readonly string[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
-    const row = {
-      ...{ id, certificatePem: "", keyPem: "", expiresAtMs: 0, orderAtMs: clock.nowMs() },
-      ...{ order: null, failures: 0, problem: "" },
-    };
-    await store.submit([{ op: "create", table: "certificates", row }], signal);
-    const created = store.view.table("certificates").get(id);
-    return created ?? { ...row, version: 0, createdAtMs: 0, updatedAtMs: 0 };
+    const none = { certificatePem: "", keyPem: "", expiresAtMs: 0 };
+    const untried = { orderAtMs: clock.nowMs(), order: null, failures: 0, problem: "" };
+    const changes = names
+      .filter(id => store.view.table("certificates").get(id) === undefined)
+      .map(
+        (id): Change => ({ op: "create", table: "certificates", row: { id, ...none, ...untried } }),
+      );
+    if (changes.length > 0) await store.submit(changes, signal);
   }
 
-  /** A certificate that a user has stored meanwhile stays as it is. */
-  async #patch(id: string, fields: Fields, signal: AbortSignal): Promise<void> {
+  /** Stores nothing if a user has imported a certificate or chosen another account meanwhile. */
+  async #patch(edge: Edge, id: string, fields: Fields, signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     const row = store.view.table("certificates").get(id);
-    if (row === undefined || row.imported === true) return;
-    const change = {
-      op: "patch",
-      table: "certificates",
-      id,
-      fields,
-      ifVersion: row.version,
-    } as const;
-    await store.submit([change], signal);
+    if (row === undefined || row.imported === true || !this.#isInUse(edge)) return;
+    const ifVersion = row.version;
+    await store.submit([{ op: "patch", table: "certificates", id, fields, ifVersion }], signal);
   }
 
-  /** The account of another authority stays as it is. */
-  async #patchEdge(
-    { thumbprint }: Edge,
-    fields: { readonly accountUrl: string },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { store } = this.#deps;
-    if (store.view.table("edge").get(EDGE_ID)?.thumbprint !== thumbprint) return;
-    await store.submit([{ op: "patch", table: "edge", id: EDGE_ID, fields }], signal);
+  async #storeAccount(edge: Edge, accountUrl: string, signal: AbortSignal): Promise<void> {
+    if (!this.#isInUse(edge)) return;
+    const change: Change = { op: "patch", table: "edge", id: EDGE_ID, fields: { accountUrl } };
+    await this.#deps.store.submit([change], signal);
   }
+
+  #isInUse({ thumbprint }: Edge): boolean {
+    return this.#deps.store.view.table("edge").get(EDGE_ID)?.thumbprint === thumbprint;
+  }
+}
+
+function isIssuedBy({ authority }: Edge, row: SiteCertificate): boolean {
+  return row.certificatePem !== "" && !row.imported && (row.authority ?? authority) === authority;
 }
 
 /** A number between 0 and 1. It depends on the certificate, so all leaders choose the same time. */

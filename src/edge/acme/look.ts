@@ -1,31 +1,66 @@
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { errorMessage } from "../../base/errors.ts";
-import { exchange } from "./client.ts";
+import { exchange } from "./exchange.ts";
+
+const ADDRESSES_MAX = 16;
+
+/** Where the authority asks. */
+export interface LookPlace {
+  addressesOf(name: string): Promise<readonly string[]>;
+  readonly httpPort: number;
+  readonly httpsPort: number;
+}
+
+const INTERNET: LookPlace = {
+  addressesOf: async name => (await lookup(name, { all: true })).map(({ address }) => address),
+  httpPort: 80,
+  httpsPort: 443,
+};
 
 /**
  * Asks a host name as the certificate authority will do. Returns why the edge does not answer there;
- * empty if it does.
+ * empty if it does. The authority may choose any address, and prefers IPv6. It tries another one only if
+ * it gets no connection, so a wrong answer at one address is a problem, and silence is not.
  */
 export async function lookAtName(
   name: string,
   thumbprint: string,
   signal: AbortSignal,
+  place = INTERNET,
 ): Promise<string> {
-  let address: string;
-  try {
-    ({ address } = await lookup(name));
-  } catch {
+  const addresses = (await place.addressesOf(name).catch(() => [])).slice(0, ADDRESSES_MAX);
+  if (addresses.length === 0) {
     return "the name has no address: add a DNS record that leads to the cluster's hosts";
   }
   const token = randomBytes(16).toString("base64url");
-  const url = `http://${name}/.well-known/acme-challenge/${token}`;
-  try {
-    const { text } = await exchange(url, { signal, agent: false });
-    if (text === `${token}.${thumbprint}`) return "";
-    return `the name leads to ${address}, where another program answers at port 80`;
-  } catch (error) {
-    const why = errorMessage(error);
-    return `the name leads to ${address}, where no host of this cluster answers at port 80: ${why}`;
+  const answers = await Promise.allSettled(
+    addresses.map(address => askChallenge({ name, address, token }, place, signal)),
+  );
+  const wrong = answers.findIndex(
+    answer => answer.status === "fulfilled" && answer.value !== `${token}.${thumbprint}`,
+  );
+  if (wrong >= 0) {
+    return `the name leads to ${addresses[wrong]}, where another program answers at port 80`;
   }
+  const failures = answers.flatMap(one => (one.status === "rejected" ? [one.reason] : []));
+  if (failures.length < addresses.length) return "";
+  return (
+    `the name leads to ${addresses.toSorted().join(" and ")}, ` +
+    `where no host of this cluster answers at port 80: ${errorMessage(failures[0])}`
+  );
+}
+
+/** Follows the redirect of a CDN to HTTPS. Like the authority, it accepts any certificate there. */
+async function askChallenge(
+  { name, address, token }: Readonly<Record<"name" | "address" | "token", string>>,
+  { httpPort, httpsPort }: LookPlace,
+  signal: AbortSignal,
+): Promise<string> {
+  const place = `${name}/.well-known/acme-challenge/${token}`;
+  const options = { hostname: address, headers: { Host: name }, signal };
+  const { text, headers } = await exchange(`http://${place}`, { ...options, port: httpPort });
+  if (headers.location !== `https://${place}`) return text;
+  const secure = { ...options, port: httpsPort, servername: name, rejectUnauthorized: false };
+  return (await exchange(headers.location, secure)).text;
 }

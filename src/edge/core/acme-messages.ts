@@ -11,6 +11,8 @@ export interface Directory {
   readonly newOrder: string;
   /** For questions when to renew a certificate. Empty: the authority answers none. */
   readonly renewalInfo: string;
+  /** Whether an account needs an external account binding. */
+  readonly needsBinding: boolean;
 }
 
 /** When the authority wants a certificate to be renewed (RFC 9773 section 4.2). */
@@ -38,11 +40,16 @@ function text(value: unknown): string {
   return textOf(value, TEXT_MAX);
 }
 
-export function readDirectory(json: unknown): Directory {
-  const { newNonce, newAccount, newOrder, renewalInfo } = fieldsOf(json);
+/** Null if the JSON is not a directory. */
+export function readDirectory(json: unknown): Directory | null {
+  const { newNonce, newAccount, newOrder, renewalInfo, meta } = fieldsOf(json);
+  if ([newNonce, newAccount, newOrder].some(url => text(url) === "")) return null;
   return {
-    ...{ newNonce: text(newNonce), newAccount: text(newAccount) },
-    ...{ newOrder: text(newOrder), renewalInfo: text(renewalInfo) },
+    newNonce: text(newNonce),
+    newAccount: text(newAccount),
+    newOrder: text(newOrder),
+    renewalInfo: text(renewalInfo),
+    needsBinding: fieldsOf(meta)["externalAccountRequired"] === true,
   };
 }
 

@@ -9,6 +9,8 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 /** Pauses after failed orders. Authorities allow 5 failures an hour for each name. */
 const RETRY_MS = [MINUTE_MS, 10 * MINUTE_MS, 100 * MINUTE_MS, DAY_MS] as const;
+/** Keeps the tries around a certificate's expiry within that limit. */
+const URGENT_RETRY_MS = 20 * MINUTE_MS;
 /** No pause is longer, also if the authority asks for it. */
 export const PAUSE_MAX_MS = 2 * DAY_MS;
 /** Certificates with a shorter life are renewed after half of it, others after two thirds. */
@@ -82,8 +84,12 @@ export function renewalIn(window: RenewalWindow, presentMs: number, share: numbe
   return Math.round(startMs + (endMs - startMs) * share);
 }
 
-/** The pause after so many failures in a row. The authority may have asked for a longer one. */
-export function retryMs(failures: number, askedMs = 0): number {
-  const pauseMs = RETRY_MS[Math.min(failures, RETRY_MS.length) - 1] ?? 0;
+/**
+ * The pause after so many failures in a row. The authority may have asked for a longer one. Pauses shrink
+ * towards the expiry of the present certificate, which is `leftMs` ahead, and grow again afterwards.
+ */
+export function retryMs(failures: number, askedMs = 0, leftMs = Number.POSITIVE_INFINITY): number {
+  const usualMs = RETRY_MS[Math.min(failures, RETRY_MS.length) - 1] ?? 0;
+  const pauseMs = Math.min(usualMs, Math.max(URGENT_RETRY_MS, Math.round(Math.abs(leftMs) / 4)));
   return Math.min(PAUSE_MAX_MS, Math.max(pauseMs, askedMs));
 }

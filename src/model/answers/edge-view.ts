@@ -13,6 +13,11 @@ export interface EdgeView {
   readonly traefikNote: string;
 }
 
+export interface StartedEdge extends EdgeView {
+  /** Why the authority cannot be used now; empty if it can. COMPAT(0.2): absent from release 0.2. */
+  readonly warning?: string;
+}
+
 export interface SiteView {
   readonly host: string;
   /** Empty for the whole site. */

@@ -38,6 +38,23 @@ export interface EdgeSettings {
   readonly thumbprint: string;
 }
 
+/** External account binding: what an authority such as ZeroSSL or Google gives its customers. */
+export interface AccountBinding {
+  readonly id: string;
+  /** The secret, in base64url. It is used once, and not stored. */
+  readonly key: string;
+}
+
+/** A new account at a certificate authority. */
+export interface AccountRequest {
+  /** URL of the directory. */
+  readonly authority: string;
+  readonly rootPem: string;
+  readonly keyPem: string;
+  readonly email: string;
+  readonly binding: AccountBinding | undefined;
+}
+
 /** One change of what a node of the edge serves. */
 export type EdgeChange =
   | { readonly action: "update"; readonly kind: "edge"; readonly item: EdgeSettings }

@@ -544,7 +544,7 @@ export interface Cluster extends RowMeta {
 export interface Edge extends RowMeta {
   /** URL of the directory of the certificate authority (RFC 8555 section 7.1.1). */
   readonly authority: string;
-  /** Root certificates for connections to the authority. Empty: those of Node.js. */
+  /** Root certificates for connections to the authority. Empty: the host's, and the public ones. */
   readonly authorityRootPem: string;
   readonly email: string;
   /** Placement constraints for the nodes that serve the names. None: all nodes. */
@@ -555,6 +555,8 @@ export interface Edge extends RowMeta {
   readonly thumbprint: string;
   /** Empty until the authority has registered the account. */
   readonly accountUrl: string;
+  /** The id of the external account binding with which it was registered. */
+  readonly bindingId?: string;
 }
 
 /** The certificate of a host name, or of all names below one (`*.example.com`), which is the id. */
@@ -562,6 +564,8 @@ export interface SiteCertificate extends RowMeta {
   /** The certificate and its chain. Empty: there is none yet. */
   readonly certificatePem: string;
   readonly keyPem: string;
+  /** URL of the authority that issued it. COMPAT(0.2): absent if release 0.2 ordered it. */
+  readonly authority?: string;
   /** Whether a user has given the certificate. swarmd never renews it. */
   readonly imported?: true;
   /** When the certificate ends. 0: there is none. */

@@ -1,4 +1,6 @@
+import { rootCertificates } from "node:tls";
 import t from "tap";
+import { SwarmError } from "../../../src/base/errors.ts";
 import type { EdgeView } from "../../../src/model/answers/edge-view.ts";
 import { newAccessRoot, signServer } from "../../../src/pki/access.ts";
 import { aSpec, create, never, refusal, refused, update } from "../../support/control-calls.ts";
@@ -71,7 +73,7 @@ t.test("settings that are not given stay", async t => {
 t.test("wrong settings and certificates are refused", async t => {
   const rig = await rigWithEdge();
   const wrong = { ...SETTINGS, authority: "ca.example" };
-  t.match(await refusal(rig, "edge.on", wrong), /'ca.example' is no https URL/);
+  t.match(await refusal(rig, "edge.on", wrong), /'ca.example' is not the https URL/);
   const certificate = { name: "shop.example.com", certificatePem: "x", keyPem: "x" };
   t.match(await refusal(rig, "edge.import", certificate), /the certificate cannot be read/);
   t.match(
@@ -117,4 +119,58 @@ t.test("another authority is soon asked for what the last one refused", async t 
   await rig.client.call("edge.on", { authority: "https://other.example/dir" }, never);
   t.equal(present()?.order, null);
   t.ok((present()?.orderAtMs ?? 0) < rig.store.clock.nowMs() + 60_000);
+});
+
+t.test("certificates that browsers do not trust are replaced with their authority", async t => {
+  const rig = await rigWithEdge();
+  const nowMs = rig.store.clock.nowMs();
+  const root = await newAccessRoot({ nowMs, rng: testRng });
+  const { certPem } = signServer({ names: [], nowMs, expiresAtMs: nowMs + DAY_MS }, root, testRng);
+  const issued = { keyPem: "KEY", expiresAtMs: 9e15, orderAtMs: 9e15 };
+  const calm = { ...issued, order: null, failures: 0, problem: "" };
+  const real = "https://real.example/dir";
+  for (const row of [
+    { id: "staging", certificatePem: certPem + root.certPem, authority: SETTINGS.authority },
+    { id: "of-0.2", certificatePem: certPem + root.certPem },
+    { id: "public", certificatePem: certPem + rootCertificates[0], authority: SETTINGS.authority },
+    { id: "real", certificatePem: certPem + root.certPem, authority: real },
+    { id: "imported", certificatePem: certPem + root.certPem, imported: true as const },
+  ]) {
+    rig.store.put({ op: "create", table: "certificates", row: { ...calm, ...row } });
+  }
+  await rig.client.call("edge.off", {}, never);
+  await rig.client.call("edge.on", { authority: real }, never);
+  const soon = [...rig.store.view.table("certificates").all()].filter(row => row.orderAtMs < 9e15);
+  t.same(soon.map(({ id }) => id).sort(), ["of-0.2", "staging"]);
+});
+
+t.test("the account is registered while the user waits", async t => {
+  let answer: Error | null = new SwarmError("failed_precondition", "the binding is unknown");
+  let registrations = 0;
+  const rig = controlRig({
+    openAccount: async () => {
+      registrations += 1;
+      if (answer !== null) throw answer;
+      return "https://ca.example/accounts/7";
+    },
+  });
+  const row = () => rig.store.view.table("edge").get("@edge");
+  const bound = { ...SETTINGS, binding: { id: "id1", key: "c2VjcmV0" } };
+  t.match(await refusal(rig, "edge.on", bound), "the binding is unknown");
+  answer = Object.assign(new Error("self-signed"), { code: "DEPTH_ZERO_SELF_SIGNED_CERT" });
+  t.match(await refusal(rig, "edge.on", bound), "self-signed; --ca-root names");
+  t.equal(row(), undefined, "nothing has changed");
+  t.match(await rig.client.call("edge.on", SETTINGS, never), {
+    isOn: true,
+    warning: /self-signed/,
+  });
+  const wrong = { binding: { id: "id1", key: "two\nlines" } };
+  t.match(await refusal(rig, "edge.on", wrong), "must be one line of base64");
+
+  [answer, registrations] = [null, 0];
+  await rig.client.call("edge.on", bound, never);
+  await rig.client.call("edge.on", bound, never);
+  t.equal(registrations, 1, "a binding may be valid only once");
+  t.match(row(), { accountUrl: "https://ca.example/accounts/7", bindingId: "id1" });
+  t.notMatch(JSON.stringify(row()), bound.binding.key, "the secret is not stored");
 });

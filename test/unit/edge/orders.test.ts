@@ -95,3 +95,23 @@ t.test("renewals and repetitions", async t => {
   t.equal(retryMs(1, 3_600_000), 3_600_000, "the authority asks for an hour");
   t.equal(retryMs(1, 1e12), 2 * DAY_MS);
 });
+
+t.test("a short certificate does not expire during a pause", async t => {
+  const HOUR_MS = DAY_MS / 24;
+  // It lives for a day, and its authority is away from hour 12 on.
+  const tries = [12 * HOUR_MS];
+  for (let atMs = 12 * HOUR_MS; atMs < 30 * DAY_MS; tries.push(atMs)) {
+    atMs += retryMs(tries.length, 0, DAY_MS - atMs);
+  }
+  for (let backMs = 13 * HOUR_MS; backMs <= 23 * HOUR_MS; backMs += HOUR_MS) {
+    t.ok(
+      tries.some(atMs => atMs >= backMs && atMs < DAY_MS),
+      `it is back at ${backMs}`,
+    );
+  }
+  t.ok(
+    tries.slice(5).every((atMs, i) => atMs - (tries[i] ?? 0) > HOUR_MS),
+    "5 in an hour",
+  );
+  t.equal((tries.at(-1) ?? 0) - (tries.at(-2) ?? 0), DAY_MS, "a lost name is tried daily");
+});

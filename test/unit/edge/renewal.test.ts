@@ -8,7 +8,7 @@ import { renewalIn } from "../../../src/edge/core/orders.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
 import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { realClock } from "../../../src/system/real.ts";
-import { FakeAuthority } from "../../support/edge/fake-authority.ts";
+import { StrictAuthority } from "../../support/edge/strict-authority.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aService, createService } from "../../support/rows.ts";
@@ -72,7 +72,7 @@ t.test("the time of a renewal", async t => {
 });
 
 t.test("a certificate is renewed when its authority wants it, and once", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   const nowMs = realClock.nowMs();
   const later = [nowMs + 5 * HOUR_MS, nowMs + 6 * HOUR_MS] as const;
   // The first certificate has to be replaced at once, for example because it will be revoked.
@@ -99,8 +99,8 @@ t.test("a certificate is renewed when its authority wants it, and once", async t
 });
 
 t.test("an authority may not know the certificate that is replaced", async t => {
-  const authority = await FakeAuthority.start(t);
-  authority.refusal = "urn:ietf:params:acme:error:alreadyReplaced";
+  const authority = await StrictAuthority.start(t);
+  authority.refusal = "alreadyReplaced";
   const nowMs = realClock.nowMs();
   authority.window = issued => [nowMs - 2 * HOUR_MS, nowMs + (issued > 1 ? 9_000 : -1) * HOUR_MS];
   const store = await storeWith(authority.directory);
@@ -113,7 +113,7 @@ t.test("an authority may not know the certificate that is replaced", async t => 
 });
 
 t.test("a certificate that a user stores during an order stays", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   const store = await storeWith(authority.directory);
   const imported = { imported: true, certificatePem: "OWN", keyPem: "OWN", order: null } as const;
   authority.trouble = path => {
@@ -137,7 +137,7 @@ t.test("a certificate that a user stores during an order stays", async t => {
 });
 
 t.test("an order goes on after the authority was out of order", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   authority.trouble = path => (path === "/cert" ? { status: 503 } : null);
   const store = await storeWith(authority.directory);
   const row = () => store.view.table("certificates").get(HOST);
@@ -150,7 +150,7 @@ t.test("an order goes on after the authority was out of order", async t => {
 });
 
 t.test("a user can order for a name that the leader does not reach", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   const store = await storeWith(authority.directory);
   const row = () => store.view.table("certificates").get(HOST);
   const fields = { orderAtMs: 0 };
@@ -165,7 +165,7 @@ t.test("a user can order for a name that the leader does not reach", async t => 
 });
 
 t.test("a certificate for another key does not replace the present one", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   authority.otherKey = newKeyPairSync().publicKey;
   const store = await storeWith(authority.directory);
   const row = () => store.view.table("certificates").get(HOST);
@@ -174,7 +174,7 @@ t.test("a certificate for another key does not replace the present one", async t
 });
 
 t.test("an authority that has lost its accounts gets a new one", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   const type = "urn:ietf:params:acme:error:accountDoesNotExist";
   authority.trouble = path => (path === "/order" ? { status: 400, body: { type } } : null);
   const store = await storeWith(authority.directory);
@@ -187,7 +187,7 @@ t.test("an authority that has lost its accounts gets a new one", async t => {
 });
 
 t.test("a leader whose clock is years ahead does not order without end", async t => {
-  const authority = await FakeAuthority.start(t);
+  const authority = await StrictAuthority.start(t);
   const store = await storeWith(authority.directory);
   const row = () => store.view.table("certificates").get(HOST);
   await runUntil(store, () => row()?.failures === 1, "the clock is noticed", {
@@ -196,4 +196,49 @@ t.test("a leader whose clock is years ahead does not order without end", async t
   t.equal(authority.issued, 1);
   t.match(row(), { problem: /the leader's clock shows/, certificatePem: /BEGIN/ });
   await runUntil(store, () => row()?.failures === 0, "a leader with the right time goes on");
+});
+
+function addNames(store: MemoryStore, count: number): void {
+  for (let i = 0; i < count; i += 1) {
+    const spec = { Name: `s${i}`, Labels: { "swarmd.host": `s${i}.example.com` } };
+    store.put(...createService(aService({ id: `s${i}`, spec })));
+  }
+}
+
+t.test("orders at the same time register one account", async t => {
+  const authority = await StrictAuthority.start(t);
+  const store = await storeWith(authority.directory);
+  addNames(store, 9);
+  await runUntil(store, () => authority.issued === 10, "all are issued");
+  t.equal(authority.count("/account"), 1);
+});
+
+t.test("names that do not point to the cluster share their writes", async t => {
+  const authority = await StrictAuthority.start(t);
+  const store = await storeWith(authority.directory);
+  addNames(store, 319);
+  let writes = 0;
+  store.onCommit(() => {
+    writes += 1;
+  });
+  const rows = () => [...store.view.table("certificates").all()];
+  const isDone = () => rows().filter(({ problem }) => problem !== "").length === 320;
+  await runUntil(store, isDone, "all names have their reason", { problem: "no address" });
+  t.equal(writes, 20, "32 names are created and postponed at a time");
+});
+
+t.test("a certificate of an authority that was replaced during its order is dropped", async t => {
+  const [staging, real] = [await StrictAuthority.start(t), await StrictAuthority.start(t)];
+  const store = await storeWith(staging.directory);
+  const { pem: accountKeyPem, thumbprint } = await AccountKey.create();
+  staging.trouble = path => {
+    if (path !== "/cert") return null;
+    const fields = { authority: real.directory, accountKeyPem, thumbprint, accountUrl: "" };
+    store.put({ op: "patch", table: "edge", id: EDGE_ID, fields });
+    store.put({ op: "patch", table: "certificates", id: HOST, fields: { order: null } });
+    return null;
+  };
+  const row = () => store.view.table("certificates").get(HOST);
+  await runUntil(store, () => Boolean(row()?.certificatePem), "a certificate is stored");
+  t.equal(row()?.authority, real.directory);
 });

@@ -1,0 +1,164 @@
+import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { AccountKey } from "../../edge/acme/account.ts";
+import { PublicTrust } from "../../edge/acme/public-trust.ts";
+import { lacksRoot } from "../../edge/acme/session.ts";
+import { parseConstraints } from "../../model/service/constraint.ts";
+import type { Change } from "../../model/state/change.ts";
+import { type AccountBinding, EDGE_ID } from "../../model/state/edge.ts";
+import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
+import type { OperationContext } from "../context.ts";
+import { checkEdgePorts } from "../core/host-names.ts";
+import { edgeView } from "../core/sites.ts";
+import type { OperationArgs, OperationResult } from "../operations.ts";
+import { HOST_NAMES_LOCK, readCertificate } from "./edge.ts";
+
+/** Held while the authority is asked, for which no deployment should wait. */
+const SETTINGS_LOCK = "edge settings";
+const ROOT_BYTES_MAX = 64 * 1024;
+/** The hosts need this time until they answer the challenges of another account. */
+const NEW_ACCOUNT_MS = 15_000;
+
+type Settings = Pick<Edge, "authority" | "authorityRootPem" | "email" | "constraints">;
+type Account = Pick<Edge, "accountKeyPem" | "thumbprint" | "accountUrl" | "bindingId">;
+
+/** Let's Encrypt. */
+const DEFAULTS: Settings = {
+  authority: "https://acme-v02.api.letsencrypt.org/directory",
+  authorityRootPem: "",
+  email: "",
+  constraints: [],
+};
+
+/**
+ * Switches the edge on, or changes the given settings. Another authority or binding gets another
+ * account. Settings of the account are tried at once, and nothing changes if the authority refuses them.
+ */
+export function startEdge(
+  ctx: OperationContext,
+  { binding, ...given }: OperationArgs<"edge.on">,
+): Promise<OperationResult<"edge.on">> {
+  return ctx.exclusive([SETTINGS_LOCK], async () => {
+    const present = ctx.view.table("edge").get(EDGE_ID);
+    const { authority, authorityRootPem, email, constraints } = {
+      ...(present ?? DEFAULTS),
+      ...given,
+    };
+    const settings = { authority, authorityRootPem, email, constraints };
+    checkSettings(settings, binding);
+    // Also before the registration, because Google accepts a binding only once.
+    if (present === undefined) checkEdgePorts(ctx.view);
+    const isKept =
+      present?.authority === authority &&
+      (binding === undefined || binding.id === present.bindingId);
+    const account = isKept ? accountOf(present) : await newAccount(binding);
+    const isTried = binding !== undefined || Object.keys(given).some(key => key !== "constraints");
+    const { accountUrl, warning } =
+      isTried && account.accountUrl === ""
+        ? await register(ctx, settings, account, binding)
+        : { accountUrl: account.accountUrl, warning: "" };
+    const fields = { ...settings, ...account, accountUrl };
+    await ctx.exclusive([HOST_NAMES_LOCK, "ports"], async () => {
+      if (present === undefined) checkEdgePorts(ctx.view);
+      const change: Change =
+        present === undefined
+          ? { op: "create", table: "edge", row: { id: EDGE_ID, ...fields } }
+          : { op: "patch", table: "edge", id: EDGE_ID, fields };
+      const isSame =
+        isKept &&
+        present.authorityRootPem === authorityRootPem &&
+        present.accountUrl === accountUrl;
+      await ctx.submit([change, ...(isSame ? [] : newOrders(ctx, present, authority))]);
+    });
+    return { ...edgeView(ctx.view, ctx.nowMs), warning };
+  });
+}
+
+/**
+ * The names and their certificates stay. The next `on` begins with the default settings and a new
+ * account.
+ */
+export async function stopEdge(ctx: OperationContext): Promise<OperationResult<"edge.off">> {
+  await ctx.exclusive([SETTINGS_LOCK], () =>
+    ctx.exclusive([HOST_NAMES_LOCK], () =>
+      ctx.submit([{ op: "delete", table: "edge", id: EDGE_ID }]),
+    ),
+  );
+  return edgeView(ctx.view, ctx.nowMs);
+}
+
+function checkSettings(
+  { authority, authorityRootPem, constraints }: Settings,
+  binding: AccountBinding | undefined,
+): void {
+  if (!URL.canParse(authority) || new URL(authority).protocol !== "https:") {
+    throw invalid(`'${authority}' is not the https URL of an ACME directory`);
+  }
+  if (authorityRootPem.length > ROOT_BYTES_MAX) {
+    throw invalid(`the authority's root is over ${ROOT_BYTES_MAX} bytes`);
+  }
+  if (authorityRootPem !== "") readCertificate(authorityRootPem, "the authority's root");
+  parseConstraints(constraints);
+  if (binding === undefined) return;
+  if (!/^[!-~]{1,1024}$/.test(binding.id)) {
+    throw invalid("the key ID of the external account binding is missing or invalid");
+  }
+  if (!/^[\w+/-]{1,1024}={0,2}$/.test(binding.key)) {
+    throw invalid("the HMAC key of the external account binding must be one line of base64");
+  }
+}
+
+function invalid(message: string): SwarmError {
+  return new SwarmError("invalid_argument", message);
+}
+
+function accountOf({ accountKeyPem, thumbprint, accountUrl, bindingId = "" }: Edge): Account {
+  return { accountKeyPem, thumbprint, accountUrl, bindingId };
+}
+
+async function newAccount(binding: AccountBinding | undefined): Promise<Account> {
+  const { pem, thumbprint } = await AccountKey.create();
+  return { accountKeyPem: pem, thumbprint, accountUrl: "", bindingId: binding?.id ?? "" };
+}
+
+/** If the authority does not answer, the first order registers. It cannot do so with a binding. */
+async function register(
+  ctx: OperationContext,
+  { authority, authorityRootPem: rootPem, email }: Settings,
+  { accountKeyPem: keyPem }: Account,
+  binding: AccountBinding | undefined,
+): Promise<{ readonly accountUrl: string; readonly warning: string }> {
+  try {
+    const request = { authority, rootPem, keyPem, email, binding };
+    return { accountUrl: await ctx.openAccount(request, ctx.signal), warning: "" };
+  } catch (error) {
+    if (ctx.signal.aborted || isSwarmError(error, "failed_precondition")) throw error;
+    const advice = lacksRoot(error) ? "; --ca-root names its root certificate" : "";
+    const warning = `the leader cannot use ${authority}: ${errorMessage(error)}${advice}`;
+    if (binding !== undefined) throw new SwarmError("failed_precondition", warning);
+    return { accountUrl: "", warning };
+  }
+}
+
+/**
+ * Orders that have failed or are under way begin again. Certificates of another authority are replaced
+ * unless browsers trust them, so a trial with a staging authority takes no working site down.
+ */
+function newOrders(
+  { view, nowMs }: OperationContext,
+  present: Edge | undefined,
+  authority: string,
+): readonly Change[] {
+  let trust: PublicTrust | undefined;
+  const isUntrusted = (row: SiteCertificate): boolean => {
+    if (row.certificatePem === "" || (row.authority ?? present?.authority) === authority)
+      return false;
+    trust ??= new PublicTrust();
+    return !trust.has(row.certificatePem);
+  };
+  return [...view.table("certificates").all()]
+    .filter(row => !row.imported && (row.failures > 0 || row.order !== null || isUntrusted(row)))
+    .map(({ id, authority: issuer = present?.authority ?? "" }): Change => {
+      const fields = { authority: issuer, order: null, orderAtMs: nowMs + NEW_ACCOUNT_MS };
+      return { op: "patch", table: "certificates", id, fields };
+    });
+}
