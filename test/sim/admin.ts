@@ -1,5 +1,6 @@
 import { RngIdSource } from "../../src/base/ids.ts";
 import { WITH_LABEL } from "../../src/model/service/options/companion.ts";
+import { CANARY_LABEL } from "../../src/model/service/options/update-canary.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import type {
   Labels,
@@ -20,6 +21,9 @@ const FIXED_PORTS = [8080, 8081] as const;
 const COMPANIONS = 0.3;
 const AFTER_SHARE = 0.4;
 const OPTIONAL_SHARE = 0.8;
+/** The shares of specs that try one task first, and of changes of those that only scale. */
+const CANARY_SHARE = 0.4;
+const SCALING_SHARE = 0.6;
 const NS_PER_S = 1_000_000_000;
 /** Each third service is stateful. */
 const STATEFUL_EACH = 3;
@@ -33,6 +37,7 @@ export class Admin {
   readonly #chance: Chance;
   readonly #companions: Chance;
   readonly #orders: Chance;
+  readonly #canaries: Chance;
   /** Stateful services with an even or an odd number have local volumes. */
   readonly #localParity: number;
   readonly #ids: RngIdSource;
@@ -44,6 +49,7 @@ export class Admin {
     this.#chance = cluster.chance("admin");
     this.#companions = cluster.chance("companions");
     this.#orders = cluster.chance("orders");
+    this.#canaries = cluster.chance("canaries");
     this.#localParity = cluster.chance("volumes").int(0, 1);
     this.#ids = new RngIdSource(this.#chance.rng);
   }
@@ -83,7 +89,10 @@ export class Admin {
       return this.#create(manager, this.#spec(`service-${this.#names}`));
     }
     const service = this.#chance.pick(services);
-    if (this.#chance.is(0.25)) {
+    if (readService(service.spec).updateCanaryMs > 0 && this.#canaries.is(SCALING_SHARE)) {
+      const Mode = { Replicated: { Replicas: this.#canaries.int(1, MAX_REPLICAS) } };
+      await this.#update(manager, service, { ...service.spec, Mode });
+    } else if (this.#chance.is(0.25)) {
       await manager.control.call("service.remove", { ref: service.id }, never());
     } else await this.#update(manager, service, this.#spec(service.spec.Name ?? ""));
   }
@@ -138,9 +147,12 @@ export class Admin {
 
   #spec(Name: string): ServiceSpec {
     const spec = this.#specOf(Name, this.#chance);
+    const hasCanary = this.#canaries.is(CANARY_SHARE);
+    const canary = hasCanary ? { [CANARY_LABEL]: "20s" } : {};
     return {
       ...spec,
-      Labels: { ...spec.Labels, ...this.#after(Name) },
+      Labels: { ...spec.Labels, ...this.#after(Name), ...canary },
+      ...(hasCanary && { UpdateConfig: { ...spec.UpdateConfig, FailureAction: "pause" } }),
       EndpointSpec: { Mode: "vip", Ports: this.#ports() },
     };
   }

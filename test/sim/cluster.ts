@@ -38,6 +38,7 @@ const STREAMS = {
   companions: 18,
   orders: 19,
   volumes: 20,
+  canaries: 21,
 } as const;
 
 export interface ClusterOptions {

@@ -2,6 +2,7 @@ import { errorMessage, isSwarmError } from "../../src/base/errors.ts";
 import type { RowEvent } from "../../src/model/state/change.ts";
 import type { StartMode } from "../../src/raft/driver/options.ts";
 import type { PeerInfo } from "../../src/raft/ports.ts";
+import { spreadTooEarly } from "./canary.ts";
 import type { Chance } from "./chance.ts";
 import type { Copies } from "./copies.ts";
 import { type CrashKind, SimDisk } from "./disk.ts";
@@ -148,6 +149,8 @@ export class ManagerHost {
         for (const { table, after } of events) if (table === "services") deps.witness.runs(after);
         const early = startedTooEarly(view, events);
         if (early !== "") deps.witness.fail("order-of-services", `at ${index} ${early}`);
+        const spread = spreadTooEarly(view, events);
+        if (spread !== "") deps.witness.fail("canary-holds", `at ${index} ${spread}`);
         const copies = this.#deps.copies.check(view, commit);
         if (copies !== "") deps.witness.fail("one-copy-a-slot", `at ${index} ${copies}`);
         const hasty = manager.dispatcher === null ? "" : manager.silences.hasty(events);

@@ -47,9 +47,10 @@ export function rolloutOf(
   const wanted = tasks.filter(({ desired }) => isWanted(desired as DesiredState));
   const slots = groupBy(wanted, ({ slot, nodeId }) => (slot > 0 ? `${slot}` : nodeId));
   // The tasks that the update has created.
-  const news = [...slots.values()].flatMap(
-    slot => slot.find(({ createdAtMs }) => createdAtMs >= update.startedAtMs) ?? [],
-  );
+  const { startedAtMs, firstVersion = 0 } = update;
+  const isNew = (task: FeedTask): boolean =>
+    task.createdAtMs >= startedAtMs && task.specVersion >= firstVersion;
+  const news = [...slots.values()].flatMap(slot => slot.find(isNew) ?? []);
   const running = news.filter(({ state }) => state === "running");
   const left = slots.size - news.length;
   return {

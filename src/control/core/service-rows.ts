@@ -1,11 +1,17 @@
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { PortConfig, ServiceSpec } from "../../model/service/service-spec.ts";
-import { changesOldNetworks, sameSpec, sameTasks } from "../../model/service/spec-equality.ts";
+import {
+  changesOldNetworks,
+  samePlacement,
+  sameService,
+  sameSpec,
+  sameTasks,
+} from "../../model/service/spec-equality.ts";
 import { nextStartWait } from "../../model/service/start-order.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service, UpdateStatus } from "../../model/state/rows.ts";
-import { specRowId } from "../../model/state/rows.ts";
+import { firstVersionOfUpdate, specRowId } from "../../model/state/rows.ts";
 import { isScheduled, nextScheduleState } from "../../model/state/schedule-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { outcomeOfJob } from "../../orchestrator/core/jobs.ts";
@@ -126,6 +132,24 @@ function repeatsJob(service: Service, spec: ServiceSpec, { view, nowMs }: Moment
   return !isSame || outcomeOfJob(view, service, nowMs) === "failed";
 }
 
+/**
+ * The status of the update that goes on after a change to `spec`. Null if the change starts a new
+ * update, which also resumes a paused one. A trial survives every change that keeps the tasks, and a
+ * pause survives scaling.
+ */
+export function statusAfter(service: Service, spec: ServiceSpec): UpdateStatus | null {
+  const { updateStatus: status, spec: present } = service;
+  if (status === null || !sameTasks(present, spec) || !samePlacement(present, spec)) return null;
+  const { replicas } = readService(spec);
+  const isScaling =
+    replicas !== readService(present).replicas &&
+    sameService(present, { ...spec, Mode: present.Mode ?? {} });
+  // Without replicas there is no version left to protect.
+  const staysPaused = status.state === "paused" && isScaling && replicas > 0;
+  if (status.isOnTrial !== true && !staysPaused) return null;
+  return { ...status, firstVersion: firstVersionOfUpdate(service) };
+}
+
 /** Stores a new spec version. A rollback swaps the present spec and the previous one. */
 export function updateServiceChanges(
   service: Service,
@@ -153,7 +177,7 @@ export function updateServiceChanges(
         specVersion,
         ...(by && { author: { specVersion, by, atMs: nowMs } }),
         ...previous,
-        updateStatus: update.updateStatus,
+        updateStatus: update.updateStatus ?? statusAfter(service, update.spec),
         ...nextEndpoint(service, update.spec),
         ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),
         ...(schedule === null && !isScheduled(service) ? {} : { schedule }),

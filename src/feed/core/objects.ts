@@ -9,7 +9,13 @@ import type {
   TaskStatus,
   UpdateStatus,
 } from "../../model/state/rows.ts";
-import { authorOf, hostnameOf, isEncrypted, taskError } from "../../model/state/rows.ts";
+import {
+  authorOf,
+  firstVersionOfUpdate,
+  hostnameOf,
+  isEncrypted,
+  taskError,
+} from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { fixedReplicas } from "../../model/state/task-counts.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -73,6 +79,8 @@ export interface FeedUpdate {
   readonly message: string;
   readonly startedAtMs: number;
   readonly completedAtMs: number;
+  /** The update creates tasks of this spec version and later ones. COMPAT(0.2): absent there. */
+  readonly firstVersion?: number;
 }
 
 export interface FeedTask {
@@ -166,7 +174,7 @@ export function feedService(service: Service): FeedService | null {
     specVersion: service.specVersion,
     ...(author === null ? {} : { changed: { by: author.by, atMs: author.atMs } }),
     updatedAtMs: service.updatedAtMs,
-    update: updateStatus === null ? null : feedUpdate(updateStatus),
+    update: updateStatus === null ? null : feedUpdate(service, updateStatus),
     waits: service.startWait?.reason ?? "",
   };
 }
@@ -178,8 +186,13 @@ function servedAt({ spec, endpoint }: Service): readonly string[] {
   return routes.map(routeKey);
 }
 
-function feedUpdate({ state, message, startedAtMs, completedAtMs }: UpdateStatus): FeedUpdate {
-  return { state, message, startedAtMs, completedAtMs };
+function feedUpdate(
+  service: Service,
+  { state, message, startedAtMs, completedAtMs }: UpdateStatus,
+): FeedUpdate {
+  // While a later update waits for other services, the status is that of the running spec.
+  const firstVersion = Math.min(firstVersionOfUpdate(service), service.startWait?.runs || Infinity);
+  return { state, message, startedAtMs, completedAtMs, firstVersion };
 }
 
 export function feedTask(task: Task): FeedTask {

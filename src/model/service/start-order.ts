@@ -150,5 +150,5 @@ export function waitingUpdate({ startWait }: Service): UpdateStatus | null {
 
 /** Whether the task must not start yet, because its service waits for another one. */
 export function isHeldBack({ startWait }: Service, { specVersion }: Task): boolean {
-  return (startWait ?? null) !== null && specVersion !== startWait?.runs;
+  return specVersion > (startWait?.runs ?? specVersion);
 }

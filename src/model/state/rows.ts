@@ -180,6 +180,15 @@ export interface UpdateStatus {
   /** 0 while the update is running. */
   readonly completedAtMs: number;
   readonly message: string;
+  /** Read it with `firstVersionOfUpdate`. Present if the spec has changed and the update went on. */
+  readonly firstVersion?: number;
+  /** The other tasks wait for the first new one (`swarmd.update.canary`). */
+  readonly isOnTrial?: true;
+}
+
+/** The spec version with which the present update began. Later ones have the same tasks. */
+export function firstVersionOfUpdate({ updateStatus, specVersion }: Service): number {
+  return Math.min(updateStatus?.firstVersion ?? specVersion, specVersion);
 }
 
 export interface VirtualIp {

@@ -11,6 +11,7 @@ import type { Service, Task } from "../../model/state/rows.ts";
 import { isScheduled } from "../../model/state/schedule-state.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { endEarlier } from "./jobs.ts";
 import { placeOf } from "./main-task.ts";
@@ -47,6 +48,7 @@ function planCompanions(view: StateView, key: string, ctx: PlanContext): Plan {
   const running = withRunningSpec(view, service);
   const draft = new ServiceDraft(view, running, ctx);
   endEarlier(draft);
+  holdBackUnproven(draft);
   planPairs(draft, main);
   // After an automatic rollback, plan the tasks for the old spec at once.
   if (draft.service.specVersion !== running.specVersion) planPairs(draft, main);

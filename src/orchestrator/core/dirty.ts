@@ -15,37 +15,38 @@ type Difference = "none" | "placement" | "task";
  */
 export class DirtyCheck {
   readonly #view: StateView;
-  readonly #service: Service;
+  readonly service: Service;
   readonly #differences = new Map<number, Difference>();
 
   constructor(view: StateView, service: Service) {
     this.#view = view;
-    this.#service = service;
-  }
-
-  get specVersion(): number {
-    return this.#service.specVersion;
+    this.service = service;
   }
 
   isDirty(task: Task): boolean {
-    if (task.specVersion === this.#service.specVersion) return false;
+    if (task.specVersion === this.service.specVersion) return false;
     const difference = this.#differenceOf(task);
     if (difference === "placement") return !this.#fits(task);
     return difference === "task";
+  }
+
+  /** Whether the task's spec has the containers and the placement of the present one. */
+  isSame(task: Task): boolean {
+    return this.#differenceOf(task) === "none";
   }
 
   #differenceOf(task: Task): Difference {
     const known = this.#differences.get(task.specVersion);
     if (known !== undefined) return known;
     const old = specOfTask(this.#view, task);
-    const difference = old === undefined ? "task" : compareSpecs(old.spec, this.#service.spec);
+    const difference = old === undefined ? "task" : compareSpecs(old.spec, this.service.spec);
     this.#differences.set(task.specVersion, difference);
     return difference;
   }
 
   #fits(task: Task): boolean {
     const node = nodeOf(this.#view, task.nodeId);
-    return node !== undefined && readService(this.#service.spec).placement.meets(node);
+    return node !== undefined && readService(this.service.spec).placement.meets(node);
   }
 }
 

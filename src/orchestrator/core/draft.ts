@@ -12,6 +12,7 @@ import {
   isWanted,
 } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import type { HeldVersions } from "./held-versions.ts";
 import { besideMain } from "./main-task.ts";
 import { isEnding, mayRun } from "./nodes.ts";
 
@@ -35,6 +36,7 @@ export interface Slot {
 export type VolumeFields = Omit<SlotVolume, "version" | "createdAtMs" | "updatedAtMs">;
 
 export interface NewTask {
+  readonly specVersion: number;
   readonly slot: number;
   readonly nodeId: string;
   readonly mainTaskId?: string;
@@ -86,6 +88,8 @@ export class ServiceDraft {
   readonly kind: SlotKind;
   /** Whether tasks take over the identity of their slot. Then only one of them may run. */
   readonly isStateful: boolean;
+  /** Null if all new tasks get the present spec. */
+  held: HeldVersions | null = null;
   readonly #ctx: PlanContext;
   readonly #before: Service;
   /** New and changed tasks, in the order of their first change. */
@@ -130,6 +134,12 @@ export class ServiceDraft {
 
   get service(): Service {
     return this.#service;
+  }
+
+  /** A stored version of the spec, or the present one. */
+  specOf(specVersion: number): ServiceSpec {
+    const { id, spec } = this.#service;
+    return this.view.table("serviceSpecs").get(specRowId(id, specVersion))?.spec ?? spec;
   }
 
   /** All slots with tasks, by slot number or node id. Tasks that will be removed do not count. */
@@ -188,7 +198,7 @@ export class ServiceDraft {
   }
 
   create(task: NewTask): Task {
-    const { id: serviceId, spec, specVersion, jobIteration } = this.#service;
+    const { id: serviceId, spec, jobIteration } = this.#service;
     const first: Task = {
       id: this.#ctx.ids.newId(),
       version: 0,
@@ -196,7 +206,6 @@ export class ServiceDraft {
       updatedAtMs: this.nowMs,
       serviceId,
       serviceName: spec.Name ?? "",
-      specVersion,
       ...task,
       status: {
         state: "new",
@@ -229,6 +238,7 @@ export class ServiceDraft {
     const specVersion = this.#service.specVersion + 1;
     const serviceId = this.#service.id;
     this.setService({ ...fields, spec, specVersion });
+    this.held = null;
     this.#specRows.push({
       op: "create",
       table: "serviceSpecs",

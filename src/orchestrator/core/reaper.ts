@@ -11,7 +11,8 @@ import { countedFailures } from "../../scheduler/core/failures.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { groupBySlot, type Slot, slotKindOf } from "./draft.ts";
 import { nodeOf } from "./nodes.ts";
-import { evidenceOf, isUpdating } from "./update.ts";
+import { isUpdating } from "./update.ts";
+import { evidenceOf } from "./update-progress.ts";
 
 /**
  * Deletes rows that are no longer needed: removed tasks after their end, old tasks beyond the

@@ -81,8 +81,16 @@ interface NewInSlot {
   readonly slot: number;
   readonly nodeId: string;
   readonly mainTaskId?: string;
+  /** Absent: the version for the successor of the slot's newest task. */
+  readonly specVersion?: number;
   readonly fastFailures?: number;
   readonly hostLosses?: number;
+}
+
+/** The spec version for the successor of a task, or for a new slot. */
+function versionAfter(draft: ServiceDraft, task: Task | undefined, slot: NewInSlot): number {
+  const nodeId = slot.nodeId || homeOf(draft, slot.slot);
+  return (draft.held?.after(task, nodeId) ?? draft.service).specVersion;
 }
 
 /**
@@ -95,14 +103,17 @@ export function createInSlot(
   startAfterMs: number,
   run: RunState,
 ): void {
-  const waits = startAfterMs > draft.nowMs || !isVacant(draft, slotKey(slot, draft.kind));
+  const key = slotKey(slot, draft.kind);
+  const waits = startAfterMs > draft.nowMs || !isVacant(draft, key);
+  const specVersion = slot.specVersion ?? versionAfter(draft, draft.slot(key)?.tasks.at(-1), slot);
   const { fastFailures = 0, hostLosses: losses = 0, mainTaskId } = slot;
   const nodeId = slot.nodeId || homeOf(draft, slot.slot);
   const task = draft.create({
+    specVersion,
     slot: slot.slot,
     nodeId,
     ...(mainTaskId === undefined ? {} : { mainTaskId }),
-    ...volumesOfNext(draft, slot.slot, nodeId),
+    ...volumesOfNext(draft, slot.slot, nodeId, draft.specOf(specVersion)),
     ...(fastFailures > 0 ? { fastFailures } : {}),
     ...(losses > 0 ? { hostLosses: losses } : {}),
     desiredState: waits ? "ready" : run,
@@ -177,9 +188,23 @@ function isPaused(draft: ServiceDraft, key: string, task: Task): boolean {
   return true;
 }
 
-/** Lost hosts in a row before the next task. A new spec version starts at 0. */
-function lossesBefore(draft: ServiceDraft, task: Task): number {
-  return task.specVersion === draft.service.specVersion ? hostLosses(draft.view, task) : 0;
+/** The successor of a task. A new spec version has no failures and lost hosts before it. */
+function successorOf(draft: ServiceDraft, task: Task, slot: Slot): NewInSlot {
+  const specVersion = versionAfter(draft, task, slot);
+  if (specVersion !== task.specVersion) return { ...slot, specVersion };
+  const before = { fastFailures: failuresInARow(task), hostLosses: hostLosses(draft.view, task) };
+  return { ...slot, specVersion, ...before };
+}
+
+/**
+ * The live tasks that can take the place of a task. With start-first, the old version serves until
+ * the new one runs, so an unproven task that does not run is no successor of an old one.
+ */
+function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
+  const others = wantedOf(slot).filter(({ id }) => id !== task.id);
+  const isHeld = versionAfter(draft, task, slot) !== draft.service.specVersion;
+  if (!isHeld || updatePolicyOf(draft.service).order !== "start-first") return others;
+  return others.filter(other => other.specVersion <= task.specVersion || isUp(draft.view, other));
 }
 
 /**
@@ -203,13 +228,13 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
 function planStandIn(draft: ServiceDraft, key: string, away: Task, run: RunState): void {
   const slot = draft.slot(key);
   if (slot === undefined) return;
-  if (standInFor(away, slot) === undefined) {
+  if (standInFor(draft, away, slot) === undefined) {
     const newest = slot.tasks.at(-1) ?? away;
     if (!shouldRestart(draft.view, newest, slot)) return;
-    createInSlot(draft, { ...slot, hostLosses: lossesBefore(draft, away) }, 0, run);
+    createInSlot(draft, { ...successorOf(draft, away, slot), fastFailures: 0 }, 0, run);
   }
   // A new stand-in may need the address of the old task at once.
-  const standIn = standInFor(away, draft.slot(key));
+  const standIn = standInFor(draft, away, draft.slot(key));
   if (standIn === undefined || draft.isStateful) return;
   if (occupiesNode(standIn) && !isGone(nodeOf(draft.view, standIn.nodeId))) {
     draft.setDesired(away, "shutdown");
@@ -223,10 +248,8 @@ function planStandIn(draft: ServiceDraft, key: string, away: Task, run: RunState
 /**
  * If both tasks were created in the same millisecond, only the spec version shows which one is older.
  */
-function standInFor(away: Task, slot: Slot | undefined): Task | undefined {
-  return wantedOf(slot).find(
-    other => other.id !== away.id && other.specVersion >= away.specVersion,
-  );
+function standInFor(draft: ServiceDraft, away: Task, slot: Slot | undefined): Task | undefined {
+  return slot && heirsOf(draft, away, slot).find(other => other.specVersion >= away.specVersion);
 }
 
 /** Drops stand-ins for a task whose node has returned. */
@@ -258,21 +281,18 @@ function planRestart(draft: ServiceDraft, key: string, task: Task, cause: Restar
   const wanted = shouldRestart(draft.view, task, slot);
   draft.setDesired(task, "shutdown");
   const rest = draft.slot(key);
-  if (!wanted || rest === undefined || hasNewer(rest, task)) return;
+  if (!wanted || rest === undefined || hasNewer(draft, rest, task)) return;
   const delayMs = restartDelayMs(draft.view, task);
   const endedMs = Math.max(task.endedAtMs, task.startAfterMs);
   const isBlameless = cause.lost || wasInterrupted(task.status);
   const dueMs = isBlameless ? task.startAfterMs : endedMs + delayMs;
   // The times may come from a leader whose clock was ahead.
-  const sameSpec = task.specVersion === draft.service.specVersion;
-  const fastFailures = sameSpec ? failuresInARow(task) : 0;
   const startAfterMs = Math.min(dueMs, draft.nowMs + delayMs);
-  const next = { ...rest, fastFailures, hostLosses: lossesBefore(draft, task) };
-  createInSlot(draft, next, startAfterMs, cause.run);
+  createInSlot(draft, successorOf(draft, task, rest), startAfterMs, cause.run);
 }
 
-function hasNewer(slot: Slot, task: Task): boolean {
-  return wantedOf(slot).some(other => compareByAge(task, other) < 0);
+function hasNewer(draft: ServiceDraft, slot: Slot, task: Task): boolean {
+  return heirsOf(draft, task, slot).some(other => compareByAge(task, other) < 0);
 }
 
 function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {

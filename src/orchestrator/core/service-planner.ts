@@ -12,6 +12,7 @@ import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isScheduled } from "../../model/state/schedule-state.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
 import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
@@ -44,6 +45,7 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   const stage = isScheduled(service) ? planScheduledRun : STAGES[mode];
   endEarlier(draft);
   if (isScheduled(service) || isJob) endRollback(draft);
+  else holdBackUnproven(draft);
   stage(draft);
   // After an automatic rollback, plan the tasks for the old spec at once.
   if (draft.service.specVersion !== running.specVersion) stage(draft);
@@ -97,17 +99,19 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
 }
 
 /**
- * Reports only changes that the planner reads: creation, deletion, desired state, node, start and
- * end.
+ * Reports only changes that the planner reads: creation, deletion, desired state, node, start,
+ * readiness and end.
  */
 function keysOfTask(before: Task | null, after: Task | null, view: StateView): Iterable<string> {
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
   if (before === null || after === null) return servicesOfTask(task, view);
+  const isAsBefore =
+    before.status.state === after.status.state && before.status.health === after.status.health;
   const same =
     before.desiredState === after.desiredState &&
     before.nodeId === after.nodeId &&
-    (before.status.state === after.status.state || !isMilestone(after, view));
+    (isAsBefore || !isMilestone(after, view));
   return same ? [] : servicesOfTask(task, view);
 }
 

@@ -1,3 +1,4 @@
+import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Task } from "../../model/state/rows.ts";
 import {
   isTie,
@@ -54,18 +55,19 @@ export function volumesOfNext(
   draft: ServiceDraft,
   slot: number,
   home: string,
+  spec: ServiceSpec,
 ): Pick<NewTask, "knownVolumes" | "seeksVolumes"> {
   if (!draft.isStateful) return {};
   const { view, service } = draft;
   const ties = tiesOfSlot(draft, slot).map(({ name }) => name);
   const before = draft.allInSlot(String(slot)).filter(hadContainer);
   const node = nodeOf(view, home);
-  const wanted = node === undefined ? null : volumesOn(service, slot, node);
+  const wanted = node === undefined ? null : volumesOn({ id: service.id, spec }, slot, node);
   const isProven = before.some(task => {
     const had = task.nodeId === home ? volumesOfTask(view, task) : [];
     return wanted?.every(name => had.includes(name));
   });
-  const seeks = !isProven && mayHaveLocalVolumes(service.spec);
+  const seeks = !isProven && mayHaveLocalVolumes(spec);
   const had = seeks ? before.flatMap(task => volumesOfTask(view, task)) : [];
   const known = [...new Set([...ties, ...had])];
   return { ...(known.length > 0 && { knownVolumes: known }), ...(seeks && { seeksVolumes: true }) };

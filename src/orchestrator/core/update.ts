@@ -2,40 +2,21 @@ import { NS_PER_MS } from "../../model/service/defaults.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
-import { isNotReady } from "../../model/state/task-counts.ts";
-import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
+import { compareTaskStates } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { formatDuration } from "../../model/text/quantities.ts";
+import { trialStep } from "./canary.ts";
 import { DirtyCheck } from "./dirty.ts";
-import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
+import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
-import { canaryPolicyOf, updatePolicyOf } from "./policy.ts";
+import { updatePolicyOf } from "./policy.ts";
 import { createInSlot, isAway, isExhausted } from "./restart.ts";
-import { endedByItself } from "./restart-delay.ts";
 import { homeOf } from "./slot-home.ts";
 import { problemOf } from "./task-words.ts";
-
-/** The result of the first new task of a slot. */
-interface SlotResult {
-  readonly task: Task;
-  /** The time when the task reached RUNNING, ended or took too long. Null while it is starting. */
-  readonly settledAtMs: number | null;
-  /**
-   * The time at which the task will have taken too long to start. Infinity without a limit, or
-   * while it cannot start yet.
-   */
-  readonly stuckAtMs: number;
-  /** Null if the task has not failed. */
-  readonly failure: "ended" | "stuck" | null;
-}
-
-interface Progress {
-  readonly dirty: readonly Slot[];
-  readonly results: readonly SlotResult[];
-}
+import { bySettling, measure, type Progress, type SlotResult } from "./update-progress.ts";
 
 /** A start-first task that finds no node for this long waits for the place of the old task. */
 const NO_NODE_AFTER_MS = 2_000;
@@ -72,44 +53,34 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const running = isUpdating(draft.service);
   if (progress.dirty.length === 0 && !running) return;
   if (!running) startUpdate(draft);
-  const canary = canaryStep(draft, check, slots, progress);
-  const step = canary ?? { policy, progress };
+  const trial = trialStep(draft, check, slots);
+  const step = trial ?? { policy, progress };
   if (actOnFailures(draft, step.policy, step.progress)) return;
   // Places may have become free since.
-  advance(draft, { policy: step.policy, free: new FreePlaces(draft) }, step.progress);
+  advance(
+    draft,
+    { policy: step.policy, free: new FreePlaces(draft) },
+    step.progress,
+    trial !== null,
+  );
   // If the first new task was also the last one, nothing waits for it.
-  showCanary(draft, canary !== null && measure(draft, check, policy, ofUpdate()).dirty.length > 0);
+  const isAwaited = (): boolean =>
+    draft.service.updateStatus?.isOnTrial === true ||
+    measure(draft, check, policy, ofUpdate()).dirty.length > 0;
+  showTrial(draft, trial !== null && isAwaited());
 }
 
-interface Step {
-  readonly policy: UpdatePolicy;
-  readonly progress: Progress;
-}
-
-/**
- * The next step while the update watches its first new task. Null if it does not, or no longer. A
- * broken old task may bring a second new one meanwhile, so the one that runs for the longest time
- * counts.
- */
-function canaryStep(
-  draft: ServiceDraft,
-  check: DirtyCheck,
-  slots: readonly Slot[],
-  { dirty }: Progress,
-): Step | null {
-  const policy = canaryPolicyOf(draft.service);
-  if (policy === null || dirty.length === 0) return null;
-  const progress = measure(draft, check, policy, slots);
-  if (progress.results.length === 0) return { policy, progress };
-  const [first] = progress.results
-    .filter(({ settledAtMs }) => settledAtMs !== null)
-    .sort(bySettling);
-  const isOver =
-    first !== undefined &&
-    elapsedMs(draft.nowMs, first.settledAtMs ?? 0) >= policy.monitorMs &&
-    !isNotReady(first.task) &&
-    (first.failure === null || policy.failureAction === "continue");
-  return isOver ? null : { policy: { ...policy, parallelism: 0 }, progress };
+/** Records whether the update waits for its canary, and tells users. */
+function showTrial(draft: ServiceDraft, isOnTrial: boolean): void {
+  const { updateStatus, spec } = draft.service;
+  if (updateStatus?.state !== "updating") return;
+  const { isOnTrial: wasOnTrial = false, ...status } = updateStatus;
+  const time = formatDuration(readService(spec).updateCanaryMs * NS_PER_MS);
+  const message = isOnTrial
+    ? `waits until the first new task has run for ${time}`
+    : IN_PROGRESS_TEXT;
+  if (isOnTrial === wasOnTrial && message === status.message) return;
+  draft.setService({ updateStatus: { ...status, message, ...(isOnTrial && { isOnTrial }) } });
 }
 
 /**
@@ -190,124 +161,6 @@ function bestOf(tasks: readonly Task[]): Task | undefined {
   return tasks.find(isRunning) ?? tasks[0];
 }
 
-function measure(
-  draft: ServiceDraft,
-  check: DirtyCheck,
-  policy: UpdatePolicy,
-  slots: readonly Slot[],
-): Progress {
-  const dirty: Slot[] = [];
-  const results: SlotResult[] = [];
-  for (const slot of slots) {
-    const judged = judgedTask(draft.view, slot, draft.service.specVersion);
-    if (isDirtySlot(draft, check, slot) && !wasTried(judged)) {
-      dirty.push(slot);
-      continue;
-    }
-    const task = judged ?? startingTask(check, slot);
-    if (task === undefined || !replacedDirty(check, slot, task)) continue;
-    const stuckAtMs = startableAtMs(draft, slot, task) + policy.deadlineMs;
-    const result = resultOf(task, policy, draft.nowMs, stuckAtMs);
-    results.push(judged === undefined ? { ...result, failure: null } : result);
-  }
-  return { dirty, results };
-}
-
-/**
- * A task that an earlier update has created and that still starts. It suits the present spec too, as
- * after a change of the replicas. The next slot waits for it, but its failure says nothing about the
- * present update.
- */
-function startingTask(check: DirtyCheck, slot: Slot): Task | undefined {
-  const isStarting = ({ status }: Task): boolean => compareTaskStates(status.state, "running") < 0;
-  return wantedOf(slot).find(task => isStarting(task) && !check.isDirty(task));
-}
-
-/**
- * Whether the update has already failed in this slot: its task ended, and the restart policy allows
- * no other. The old task of a start-first update stays, and the update does not try the slot again.
- */
-function wasTried(judged: Task | undefined): boolean {
-  return judged !== undefined && endedByItself(judged);
-}
-
-/**
- * Whether the update replaced a task of an old spec here. A new slot or a plain restart does not
- * count.
- */
-function replacedDirty(check: DirtyCheck, slot: Slot, task: Task): boolean {
-  return slot.tasks.some(older => compareByAge(older, task) < 0 && check.isDirty(older));
-}
-
-function isDirtySlot(draft: ServiceDraft, check: DirtyCheck, slot: Slot): boolean {
-  const wanted = wantedOf(slot);
-  if (wanted.length > 0) return wanted.every(task => check.isDirty(task));
-  const newest = slot.tasks.at(-1);
-  return newest !== undefined && isExhausted(draft, slot) && check.isDirty(newest);
-}
-
-/**
- * The time from which the new task could start, because nothing else of the slot was running. The
- * old task may take longer to end than the new one has to start. Infinity while it still runs.
- */
-function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
-  if (task.desiredState === "ready" && draft.isEnding(slot.key)) return Number.POSITIVE_INFINITY;
-  // The task waits for the node of its slot, which is not the fault of the new spec.
-  if (draft.isStateful && isUnplaced(task) && task.nodeId !== "") return Number.POSITIVE_INFINITY;
-  const older = slot.tasks.filter(other => compareByAge(other, task) < 0);
-  return Math.max(
-    task.createdAtMs,
-    task.assignedAtMs ?? 0,
-    ...older.map(({ endedAtMs }) => endedAtMs),
-  );
-}
-
-/**
- * The task by which the update judges the slot: the first one of the present spec version. A task
- * that was stopped because of its node says nothing about the spec, so the next one counts.
- */
-function judgedTask(view: StateView, slot: Slot, specVersion: number): Task | undefined {
-  return slot.tasks.find(
-    task =>
-      task.specVersion === specVersion &&
-      mayBeJudged(task) &&
-      (endedByItself(task) || !isAway(view, task)),
-  );
-}
-
-function mayBeJudged(task: Task): boolean {
-  return endedByItself(task) || isWanted(task.desiredState);
-}
-
-/**
- * The tasks that a running update needs from the slot's history: the judged one, and the one that it
- * replaced. Which of the first two is judged depends on their nodes, so both count.
- */
-export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | undefined)[] {
-  const first = slot.tasks
-    .filter(task => task.specVersion === check.specVersion && mayBeJudged(task))
-    .slice(0, 2);
-  const judged = first[0] ?? startingTask(check, slot);
-  if (judged === undefined) return [];
-  const isReplaced = (task: Task): boolean => compareByAge(task, judged) < 0 && check.isDirty(task);
-  return [judged, ...first, slot.tasks.findLast(isReplaced)];
-}
-
-function resultOf(task: Task, policy: UpdatePolicy, nowMs: number, stuckAtMs: number): SlotResult {
-  const { runningSinceMs, endedAtMs } = task;
-  const settled = (settledAtMs: number, failure: SlotResult["failure"]): SlotResult => {
-    return { task, settledAtMs, stuckAtMs, failure };
-  };
-  if (endedByItself(task)) {
-    const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
-    return settled(runningSinceMs || endedAtMs, early ? "ended" : null);
-  }
-  if (runningSinceMs > 0) return settled(runningSinceMs, null);
-  if (isTerminal(task.status.state)) return settled(endedAtMs, null);
-  if (nowMs < stuckAtMs) return { task, settledAtMs: null, stuckAtMs, failure: null };
-  return settled(stuckAtMs, "stuck");
-}
-
 function startUpdate(draft: ServiceDraft): void {
   draft.setService({
     updateStatus: {
@@ -319,25 +172,14 @@ function startUpdate(draft: ServiceDraft): void {
   });
 }
 
-/** Tells users why the update does not go on. */
-function showCanary(draft: ServiceDraft, isWatching: boolean): void {
-  const { updateStatus, spec } = draft.service;
-  const { updateCanaryMs } = readService(spec);
-  if (updateCanaryMs === 0 || updateStatus?.state !== "updating") return;
-  const time = formatDuration(updateCanaryMs * NS_PER_MS);
-  const message = isWatching
-    ? `waits until the first new task has run for ${time}`
-    : IN_PROGRESS_TEXT;
-  if (message !== updateStatus.message)
-    draft.setService({ updateStatus: { ...updateStatus, message } });
-}
-
 function setState(draft: ServiceDraft, state: UpdateState, message: string): void {
   const completed = state === "completed" || state === "rollback_completed";
+  const { startedAtMs = draft.nowMs, firstVersion } = draft.service.updateStatus ?? {};
   draft.setService({
     updateStatus: {
       state,
-      startedAtMs: draft.service.updateStatus?.startedAtMs ?? draft.nowMs,
+      startedAtMs,
+      ...(firstVersion !== undefined && { firstVersion }),
       completedAtMs: completed ? draft.nowMs : 0,
       message,
     },
@@ -359,10 +201,6 @@ function actOnFailures(draft: ServiceDraft, policy: UpdatePolicy, progress: Prog
     setState(draft, "paused", `update paused due to ${reason}`);
   } else rollBack(draft, reason);
   return true;
-}
-
-function bySettling(a: SlotResult, b: SlotResult): number {
-  return (a.settledAtMs ?? 0) - (b.settledAtMs ?? 0) || compareByAge(a.task, b.task);
 }
 
 /** Begins with swarm mode's words. */
@@ -400,7 +238,12 @@ function rollBack(draft: ServiceDraft, reason: string): void {
   draft.note("service", draft.service.id, message);
 }
 
-function advance(draft: ServiceDraft, means: UpdateMeans, progress: Progress): void {
+function advance(
+  draft: ServiceDraft,
+  means: UpdateMeans,
+  progress: Progress,
+  isTrial: boolean,
+): void {
   const { policy } = means;
   let busy = 0;
   let lastMs = 0;
@@ -410,7 +253,8 @@ function advance(draft: ServiceDraft, means: UpdateMeans, progress: Progress): v
       draft.wakeAt(stuckAtMs);
     } else {
       lastMs = Math.max(lastMs, settledAtMs);
-      if (progress.dirty.length > 0 && elapsedMs(draft.nowMs, settledAtMs) < policy.delayMs) {
+      const isAwaited = isTrial || progress.dirty.length > 0;
+      if (isAwaited && elapsedMs(draft.nowMs, settledAtMs) < policy.delayMs) {
         busy += 1;
         draft.wakeAt(settledAtMs + policy.delayMs);
       }
@@ -420,8 +264,9 @@ function advance(draft: ServiceDraft, means: UpdateMeans, progress: Progress): v
   const next = draft.isStateful
     ? nextToUpdate(draft, progress.dirty, free)
     : idleFirst(draft.view, progress.dirty).slice(0, free);
-  for (const slot of next) replaceSlot(draft, means, slot);
-  if (progress.dirty.length === 0 && busy === 0) finishUpdate(draft, policy, lastMs);
+  // Broken replicas of a stateful service exceed the parallelism, but not in a trial.
+  for (const slot of isTrial ? next.slice(0, free) : next) replaceSlot(draft, means, slot);
+  if (progress.dirty.length === 0 && busy === 0 && !isTrial) finishUpdate(draft, policy, lastMs);
   const isIdle = progress.dirty.length > 0 && next.length === 0 && busy === 0;
   if (draft.isStateful && isIdle) pauseForEmptySlot(draft);
 }
@@ -465,7 +310,7 @@ function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: S
   const first = policy.order !== "stop-first" && !(isInTheWay && free.fitsInPlaceOf(old));
   const keep = first ? old : undefined;
   for (const task of wanted) if (task !== keep) draft.setDesired(task, "shutdown");
-  createInSlot(draft, slot, 0, "running");
+  createInSlot(draft, { ...slot, specVersion: draft.service.specVersion }, 0, "running");
 }
 
 /**

@@ -1,5 +1,6 @@
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import type { IdSource } from "../../../src/base/ids.ts";
+import { statusAfter } from "../../../src/control/core/service-rows.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { nextStartWait, servicesAfter } from "../../../src/model/service/start-order.ts";
@@ -221,6 +222,7 @@ class PlannerScript {
     const old = this.#serviceRow(serviceId);
     const schedule = nextScheduleState(this.store.view, old, spec, this.#clock.nowMs());
     const specVersion = old.specVersion + 1;
+    const kept = updateStatus === null ? statusAfter(old, spec) : null;
     const id = specRowId(serviceId, specVersion);
     return this.#put(
       { op: "create", table: "serviceSpecs", row: { id, serviceId, specVersion, spec } },
@@ -231,9 +233,8 @@ class PlannerScript {
         fields: {
           spec,
           specVersion,
-          previousSpec: old.spec,
-          previousSpecVersion: old.specVersion,
-          updateStatus,
+          ...(kept === null && { previousSpec: old.spec, previousSpecVersion: old.specVersion }),
+          updateStatus: updateStatus ?? kept,
           ...(schedule === null ? {} : { schedule }),
           startWait: updateStatus === null ? this.#startWait(old, spec) : null,
         },

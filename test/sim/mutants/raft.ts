@@ -334,6 +334,18 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "canary-spreads",
+    what: "new tasks get the newest spec during its trial",
+    foundBy: null,
+    edits: [
+      {
+        file: "src/orchestrator/core/canary.ts",
+        from: "if (isUnproven(draft))",
+        to: "if (isUnproven(draft) && false)",
+      },
+    ],
+  },
+  {
     name: "last-run-only",
     what: "only the last due time of a schedule is stored, so a clock that is set back repeats others",
     foundBy: null,

@@ -33,7 +33,7 @@ const KINDS = ["web", "one", "agent", "db", "log", "batch", "tick", "late"] as c
 type Kind = (typeof KINDS)[number];
 
 const EVENTS = {
-  services: ["update", "update", "rollback", "remove"],
+  services: ["update", "update", "scale", "rollback", "remove"],
   tasks: ["fail", "complete"],
   nodes: ["down", "up", "drain", "pause", "promote", "join again", "label"],
   leader: ["change", "clock back", "clock ahead", "history"],
@@ -141,6 +141,12 @@ class World {
     this.sim.store.put(...createServiceChanges(id, spec, moment));
   }
 
+  #scale(service: Service): void {
+    if (readService(service.spec).mode !== "replicated") return;
+    const Mode = { Replicated: { Replicas: this.#pick(1, 2, 3, 4) } };
+    this.#update(service, { spec: { ...service.spec, Mode }, updateStatus: null });
+  }
+
   #update(service: Service, update: ServiceUpdate): void {
     const { view } = this.sim.store;
     try {
@@ -176,6 +182,7 @@ class World {
     if (what === "step") sim.step(0.5, 0.3);
     else if (what === "advance") sim.clock.advance(this.#pick(500, 3_000, 70_000, 400_000));
     else if (what === "update") this.put(kind);
+    else if (what === "scale" && service) this.#scale(service);
     else if (what === "remove" && service) sim.removeService(service.id);
     else if (what === "rollback" && service?.previousSpec) {
       this.#update(service, rollbackOf(service, sim.clock.nowMs()));

@@ -1,0 +1,54 @@
+import { readService } from "../../model/service/read-service.ts";
+import type { ServiceSpec } from "../../model/service/service-spec.ts";
+import { sameTasks } from "../../model/service/spec-equality.ts";
+import { predefinedName } from "../../model/state/predefined-networks.ts";
+import type { Service, ServiceSpecVersion, Task } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { nodeOf } from "./nodes.ts";
+
+/**
+ * Chooses the spec for new tasks while the present one is unproven (canary.ts). A slot keeps its
+ * version until the update reaches it, and a new slot gets the version that worked. A slot never goes
+ * back by itself, because the new version may have changed its data.
+ */
+export class HeldVersions {
+  readonly #view: StateView;
+  /** The earlier specs that have other containers and can still run, by version. */
+  readonly #usable: ReadonlyMap<number, ServiceSpecVersion>;
+  readonly #proven: ServiceSpecVersion | undefined;
+
+  constructor(view: StateView, service: Service) {
+    this.#view = view;
+    const usable = view
+      .specsOfService(service.id)
+      .filter(({ specVersion }) => specVersion < service.specVersion)
+      .filter(({ spec }) => !sameTasks(spec, service.spec) && canRun(view, spec, service.spec))
+      .sort((a, b) => a.specVersion - b.specVersion);
+    this.#usable = new Map(usable.map(row => [row.specVersion, row]));
+    // While a later update waits for other services, the service has no previous spec.
+    this.#proven =
+      service.previousSpec === null ? usable.at(-1) : this.#usable.get(service.previousSpecVersion);
+  }
+
+  /** The spec for the successor of a task, or for a new slot. Undefined for the present spec. */
+  after(task: Task | undefined, nodeId: string): ServiceSpecVersion | undefined {
+    const held = task === undefined ? this.#proven : this.#usable.get(task.specVersion);
+    const node = nodeOf(this.#view, nodeId);
+    const fits = node === undefined || readService(held?.spec).placement.meets(node);
+    return fits ? held : undefined;
+  }
+}
+
+/** Only the present spec keeps its secrets, configs and networks from being removed. */
+function canRun(view: StateView, spec: ServiceSpec, present: ServiceSpec): boolean {
+  const { secrets, configs, networks, stateful } = readService(spec);
+  return (
+    stateful === readService(present).stateful &&
+    secrets.every(({ SecretID = "" }) => view.table("secrets").get(SecretID) !== undefined) &&
+    configs.every(({ ConfigID = "" }) => view.table("configs").get(ConfigID) !== undefined) &&
+    networks.every(
+      ({ Target }) =>
+        predefinedName(Target) !== null || view.table("networks").get(Target) !== undefined,
+    )
+  );
+}

@@ -1,0 +1,181 @@
+import type { UpdatePolicy } from "../../model/service/read-service.ts";
+import { firstVersionOfUpdate, type Task } from "../../model/state/rows.ts";
+import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
+import type { DirtyCheck } from "./dirty.ts";
+import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
+import { isUnplaced } from "./free-places.ts";
+import { isAway, isExhausted } from "./restart.ts";
+import { endedByItself } from "./restart-delay.ts";
+
+/** Reads from the tasks how far an update is. */
+
+/** The result of the first new task of a slot. */
+export interface SlotResult {
+  readonly task: Task;
+  /** The time when the task reached RUNNING, ended or took too long. Null while it is starting. */
+  readonly settledAtMs: number | null;
+  /**
+   * The time at which the task will have taken too long to start. Infinity without a limit, or
+   * while it cannot start yet.
+   */
+  readonly stuckAtMs: number;
+  /** Null if the task has not failed. */
+  readonly failure: "ended" | "stuck" | null;
+}
+
+export interface Progress {
+  readonly dirty: readonly Slot[];
+  readonly results: readonly SlotResult[];
+}
+
+/** The progress of an update, judged by the tasks that have replaced others. */
+export function measure(
+  draft: ServiceDraft,
+  check: DirtyCheck,
+  policy: UpdatePolicy,
+  slots: readonly Slot[],
+): Progress {
+  return progressOf(draft, check, slots, (slot, judged) => {
+    const task = judged ?? startingTask(check, slot);
+    if (task === undefined || !replacedDirty(check, slot, task)) return null;
+    const result = resultIn(draft, slot, task, policy);
+    return judged === undefined ? { ...result, failure: null } : result;
+  });
+}
+
+/**
+ * The progress of a trial, judged by all tasks of the new spec. A resumed update takes over those of
+ * its first attempt, so that repeating a deployment does not spread it.
+ */
+export function measureTrial(
+  draft: ServiceDraft,
+  check: DirtyCheck,
+  policy: UpdatePolicy,
+  slots: readonly Slot[],
+): Progress {
+  return progressOf(draft, check, slots, (slot, judged) => {
+    const task = judged ?? wantedOf(slot).find(one => check.isSame(one));
+    return task === undefined ? null : resultIn(draft, slot, task, policy);
+  });
+}
+
+function progressOf(
+  draft: ServiceDraft,
+  check: DirtyCheck,
+  slots: readonly Slot[],
+  judge: (slot: Slot, judged: Task | undefined) => SlotResult | null,
+): Progress {
+  const dirty: Slot[] = [];
+  const results: SlotResult[] = [];
+  for (const slot of slots) {
+    const judged = judgedTask(draft, slot);
+    if (isDirtySlot(draft, check, slot) && !wasTried(judged)) {
+      dirty.push(slot);
+      continue;
+    }
+    const result = judge(slot, judged);
+    if (result !== null) results.push(result);
+  }
+  return { dirty, results };
+}
+
+/**
+ * A task that an earlier update has created and that still starts. It suits the present spec too, as
+ * after a change of the replicas. The next slot waits for it, but its failure says nothing about the
+ * present update.
+ */
+function startingTask(check: DirtyCheck, slot: Slot): Task | undefined {
+  const isStarting = ({ status }: Task): boolean => compareTaskStates(status.state, "running") < 0;
+  return wantedOf(slot).find(task => isStarting(task) && !check.isDirty(task));
+}
+
+/**
+ * Whether the update has already failed in this slot: its task ended, and the restart policy allows
+ * no other. The old task of a start-first update stays, and the update does not try the slot again.
+ */
+function wasTried(judged: Task | undefined): boolean {
+  return judged !== undefined && endedByItself(judged);
+}
+
+/**
+ * Whether the update replaced a task of an old spec here. A new slot or a plain restart does not
+ * count.
+ */
+function replacedDirty(check: DirtyCheck, slot: Slot, task: Task): boolean {
+  return slot.tasks.some(older => compareByAge(older, task) < 0 && check.isDirty(older));
+}
+
+function isDirtySlot(draft: ServiceDraft, check: DirtyCheck, slot: Slot): boolean {
+  const wanted = wantedOf(slot);
+  if (wanted.length > 0) return wanted.every(task => check.isDirty(task));
+  const newest = slot.tasks.at(-1);
+  return newest !== undefined && isExhausted(draft, slot) && check.isDirty(newest);
+}
+
+/**
+ * The time from which the new task could start, because nothing else of the slot was running. The
+ * old task may take longer to end than the new one has to start. Infinity while it still runs.
+ */
+function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
+  if (task.desiredState === "ready" && draft.isEnding(slot.key)) return Number.POSITIVE_INFINITY;
+  // The task waits for the node of its slot, which is not the fault of the new spec.
+  if (draft.isStateful && isUnplaced(task) && task.nodeId !== "") return Number.POSITIVE_INFINITY;
+  const older = slot.tasks.filter(other => compareByAge(other, task) < 0);
+  return Math.max(
+    task.createdAtMs,
+    task.assignedAtMs ?? 0,
+    ...older.map(({ endedAtMs }) => endedAtMs),
+  );
+}
+
+/**
+ * The task by which the update judges the slot: the first one that the update has created. A task
+ * that was stopped because of its node says nothing about the spec, so the next one counts.
+ */
+function judgedTask({ view, service }: ServiceDraft, slot: Slot): Task | undefined {
+  const firstVersion = firstVersionOfUpdate(service);
+  return slot.tasks.find(
+    task =>
+      task.specVersion >= firstVersion &&
+      mayBeJudged(task) &&
+      (endedByItself(task) || !isAway(view, task)),
+  );
+}
+
+function mayBeJudged(task: Task): boolean {
+  return endedByItself(task) || isWanted(task.desiredState);
+}
+
+/**
+ * The tasks that a running update needs from the slot's history: the judged one, and the one that it
+ * replaced. Which of the first two is judged depends on their nodes, so both count.
+ */
+export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | undefined)[] {
+  const first = slot.tasks
+    .filter(task => task.specVersion >= firstVersionOfUpdate(check.service) && mayBeJudged(task))
+    .slice(0, 2);
+  const judged = first[0] ?? startingTask(check, slot);
+  if (judged === undefined) return [];
+  const isReplaced = (task: Task): boolean => compareByAge(task, judged) < 0 && check.isDirty(task);
+  return [judged, ...first, slot.tasks.findLast(isReplaced)];
+}
+
+function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePolicy): SlotResult {
+  const stuckAtMs = startableAtMs(draft, slot, task) + policy.deadlineMs;
+  const { runningSinceMs, endedAtMs } = task;
+  const settled = (settledAtMs: number, failure: SlotResult["failure"]): SlotResult => {
+    return { task, settledAtMs, stuckAtMs, failure };
+  };
+  if (endedByItself(task)) {
+    const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
+    return settled(runningSinceMs || endedAtMs, early ? "ended" : null);
+  }
+  if (runningSinceMs > 0) return settled(runningSinceMs, null);
+  if (isTerminal(task.status.state)) return settled(endedAtMs, null);
+  if (draft.nowMs < stuckAtMs) return { task, settledAtMs: null, stuckAtMs, failure: null };
+  return settled(stuckAtMs, "stuck");
+}
+
+export function bySettling(a: SlotResult, b: SlotResult): number {
+  return (a.settledAtMs ?? 0) - (b.settledAtMs ?? 0) || compareByAge(a.task, b.task);
+}

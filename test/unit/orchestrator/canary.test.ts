@@ -1,0 +1,76 @@
+import t from "tap";
+import { updateServiceChanges } from "../../../src/control/core/service-rows.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import { specOfTask } from "../../../src/model/state/view.ts";
+import { SimCluster } from "../../support/sim-cluster.ts";
+
+/** What the scripts of test/golden/planner cannot show: references, and what wakes the planner. */
+
+const TRIAL_MS = 600_000;
+
+function web(Image: string, Replicas: number, container: object = {}): ServiceSpec {
+  return {
+    Name: "web",
+    Labels: { "swarmd.update.canary": "10m" },
+    Mode: { Replicated: { Replicas } },
+    TaskTemplate: { ContainerSpec: { Image, ...container } },
+  };
+}
+
+function run(sim: SimCluster): void {
+  for (let i = 0; i < 30; i += 1) {
+    sim.settle();
+    sim.step(1);
+  }
+}
+
+function update(sim: SimCluster, spec: ServiceSpec): void {
+  const { view } = sim.store;
+  const service = view.serviceByName("web");
+  if (service === undefined) throw new Error("web exists");
+  const moment = { view, nowMs: sim.clock.nowMs() };
+  sim.store.put(...updateServiceChanges(service, { spec, updateStatus: null }, moment));
+  run(sim);
+}
+
+function onTrial(first: ServiceSpec): SimCluster {
+  const sim = new SimCluster(1);
+  sim.addNodes(1);
+  sim.addService("web", first);
+  run(sim);
+  update(sim, web("new", 2));
+  return sim;
+}
+
+function images(sim: SimCluster): readonly string[] {
+  const specs = sim.running("web").map(task => specOfTask(sim.store.view, task)?.spec);
+  return specs.map(spec => readService(spec).image).sort();
+}
+
+t.test("repeating a deployment during its trial starts no second canary", async t => {
+  const sim = onTrial(web("old", 2));
+  for (const replicas of [2, 3, 3, 4]) update(sim, web("new", replicas));
+  t.same(images(sim), ["new", "old", "old", "old"]);
+});
+
+t.test("a new replica gets the new version if the old one cannot start any more", async t => {
+  const Secrets = [{ SecretID: "removed", SecretName: "key", File: { Name: "key" } }];
+  const sim = onTrial(web("old", 2, { Secrets }));
+  update(sim, web("new", 3));
+  t.same(images(sim), ["new", "new", "old"]);
+});
+
+t.test("the update goes on when its canary is ready again", async t => {
+  const sim = onTrial(web("old", 2));
+  const canary = sim.running("web").find(({ specVersion }) => specVersion === 2);
+  if (canary === undefined) throw new Error("the canary runs");
+  const { id, status } = canary;
+  sim.store.put({ op: "taskStatus", id, status: { ...status, health: "notReady" } });
+  sim.clock.advance(TRIAL_MS);
+  run(sim);
+  t.same(images(sim), ["new", "old"]);
+  sim.store.put({ op: "taskStatus", id, status });
+  run(sim);
+  t.same(images(sim), ["new", "new"]);
+});
