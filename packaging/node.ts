@@ -46,7 +46,8 @@ export async function fetchNode(
   const { stdout } = await run("npm", ["pack", "--json", "--pack-destination", folder, name], {
     maxBuffer: Number.POSITIVE_INFINITY,
   });
-  const [packed] = JSON.parse(stdout) as readonly Packed[];
+  // npm 11 prints a list, and npm 12 an object by the package's name.
+  const [packed] = Object.values(JSON.parse(stdout) as Readonly<Record<string, Packed>>);
   if (packed === undefined) throw new Error(`npm pack ${name} made no package`);
   const archive = join(folder, packed.filename);
   const wanted = ["package/bin/node", "package/LICENSE"];
