@@ -44,6 +44,18 @@ async function main(): Promise<void> {
     process.exitCode = exitCodeOf(error, context);
   }
   context.close();
+  await exit();
+}
+
+/**
+ * The process ends with its command. Otherwise a child, a connection or an open standard input that
+ * a failure has left behind would keep it alive.
+ */
+async function exit(): Promise<never> {
+  for (const stream of [process.stdout, process.stderr]) {
+    await new Promise(resolve => stream.write("", resolve));
+  }
+  process.exit();
 }
 
 /**

@@ -100,7 +100,7 @@ function askHelper(name: string, key: string, deps: RegistryAuthDeps): Promise<A
     const child = execFile(
       program,
       ["get"],
-      { timeout: HELPER_TIMEOUT_MS, env: deps.environment },
+      { timeout: HELPER_TIMEOUT_MS, killSignal: "SIGKILL", env: deps.environment },
       (error, stdout, stderr) => {
         if (error !== null) {
           const said = `${stdout}${stderr}`.trim();
