@@ -126,6 +126,11 @@ export function findContext(name: string): DockerContext | null {
   return allContexts().find(context => context.name === name) ?? null;
 }
 
+/** The contexts that reach a cluster by ssh. */
+export function sshContextsOf(clusterId: string): DockerContext[] {
+  return allContexts().filter(one => one.clusterId === clusterId && one.host.startsWith("ssh://"));
+}
+
 export function namedContext(name: string): DockerContext {
   const found = findContext(name);
   if (found !== null) return found;

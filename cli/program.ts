@@ -12,8 +12,7 @@ import type { CliContext } from "./context.ts";
 import { impliedContext, namedContext, tlsOfEnvironment } from "./docker-contexts.ts";
 import { visible } from "./format/visible.ts";
 import { arrangeHelp, HELP_FORMAT } from "./help/help.ts";
-
-const DEFAULT_SOCKET = "/run/swarmd/swarmd.sock";
+import { DEFAULT_SOCKET } from "./remedies.ts";
 
 export function newContext(
   program: Command,

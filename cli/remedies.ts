@@ -1,6 +1,8 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import type { ApiInfo } from "./types.ts";
 
+export const DEFAULT_SOCKET = "/run/swarmd/swarmd.sock";
+const DEFAULT_DATA = "/var/lib/swarmd";
 const UNIT_FOLDERS = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"];
 
 /** The facts about this machine that decide which remedy works. */
@@ -8,6 +10,8 @@ export interface Machine {
   readonly isRoot: boolean;
   /** Whether systemd has a unit for the daemon. */
   readonly hasUnit: boolean;
+  /** Whether the user named the socket, or a daemon has run here before. A laptop has neither. */
+  readonly expectsDaemon: boolean;
   /** The group that may use the socket; null if it cannot be read. */
   readonly group: string | null;
 }
@@ -17,6 +21,7 @@ export function thisMachine(socketPath: string): Machine {
   return {
     isRoot: process.getuid?.() === 0,
     hasUnit: UNIT_FOLDERS.some(folder => existsSync(`${folder}/systemd/system/swarmd.service`)),
+    expectsDaemon: socketPath !== DEFAULT_SOCKET || existsSync(DEFAULT_DATA),
     group: groupOf(socketPath),
   };
 }
@@ -30,13 +35,20 @@ function groupOf(path: string): string | null {
 }
 
 /** Says how the user gets an answer at a local socket that gave none. */
-export function socketRemedy(code: string, { isRoot, hasUnit, group }: Machine): string {
+export function socketRemedy(code: string, machine: Machine): string {
+  const { isRoot, hasUnit, expectsDaemon, group } = machine;
   const sudo = isRoot ? "" : "sudo ";
   if (code === "EACCES") {
     const join = `, or join its group and log in again: sudo usermod -aG ${group} $USER`;
     return `Use sudo${group === null || group === "root" ? "" : join}`;
   }
   if (hasUnit) return `Start it: ${sudo}systemctl start swarmd`;
+  if (!expectsDaemon) {
+    return (
+      "This machine knows no cluster. `swarmd up USER@HOST` connects it to the cluster of a manager, " +
+      `or creates one there. To run a node on this machine: ${sudo}swarmd init`
+    );
+  }
   return `Start it: ${sudo}swarmd daemon. \`swarmd init\` and \`swarmd join\` start it, too`;
 }
 

@@ -47,7 +47,7 @@ const MODULES: readonly CommandModule[] = [
     load: async () => (await import("./backup.ts")).addBackupCommands,
   },
   {
-    names: ["info", "version", "--version", "-v"],
+    names: ["info", "version", "dial-stdio", "--version", "-v"],
     load: async () => (await import("./system.ts")).addSystemCommands,
   },
   { names: ["daemon"], load: async () => (await import("./daemon.ts")).addDaemonCommand },

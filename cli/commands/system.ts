@@ -1,6 +1,9 @@
+import { connect } from "node:net";
+import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
 import { plainWords } from "../client.ts";
 import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { ApiInfo } from "../types.ts";
 
 interface FormatFlags {
@@ -85,7 +88,17 @@ async function version(context: CliContext, flags: FormatFlags): Promise<void> {
   );
 }
 
-/** `info` and `version`. */
+/** ssh runs this on hosts that forbid forwarding and have no `docker` command. */
+async function dialStdio(context: CliContext): Promise<void> {
+  const { host } = context.client();
+  if (!host.startsWith("unix://")) throw new CliError(`${host} is not a socket`, EXIT_USAGE);
+  const { stdin, stdout } = context.streams;
+  const socket = connect({ path: host.slice("unix://".length), signal: context.signal });
+  stdin.pipe(socket);
+  await pipeline(socket, stdout, { end: false });
+}
+
+/** `info`, `version` and `dial-stdio`. */
 export function addSystemCommands(program: Command, context: CliContext): void {
   const add = (name: string, help: string, run: typeof info): void => {
     program
@@ -97,4 +110,8 @@ export function addSystemCommands(program: Command, context: CliContext): void {
   };
   add("info", "Show this node, its cluster and its Engine", info);
   add("version", "Show the versions of swarmd and the Engine", version);
+  program
+    .command("dial-stdio")
+    .description("Connect standard input and output to the daemon's socket")
+    .action(() => dialStdio(context));
 }

@@ -1,7 +1,10 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
+import { DEFAULT_API_PORT } from "../../src/model/access/port.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { isApiAddr, isManagerCount, isNetwork } from "../hosts/core/flags.ts";
+import type { Wish } from "../hosts/core/plan.ts";
 import { Fleet } from "../hosts/fleet.ts";
 import { PackageSource } from "../hosts/packages.ts";
 import { parseTargets } from "../hosts/targets.ts";
@@ -9,24 +12,41 @@ import { up } from "../hosts/up.ts";
 import { collect, parseLabels } from "./shared.ts";
 
 interface UpFlags {
+  readonly apiAddr?: string;
   readonly context: string;
   readonly dryRun?: boolean;
   readonly file?: string;
   readonly label: readonly string[];
   readonly managers?: string;
+  readonly network?: string;
   readonly package?: string;
   readonly upgrade?: boolean;
   readonly user?: string;
   readonly yes?: boolean;
 }
 
-function parseManagers(text: string | undefined): number | null {
-  if (text === undefined) return null;
-  if (/^[1357]$/.test(text)) return Number(text);
-  throw new CliError(
-    `invalid number of managers '${text}': use 1, 3, 5 or 7. An even number survives no more failures`,
-    EXIT_USAGE,
-  );
+/** Returns the value of a flag, or null if it was not given. */
+function checked(
+  text: string | undefined,
+  isValid: (text: string) => boolean,
+  what: string,
+  advice: string,
+): string | null {
+  if (text === undefined || isValid(text)) return text ?? null;
+  throw new CliError(`invalid ${what} '${text}': ${advice}`, EXIT_USAGE);
+}
+
+async function readWish(flags: UpFlags, packages: PackageSource): Promise<Wish> {
+  const odd = "use 1, 3, 5 or 7. An even number survives no more failures";
+  const managers = checked(flags.managers, isManagerCount, "number of managers", odd);
+  const cidr = "use an IPv4 network such as 10.0.0.0/16";
+  const any = `use 0.0.0.0:PORT, such as 0.0.0.0:${DEFAULT_API_PORT}. All managers get the same value`;
+  return {
+    managers: managers === null ? null : Number(managers),
+    network: checked(flags.network, isNetwork, "network", cidr),
+    apiAddr: checked(flags.apiAddr, isApiAddr, "API address", any),
+    build: flags.upgrade === true ? await packages.build() : null,
+  };
 }
 
 async function readList(context: CliContext, file: string | undefined): Promise<string> {
@@ -39,10 +59,7 @@ async function readList(context: CliContext, file: string | undefined): Promise<
 async function run(context: CliContext, hosts: readonly string[], flags: UpFlags): Promise<void> {
   const packages = new PackageSource(flags.package ?? null);
   const options = {
-    wish: {
-      managers: parseManagers(flags.managers),
-      build: flags.upgrade === true ? await packages.build() : null,
-    },
+    wish: await readWish(flags, packages),
     packages,
     contextName: flags.context,
     labels: parseLabels(flags.label),
@@ -66,11 +83,19 @@ export function addUpCommand(program: Command, context: CliContext): void {
     .command("up")
     .description("Make a cluster of hosts that have only ssh, or add hosts to it")
     .argument("[host...]", "[USER@]HOST[:PORT], or a name in ssh's configuration")
+    .option(
+      "--api-addr <addr>",
+      "open this port for colleagues on all managers, such as 0.0.0.0:2376",
+    )
     .option("--context <name>", "name of the Docker context for the cluster", "swarmd")
     .option("--dry-run", "show the plan only")
     .option("-f, --file <path>", "list of hosts: lines, or JSON of Terraform; - for standard input")
     .option("--label <key=value>", "label for the nodes, repeatable", collect, [])
-    .option("--managers <n>", "number of managers (default: 3, and 5 from 7 hosts on)")
+    .option(
+      "--managers <n>",
+      "number of managers, also for later runs (default: 3, and 5 from 7 hosts on)",
+    )
+    .option("--network <cidr>", "network between the hosts (default: a private one that works)")
     .option("--package <path>", "package of swarmd to install, or a folder with packages")
     .option("--upgrade", "install this machine's swarmd on all hosts, one after the other")
     .option("--user <name>", "user for hosts that are listed without one")

@@ -91,6 +91,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "access ls": "swarmd access ls",
   "access rm": "swarmd access rm colleague",
   "access log": "swarmd access log --project shop --since 2h",
+  "dial-stdio": "ssh root@m1 swarmd dial-stdio",
   backup: "swarmd backup cluster.backup",
   restore: "swarmd restore cluster.backup",
   completion: "source <(swarmd completion bash)",

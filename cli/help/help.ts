@@ -27,7 +27,7 @@ const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])
       ...["access", "backup", "restore", "swarm"],
     ],
   ],
-  ["This host:", ["info", "version", "daemon", "debug", "completion", "help"]],
+  ["This host:", ["info", "version", "daemon", "debug", "dial-stdio", "completion", "help"]],
 ];
 
 /** Lists without a value have no default that is worth a word. */

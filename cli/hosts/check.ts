@@ -4,10 +4,13 @@ import { doctorText } from "../commands/network-doctor.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
+import { CLUSTER_PORT, nameOf } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";
 
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 500;
+/** A node whose daemon or leader has just restarted needs a moment until it can take part in the test. */
+const RECONNECT_MS = 15_000;
 
 /** Waits until `missing` returns nothing. While a daemon restarts, requests may fail. */
 async function until(context: CliContext, missing: () => Promise<string>): Promise<void> {
@@ -53,6 +56,15 @@ export function untilHealthy(context: CliContext, manager: ApiClient): Promise<v
   });
 }
 
+/** Waits until a node that was promoted has its vote. */
+export function untilManager(context: CliContext, manager: ApiClient, id: string): Promise<void> {
+  return until(context, async () => {
+    const node = await manager.get<ApiNode>(`/nodes/${id}`);
+    const isReachable = node.ManagerStatus?.Reachability === "reachable";
+    return isReachable ? "" : `${nameOf(node)} must become a manager, at port ${CLUSTER_PORT}/tcp`;
+  });
+}
+
 /** Waits until the host's own daemon has found its cluster again. */
 export function untilActive(
   context: CliContext,
@@ -68,14 +80,19 @@ export function untilActive(
 }
 
 function namesOf(nodes: readonly ApiNode[]): string {
-  return nodes.map(({ Description, ID }) => Description?.Hostname ?? ID).join(", ");
+  return nodes.map(nameOf).join(", ");
 }
 
 /** Tests the network between all hosts. Prints what is blocked, and returns whether anything is. */
 export async function checkNetwork(context: CliContext, manager: ApiClient): Promise<boolean> {
-  const report = await manager.call<DoctorReport>("POST", "/swarmd/v1/network-doctor", {
-    signal: context.interrupt,
-  });
+  const test = (): Promise<DoctorReport> =>
+    manager.call("POST", "/swarmd/v1/network-doctor", { signal: context.interrupt });
+  const untilMs = context.nowMs() + RECONNECT_MS;
+  let report = await test();
+  while (report.findings.some(({ what }) => what === "node") && context.nowMs() < untilMs) {
+    await context.sleep(POLL_MS);
+    report = await test();
+  }
   if (report.findings.length > 0) context.out(`\n${doctorText(report)}`);
   return report.findings.length > 0;
 }

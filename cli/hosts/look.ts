@@ -14,6 +14,7 @@ say system "$(release PRETTY_NAME)"
 if [ -d /run/systemd/system ]; then say has systemd; fi
 if has apt-get; then say has apt; fi
 if has docker; then say has docker-cli; fi
+if has bash && has timeout && has systemd-socket-activate; then say has trial; fi
 say freeKib "$(df -Pk /var | awk 'NR == 2 { print $4 }')"
 say route "$(ip -4 route show default | sed -n '1s/.* dev \\([^ ]*\\).*/\\1/p')"
 ip -o -4 addr show scope global | while read -r _ device _ address _; do
@@ -29,6 +30,7 @@ fi
 if has swarmd; then
   say swarmd "$(swarmd --version)"
   say build "$(dpkg-query -W -f '\${Build-Id}' swarmd 2>/dev/null)"
+  say apiAddr "$(sed -n 's/^api-addr: *//p' /etc/swarmd/swarmd.yaml 2>/dev/null)"
   say swarmdInfo "$(timeout 20 swarmd -H unix:///run/swarmd/swarmd.sock info --json 2>/dev/null)"
 fi
 `;

@@ -1,28 +1,61 @@
 import type { NodeRole } from "../../src/model/state/rows.ts";
 import type { ApiClient } from "../client.ts";
 import { updateNode } from "../commands/node.ts";
+import { againIfOutdated } from "../commands/shared.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
-import type { SeenCluster } from "./core/facts.ts";
+import type { Remembered, SeenCluster } from "./core/facts.ts";
+import { isApiAddr, isManagerCount } from "./core/flags.ts";
 
-const ANY_ADDRESS = "0.0.0.0:2377";
+export const CLUSTER_PORT = 2377;
+const ANY_ADDRESS = `0.0.0.0:${CLUSTER_PORT}`;
+
+/** Labels of the cluster, so that each laptop finds them. */
+const MANAGERS_LABEL = "swarmd.managers";
+const API_LABEL = "swarmd.api-addr";
 
 interface ApiSwarm {
   readonly ID: string;
+  readonly Version: { readonly Index: number };
+  readonly Spec: { readonly Labels?: Readonly<Record<string, string>> };
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
 }
 
+export function nameOf({ ID, Description }: ApiNode): string {
+  return Description?.Hostname ?? ID;
+}
+
 export async function seeCluster(manager: ApiClient): Promise<SeenCluster> {
-  const { ID } = await manager.get<ApiSwarm>("/swarm");
+  const { ID, Spec } = await manager.get<ApiSwarm>("/swarm");
   const nodes = await manager.get<ApiNode[]>("/nodes");
+  const [managers = "", apiAddr = ""] = [MANAGERS_LABEL, API_LABEL].map(one => Spec.Labels?.[one]);
   return {
     id: ID,
     nodes: nodes.map(node => ({
       id: node.ID,
+      name: nameOf(node),
       role: node.Spec.Role,
       isLeader: node.ManagerStatus?.Leader === true,
-      address: node.Status.Addr ?? "",
+      isUsable: node.Status.State === "ready" && node.Spec.Availability !== "drain",
+      managerAddr: node.ManagerStatus?.Addr ?? "",
     })),
+    remembered: {
+      managers: isManagerCount(managers) ? Number(managers) : null,
+      apiAddr: isApiAddr(apiAddr) ? apiAddr : null,
+    },
   };
+}
+
+/** Stores the flags that were given in the cluster. */
+export function remember(manager: ApiClient, { managers, apiAddr }: Remembered): Promise<void> {
+  const labels: Record<string, string> = {};
+  if (managers !== null) labels[MANAGERS_LABEL] = String(managers);
+  if (apiAddr !== null) labels[API_LABEL] = apiAddr;
+  return againIfOutdated(async () => {
+    const { Version, Spec } = await manager.get<ApiSwarm>("/swarm");
+    if (Object.entries(labels).every(([name, value]) => Spec.Labels?.[name] === value)) return;
+    const spec = { ...Spec, Labels: { ...Spec.Labels, ...labels } };
+    await manager.post("/swarm/update", spec, { version: Version.Index });
+  });
 }
 
 export async function createCluster(client: ApiClient, address: string): Promise<void> {

@@ -1,11 +1,10 @@
 import { ApiClient } from "../client.ts";
 import { CliError } from "../errors.ts";
+import { DEFAULT_SOCKET } from "../remedies.ts";
 import type { SshHost } from "../ssh/address.ts";
 import { lastLine, type SshConnection } from "../ssh/connection.ts";
 import { type HostFacts, parseFacts } from "./core/facts.ts";
 import { LOOK } from "./look.ts";
-
-const SOCKET = "/run/swarmd/swarmd.sock";
 
 /** A host that is connected by ssh. Its commands run as root. */
 export class RemoteHost {
@@ -43,7 +42,7 @@ export class RemoteHost {
 
   /** The API of the host's own daemon. */
   async client(): Promise<ApiClient> {
-    this.#client ??= new ApiClient(`unix://${await this.connection.reach(SOCKET)}`);
+    this.#client ??= new ApiClient(`unix://${await this.connection.reach(DEFAULT_SOCKET)}`);
     return this.#client;
   }
 

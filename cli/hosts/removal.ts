@@ -1,8 +1,119 @@
 import type { ApiClient } from "../client.ts";
 import { setRole, updateNode } from "../commands/node.ts";
 import type { CliContext } from "../context.ts";
+import { sshContextsOf } from "../docker-contexts.ts";
+import { CliError } from "../errors.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
+import { openApiPort } from "./api-port.ts";
+import { untilManager } from "./check.ts";
+import type { SeenCluster, SeenNode } from "./core/facts.ts";
+import { isPromotable } from "./core/plan.ts";
+import { survivesLoss } from "./core/roles.ts";
+import { writeManagers } from "./managers-context.ts";
+import { nameOf, promote, seeCluster } from "./membership.ts";
+import { withHost } from "./routes.ts";
+
+export interface RemovalFlags {
+  readonly promote?: boolean;
+  readonly timeout?: string;
+}
+
+/** `swarmd host rm`. */
+export async function removeHost(
+  context: CliContext,
+  node: ApiNode,
+  flags: RemovalFlags,
+): Promise<void> {
+  const cluster = await seeCluster(context.client());
+  const successor = successorOf(node, cluster, flags.promote === true);
+  await withHost(context, node, async host => {
+    if (successor !== null) await replaceBy(context, successor, cluster);
+    await withOtherManager(context, node, async asked => {
+      await removeNode(asked, node, await host.client(), flags.timeout);
+      if (node.Spec.Role !== "manager") return;
+      for (const known of sshContextsOf(cluster.id)) {
+        await writeManagers(known, asked.client(), [known.host, ...known.others]);
+      }
+      const warning = quorumWarning(await asked.client().get<ApiNode[]>("/nodes"));
+      if (warning !== null) context.warn(warning);
+    });
+  });
+}
+
+/**
+ * The worker that takes the place of a manager. An odd number of managers needs none: for example, an
+ * interrupted command has promoted one already.
+ */
+export function successorOf(
+  node: ApiNode,
+  { nodes }: SeenCluster,
+  isWanted: boolean,
+): SeenNode | null {
+  const left = nodes.filter(({ id, role }) => role === "manager" && id !== node.ID).length;
+  if (node.Spec.Role !== "manager" || left % 2 === 1) return null;
+  const worker = nodes.find(isPromotable);
+  if (worker === undefined && (isWanted || left === 0)) {
+    throw new CliError(
+      `no worker is ready to replace the ${left === 0 ? "only " : ""}manager ${nameOf(node)}. ` +
+        "Add a host first: swarmd up USER@HOST",
+    );
+  }
+  if (isWanted) return worker ?? null;
+  if (left > 0) return null;
+  throw new CliError("this is the only manager: add --promote, so that a worker replaces it");
+}
+
+async function replaceBy(
+  context: CliContext,
+  { id, name }: SeenNode,
+  { remembered: { apiAddr } }: SeenCluster,
+): Promise<void> {
+  const manager = context.client();
+  if (apiAddr !== null) {
+    const node = await manager.get<ApiNode>(`/nodes/${id}`);
+    await withHost(context, node, host => openApiPort(context, manager, host, apiAddr));
+  }
+  await promote(manager, id);
+  await untilManager(context, manager, id);
+  context.out(`${name} is a manager now.\n`);
+}
+
+/** The node itself ends in no cluster, so `work` gets a context that asks another manager. */
+async function withOtherManager(
+  context: CliContext,
+  node: ApiNode,
+  work: (asked: CliContext) => Promise<void>,
+): Promise<void> {
+  const { Swarm } = await context.client().get<ApiInfo>("/info");
+  if (Swarm.NodeID !== node.ID) return work(context);
+  const nodes = await context.client().get<ApiNode[]>("/nodes");
+  const other = nodes.find(one => one.ID !== node.ID && isWorkingManager(one));
+  if (other === undefined) throw new CliError("no other manager works: see swarmd node ls");
+  await withHost(context, other, async host => {
+    const client = await host.client();
+    await work({ ...context, client: () => client });
+  });
+}
+
+function isWorkingManager({ Spec, ManagerStatus }: ApiNode): boolean {
+  return Spec.Role === "manager" && ManagerStatus?.Reachability === "reachable";
+}
+
+/** Null if the cluster can lose a manager. */
+export function quorumWarning(nodes: readonly ApiNode[]): string | null {
+  const managers = nodes.filter(({ Spec }) => Spec.Role === "manager").length;
+  const working = nodes.filter(isWorkingManager).length;
+  if (survivesLoss(managers, working)) return null;
+  const worker = nodes.find(
+    ({ Spec, Status }) => Spec.Role === "worker" && Status.State === "ready",
+  );
+  const risk = `The cluster cannot lose a manager now: it has ${managers}`;
+  if (working < managers) return `${risk}, and only ${working} of them work. See: swarmd node ls`;
+  return worker === undefined
+    ? `${risk}, and needs 3. Add a host: swarmd up USER@HOST`
+    : `${risk}, and needs 3. Promote a worker: swarmd node promote ${nameOf(worker)}`;
+}
 
 /**
  * Takes a node out of the cluster, after its tasks have moved and it has handed over its vote. `host` is
@@ -14,7 +125,7 @@ export async function removeNode(
   host: ApiClient,
   timeout: string | undefined,
 ): Promise<void> {
-  const name = node.Description?.Hostname ?? node.ID;
+  const name = nameOf(node);
   const { Swarm } = await host.get<ApiInfo>("/info");
   const isOther = Swarm.NodeID !== "" && Swarm.NodeID !== node.ID;
   const hasLeft = isOther || Swarm.LocalNodeState === "inactive";

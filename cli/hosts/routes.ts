@@ -7,6 +7,7 @@ import type { ApiNode } from "../types.ts";
 import { becomeRoot, connectAsking } from "./connect.ts";
 import { parseRoute, SSH_LABEL, type SshRoute } from "./core/ssh-label.ts";
 import { passwordOnce } from "./fleet.ts";
+import { nameOf } from "./membership.ts";
 import { RemoteHost } from "./remote-host.ts";
 
 const DEFAULT_PORT = "22";
@@ -17,21 +18,35 @@ export async function routeTo(host: SshHost): Promise<SshRoute> {
   const [user = "", hostname = "", port = DEFAULT_PORT] = ["user", "hostname", "port"].map(name =>
     settings.get(name),
   );
-  const jump = settings.get("proxyjump") ?? "none";
+  const hops = settings.get("proxyjump")?.split(",") ?? [];
   // Other people have accounts of their own on the host.
   const isOwnAccount = user === userInfo().username && user !== "root";
   return {
     address: `${isOwnAccount ? "" : `${user}@`}${hostname}${port === DEFAULT_PORT ? "" : `:${port}`}`,
-    jump: jump === "none" ? "" : jump,
+    jump: (await Promise.all(hops.filter(hop => hop !== "none").map(plainHop))).join(","),
     alias: host.host === hostname ? "" : host.host,
   };
 }
 
-/** Returns the address of a node's host. This machine's own name for it may have a key and more. */
-export async function hostOf({ ID, Description, Spec }: ApiNode): Promise<SshHost> {
-  const name = Description?.Hostname ?? ID;
-  const route = parseRoute(Spec.Labels?.[SSH_LABEL] ?? "");
+/** A jump host may be a name of this machine's configuration, too. ssh prints addresses in brackets. */
+async function plainHop(hop: string, index: number): Promise<string> {
+  const text = hop.replace(/^ssh:\/\//, "").replace(/\[([\d.]+)\]/, "$1");
+  if (text.includes("[")) return text;
+  const { address, jump } = await routeTo(parseSshHost(`ssh://${text}`));
+  // ssh follows the configuration's own ProxyJump only for the first hop.
+  return index === 0 && jump !== "" ? `${jump},${address}` : address;
+}
+
+/** The route in a node's label. Null if it has none. */
+export function labelledRoute({ Spec }: ApiNode): SshRoute | null {
+  return parseRoute(Spec.Labels?.[SSH_LABEL] ?? "");
+}
+
+/** Returns the address of a node's host. This machine's own settings for it may have a key and more. */
+export async function hostOf(node: ApiNode): Promise<SshHost> {
+  const route = labelledRoute(node);
   if (route === null) {
+    const name = nameOf(node);
     const label = `swarmd node update --label-add ${SSH_LABEL}=USER@HOST ${name}`;
     throw new CliError(`the address of ${name} for ssh is not known. Set it: ${label}`);
   }
@@ -40,14 +55,26 @@ export async function hostOf({ ID, Description, Spec }: ApiNode): Promise<SshHos
     const own = { ...host, host: route.alias, user: "", port: "" };
     if ((await sshSettings(own)).get("hostname") === host.host) return own;
   }
-  return route.jump === "" ? host : { ...host, jump: route.jump };
+  if (route.jump === "") return host;
+  const settings = await sshSettings(host);
+  const hasOwnProxy = settings.has("proxyjump") || settings.has("proxycommand");
+  return hasOwnProxy ? host : { ...host, jump: route.jump };
 }
 
-/** Connects to the host of a node. */
-export async function connectTo(context: CliContext, node: ApiNode): Promise<RemoteHost> {
+/** Connects to the host of a node, and keeps the connection for as long as `work` takes. */
+export async function withHost<T>(
+  context: CliContext,
+  node: ApiNode,
+  work: (host: RemoteHost) => Promise<T>,
+): Promise<T> {
   const ssh = await hostOf(node);
   const result = await connectAsking(ssh);
   if ("cause" in result) throw new CliError(`${ssh.host}: ${result.cause}`);
-  await becomeRoot(result.connection, passwordOnce(context));
-  return new RemoteHost(ssh.host, ssh, result.connection);
+  const host = new RemoteHost(ssh.host, ssh, result.connection);
+  try {
+    await becomeRoot(host.connection, passwordOnce(context));
+    return await work(host);
+  } finally {
+    host.close();
+  }
 }

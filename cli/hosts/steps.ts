@@ -15,40 +15,42 @@ else head -n 1 ${LOCK}; fi`;
 /**
  * Fresh hosts run apt by themselves in their first minutes, so it waits for its locks. An interrupted
  * installation is completed first. needrestart would restart the Engine and other services.
+ *
+ * Old lists name files that mirrors have deleted, so they are always updated. That fails if any one
+ * source is broken, and the installation may still work.
+ *
+ * `available` needs a version to install: apt also knows names that other packages only mention.
  */
 const APT = `
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
-wait='-o DPkg::Lock::Timeout=600'
 if command -v cloud-init >/dev/null; then timeout 600 cloud-init status --wait >/dev/null 2>&1 || :; fi
-tries=0
-until said=$(dpkg --configure -a --force-confold 2>&1); do
-  tries=$((tries + 1))
-  if [ "$tries" -gt 300 ] || [ "$said" = "\${said#*lock}" ]; then echo "$said" >&2; exit 1; fi
-  sleep 2
-done
-install() {
-  apt-get $wait -o Dpkg::Options::=--force-confold -y -q install --no-install-recommends "$@" 1>&2
+unlocked() {
+  tries=0
+  until said=$("$@" 2>&1); do
+    tries=$((tries + 1))
+    if [ "$tries" -gt 300 ] || [ "$said" = "\${said#* lock}" ]; then echo "$said" >&2; return 1; fi
+    sleep 2
+  done
 }
-known() { apt-cache show "$1" >/dev/null 2>&1; }
+install() {
+  apt-get -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold -y -q \\
+    install --no-install-recommends "$@" 1>&2
+}
+available() { apt-cache show --no-all-versions "$1" 2>/dev/null | grep -q '^Version:'; }
+unlocked dpkg --configure -a --force-confold
+unlocked apt-get -q update || :
 `;
 
-const UPDATE = `
-tries=0
-until apt-get -q update 1>&2; do
-  tries=$((tries + 1))
-  if [ "$tries" -gt 5 ]; then exit 1; fi
-  sleep 5
-done
-`;
-
-/** The distribution's own packages. In newer releases, Docker's command line is a separate one. */
+/**
+ * The distribution's own packages. In newer releases, Docker's command line is a separate one. If the
+ * kernel has AppArmor, Debian 12's Engine starts no container without its parser.
+ */
 export const INSTALL_ENGINE = `set -e
-${APT}${UPDATE}
+${APT}
 packages=docker.io
-for package in docker-cli ca-certificates; do
-  if known "$package"; then packages="$packages $package"; fi
-done
-install $packages
+if available docker-cli; then packages="$packages docker-cli"; fi
+if grep -qs Y /sys/module/apparmor/parameters/enabled; then packages="$packages apparmor"; fi
+install ca-certificates $packages
 systemctl enable --now docker 1>&2
 `;
 
@@ -60,14 +62,36 @@ export const START_SWARMD = "systemctl enable --now swarmd 1>&2\n";
 export function installPackage(path: string): string {
   return `set -e
 ${APT}
-if [ ! -e /var/lib/apt/lists/lock ] || ! known conntrack; then ${UPDATE} fi
-if known wireguard-tools; then install wireguard-tools; fi
+if available wireguard-tools; then install wireguard-tools; fi
 # swarmd starts the proxy itself when host names are served.
-if known haproxy && ! command -v haproxy >/dev/null; then
+if available haproxy && ! command -v haproxy >/dev/null; then
   install haproxy
   systemctl disable --now haproxy 1>&2 || :
 fi
 install --reinstall --allow-downgrades ${path}
 rm -f ${path}
+`;
+}
+
+const SETTINGS = "/etc/swarmd/swarmd.yaml";
+
+/** Prints the daemon's settings. A daemon would refuse to start with a setting that it does not know. */
+export function readSettings(needed: string): string {
+  return `if ! swarmd daemon --help | grep -q -e '--${needed} '; then
+  echo 'its swarmd is too old for ${needed}: add --upgrade' >&2; exit 1
+fi
+if [ -e ${SETTINGS} ]; then cat ${SETTINGS}; fi`;
+}
+
+/** Replaces the daemon's settings and restarts it. No container stops. */
+export function writeSettings(text: string): string {
+  return `set -e
+systemctl cat swarmd.service >/dev/null
+mkdir -p "$(dirname ${SETTINGS})"
+if [ -e ${SETTINGS} ]; then cp -p ${SETTINGS} ${SETTINGS}.new; fi
+echo ${Buffer.from(text).toString("base64")} | base64 -d >${SETTINGS}.new
+sync ${SETTINGS}.new
+mv ${SETTINGS}.new ${SETTINGS}
+systemctl restart swarmd
 `;
 }

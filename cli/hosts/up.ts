@@ -1,29 +1,35 @@
 import { hostname, userInfo } from "node:os";
 import type { CliContext } from "../context.ts";
-import { type DockerContext, findContext, writeContext } from "../docker-contexts.ts";
+import { findContext } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
+import { sshUrl } from "../ssh/address.ts";
+import type { ApiNode } from "../types.ts";
+import { openApiPort } from "./api-port.ts";
 import { checkNetwork, untilActive, untilHealthy, untilReady } from "./check.ts";
 import { type Cluster, findCluster } from "./cluster.ts";
 import { confirm } from "./confirm.ts";
-import type { SeenHost } from "./core/facts.ts";
+import { privateAlternatives } from "./core/addresses.ts";
+import type { SeenCluster, SeenHost } from "./core/facts.ts";
 import {
   type ClusterPlan,
-  type MembershipStep,
   type ProgramStep,
   planHosts,
+  sortOut,
   upgradeOrder,
   type Wish,
 } from "./core/plan.ts";
 import { formatRoute, SSH_LABEL } from "./core/ssh-label.ts";
-import { isIdle, membershipText, planRows, programText } from "./core/words.ts";
+import { apiText, isIdle, planRows, programText } from "./core/words.ts";
 import { type Fleet, someHost } from "./fleet.ts";
+import { joinAll } from "./joining.ts";
 import { labelNode } from "./labels.ts";
-import { createCluster, joinCluster, promote, seeCluster } from "./membership.ts";
+import { writeManagers } from "./managers-context.ts";
 import type { PackageSource } from "./packages.ts";
 import type { RemoteHost } from "./remote-host.ts";
-import { routeTo } from "./routes.ts";
+import { routeTo, withHost } from "./routes.ts";
 import { INSTALL_ENGINE, installPackage, lockFor, START_ENGINE, START_SWARMD } from "./steps.ts";
+import { chooseAddresses } from "./trials.ts";
 
 export interface UpOptions {
   readonly wish: Wish;
@@ -44,6 +50,9 @@ const SCRIPTS: Readonly<Record<Exclude<ProgramStep, "install-swarmd">, string>> 
   "start-swarmd": START_SWARMD,
 };
 const UPLOADED = "/var/cache/swarmd.deb";
+/** Without `--address`, a key has the addresses that the managers advertise, which may be private. */
+const ACCESS_HINT =
+  "A key for a colleague: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > NAME.tar\n";
 
 /** Makes one cluster of the hosts, or adds what is missing. */
 export async function up(context: CliContext, fleet: Fleet, options: UpOptions): Promise<void> {
@@ -51,37 +60,63 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
   someHost(fleet.names);
   const seen = await look(fleet);
   const cluster = await findCluster(fleet, seen, findContext(options.contextName));
+  const { wish, packages } = options;
   try {
-    const plan = planHosts(seen, cluster?.seen ?? null, options.wish);
-    context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(plan, seen)));
-    for (const fault of plan.faults) fleet.leaveOut(fault);
+    const shown = await makePlan(fleet, seen, cluster?.seen ?? null, wish);
+    context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(shown, seen)));
     someHost(fleet.names);
+    if (cluster === null && wish.network === null) offerNetwork(context, stillIn(fleet, seen));
     if (options.isDryRun) return;
-    if (!isIdle(plan) && !options.isSure) await confirm(context, "Continue?");
-    await installPrograms(fleet, plan, options.packages);
-    const ready = seen.filter(({ host }) => fleet.names.includes(host));
+    if (!isIdle(shown) && !options.isSure) await confirm(context, "Continue?");
+    await installPrograms(fleet, shown, packages);
+    const ready = stillIn(fleet, seen);
     // If hosts have failed, others become managers.
-    const final = planHosts(ready, cluster?.seen ?? null, options.wish);
-    const joined = await joinAll(fleet, final, cluster);
-    await upgradeAll(
-      context,
-      fleet,
-      joined,
-      upgradeOrder(final, ready, joined.seen),
-      options.packages,
-    );
-    await finish(context, fleet, joined, options);
+    const isComplete = ready.length === shown.hosts.length;
+    const plan = isComplete ? shown : await makePlan(fleet, ready, cluster?.seen ?? null, wish);
+    const joined = await joinAll(context, fleet, plan, cluster, wish);
+    await upgradeAll(context, fleet, joined, upgradeOrder(plan, ready, joined.seen), packages);
+    await recordRoutes(context, fleet, joined, options);
+    await openApiPorts(context, fleet, joined, plan);
+    const isBlocked = await checkNetwork(context, joined.manager);
+    context.out(`\nThe cluster is the Docker context '${options.contextName}': swarmd node ls\n`);
+    if (wish.apiAddr !== null) context.out(ACCESS_HINT);
+    if (isBlocked) throw new CliError("the network between the hosts has faults");
   } finally {
     cluster?.manager.close();
   }
+}
+
+async function makePlan(
+  fleet: Fleet,
+  seen: readonly SeenHost[],
+  cluster: SeenCluster | null,
+  wish: Wish,
+): Promise<ClusterPlan> {
+  const { usable, faults } = sortOut(seen, cluster, wish);
+  for (const fault of faults) fleet.leaveOut(fault);
+  const addresses = await chooseAddresses(fleet, usable, cluster, wish.network);
+  return planHosts(stillIn(fleet, usable), cluster, wish, addresses);
+}
+
+function stillIn(fleet: Fleet, seen: readonly SeenHost[]): SeenHost[] {
+  return seen.filter(({ host }) => fleet.names.includes(host));
+}
+
+/** A single host has no other one that could try its private addresses. */
+function offerNetwork(context: CliContext, [only, ...others]: readonly SeenHost[]): void {
+  const addresses = only === undefined || others.length > 0 ? [] : privateAlternatives(only.facts);
+  if (addresses.length === 0) return;
+  context.out(
+    `The host also has ${addresses.join(", ")}. If later hosts share that network, add --network CIDR.\n`,
+  );
 }
 
 /** Two people who change the same hosts at once would both create a cluster. */
 async function lock(fleet: Fleet): Promise<void> {
   const owner = `${userInfo().username}@${hostname()}`;
   const owners = await fleet.each(fleet.names, async host => {
-    const answer = await host.connection.hold(lockFor(owner));
-    return answer === "locked" ? [] : [`${answer} is changing ${host.name}`];
+    const { line } = await host.connection.hold(lockFor(owner));
+    return line === "locked" ? [] : [`${line} is changing ${host.name}`];
   });
   const [other] = owners.flat();
   if (other !== undefined) throw new CliError(`${other}: repeat this afterwards`);
@@ -91,8 +126,8 @@ async function look(fleet: Fleet): Promise<SeenHost[]> {
   return fleet.each(fleet.names, async host => ({ host: host.name, facts: await host.look() }));
 }
 
-/** Checks the cluster, and stores how its hosts are reached: in the cluster, and on this machine. */
-async function finish(
+/** Stores how the hosts are reached: in the cluster, and on this machine. */
+async function recordRoutes(
   context: CliContext,
   fleet: Fleet,
   { manager, seen: { id } }: Cluster,
@@ -106,30 +141,29 @@ async function finish(
     const route = formatRoute(await routeTo(ssh));
     await labelNode(manager, own, { ...labels, [SSH_LABEL]: route });
   });
+  const managers = stillIn(fleet, members).filter(({ facts }) => facts.swarmd.isManager);
+  const listed = managers.map(({ host }) => sshUrl(fleet.host(host).ssh));
   const known = findContext(contextName);
-  const managers = members.filter(({ facts }) => facts.swarmd.isManager);
-  await rememberManagers(
-    contextName,
-    id,
-    known,
-    managers.map(({ host }) => host),
-  );
-  const isBlocked = await checkNetwork(context, manager);
-  context.out(`\nThe cluster is the Docker context '${contextName}': swarmd node ls\n`);
-  if (isBlocked) throw new CliError("the network between the hosts has faults");
+  const before = known?.clusterId === id ? [known.host, ...known.others] : [];
+  await writeManagers({ name: contextName, clusterId: id }, manager, [...listed, ...before]);
 }
 
-async function rememberManagers(
-  name: string,
-  clusterId: string,
-  known: DockerContext | null,
-  listed: readonly string[],
+/** One manager after the other, because each restarts. */
+async function openApiPorts(
+  context: CliContext,
+  fleet: Fleet,
+  { manager }: Cluster,
+  plan: ClusterPlan,
 ): Promise<void> {
-  const all = known?.clusterId === clusterId ? [known.host, ...known.others] : [];
-  const present = all.filter(host => host.startsWith("ssh://"));
-  const urls = listed.map(host => `ssh://${host}/run/swarmd/swarmd.sock`);
-  const [host, ...others] = new Set([...urls, ...present]);
-  if (host !== undefined) await writeContext({ name, host, others, clusterId });
+  for (const one of [...plan.hosts, ...plan.others]) {
+    const { host: name, nodeId, apiAddr } = one;
+    const isListed = plan.hosts.includes(one);
+    if (apiAddr === null || (isListed && !fleet.names.includes(name))) continue;
+    fleet.tell(name, apiText(apiAddr));
+    const open = (host: RemoteHost): Promise<void> => openApiPort(context, manager, host, apiAddr);
+    if (isListed) await open(fleet.host(name));
+    else await withHost(context, await manager.get<ApiNode>(`/nodes/${nodeId}`), open);
+  }
 }
 
 async function installPrograms(
@@ -179,41 +213,4 @@ async function runProgramStep(
 ): Promise<void> {
   if (step === "install-swarmd") await installSwarmd(host, packages);
   else await host.run(SCRIPTS[step]);
-}
-
-/**
- * Managers join one after the other, because each changes the quorum. Then workers join at once.
- * Returns the cluster.
- */
-async function joinAll(fleet: Fleet, plan: ClusterPlan, present: Cluster | null): Promise<Cluster> {
-  const steps = plan.hosts.flatMap(({ host, membership }) =>
-    membership === null ? [] : [{ host, step: membership }],
-  );
-  const cluster = present ?? (await found(fleet, steps));
-  const run = ({ host: name, step }: (typeof steps)[number]): Promise<unknown> =>
-    fleet.each([name], async host => {
-      if (step.kind === "create") return;
-      fleet.tell(name, membershipText(step));
-      if (step.kind === "promote") await promote(cluster.manager, step.nodeId);
-      else await joinCluster(await host.client(), cluster.manager, step.role, step.address);
-    });
-  const isWorker = (step: MembershipStep): boolean =>
-    step.kind === "join" && step.role === "worker";
-  for (const one of steps.filter(({ step }) => !isWorker(step))) await run(one);
-  await Promise.all(steps.filter(({ step }) => isWorker(step)).map(run));
-  return cluster;
-}
-
-async function found(
-  fleet: Fleet,
-  steps: readonly { readonly host: string; readonly step: MembershipStep }[],
-): Promise<Cluster> {
-  for (const { host: name, step } of steps) {
-    if (step.kind !== "create") continue;
-    fleet.tell(name, membershipText(step));
-    const manager = await fleet.host(name).client();
-    await createCluster(manager, step.address);
-    return { manager, seen: await seeCluster(manager) };
-  }
-  throw new CliError("no host can create the cluster");
 }

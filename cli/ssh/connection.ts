@@ -5,13 +5,13 @@ import { open } from "node:fs/promises";
 import { createServer, type Server } from "node:net";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { finished, pipeline } from "node:stream/promises";
 import { sleep } from "../../src/base/clock.ts";
 import { gatherOutput } from "../../src/system/output.ts";
 import { realClock } from "../../src/system/real.ts";
 import { CliError } from "../errors.ts";
 import { destination, type SshHost } from "./address.ts";
-import { joinSocket } from "./join.ts";
+import { joinCommand, joinSocket } from "./join.ts";
 import { TiedSsh } from "./program.ts";
 
 const POLL_MS = 20;
@@ -19,18 +19,23 @@ const MAX_OUTPUT_BYTES = 4 * 1024 * 1024;
 /** A Unix socket's path has about 104 bytes on macOS, and ssh adds 17 while it makes the socket. */
 const MAX_FOLDER_CHARS = 60;
 const LOST = 255;
+const CONNECT_S = 15;
+/** A proxy command that ssh has started can outlive it, and keep its standard error open. */
+const LAST_WORDS_MS = 1_000;
 
 /** Output before this line is not the script's: shells of users may print when they start. */
 const MARKER = "-- swarmd --";
 
 const ENVIRONMENT = 'export LC_ALL=C.UTF-8 PATH="$PATH:/usr/local/bin:/usr/sbin:/sbin"';
 
-/** Options that the user's configuration cannot change, because commands would fail. */
+/**
+ * Options that the user's configuration cannot change, because commands would fail. For example, another
+ * session may hold the port of a `LocalForward`.
+ */
 const FIXED = [
   ...["-T", "-o", "LogLevel=ERROR", "-o", "RemoteCommand=none", "-o", "PermitLocalCommand=no"],
   ...["-o", "ClearAllForwardings=yes", "-o", "ForwardAgent=no", "-o", "ForwardX11=no"],
 ];
-const ALIVE = ["-o", "ConnectTimeout=15", "-o", "ServerAliveInterval=15"];
 
 export interface SshOutput {
   readonly code: number;
@@ -43,6 +48,16 @@ export interface SshOptions {
   readonly asks: boolean;
   /** Accept the keys of hosts that have none in the list of known hosts, and of their jump hosts. */
   readonly acceptsNewKeys: boolean;
+  /** How long ssh waits for the host to answer. */
+  readonly connectS?: number;
+}
+
+/** A script that runs until it is released, or until the connection ends. */
+export interface Held {
+  /** The first line that it printed. */
+  readonly line: string;
+  /** Resolves when the script has ended. */
+  release(): Promise<void>;
 }
 
 /** ssh could not connect. The message is ssh's own. */
@@ -58,6 +73,7 @@ export class SshConnection {
   readonly #master: TiedSsh;
   readonly #errors: () => string;
   readonly #servers: Server[] = [];
+  #sockets = 0;
   #ended = false;
   /** Words before a command that root must run. */
   #elevation: readonly string[] = [];
@@ -70,13 +86,13 @@ export class SshConnection {
     this.#folder = mkdtempSync(join(base, "swarmd-"));
     const file = join(this.#folder, "config");
     writeFileSync(file, settingsFile(options));
-    const args = [
-      ...["-M", "-N", "-S", this.#control, "-o", "ControlPersist=no", ...FIXED, ...ALIVE],
-      ...["-F", file, ...destination(host)],
-    ];
-    this.#master = new TiedSsh(args, "pipe");
-    this.#errors = gatherOutput(this.#master.process.stderr ?? process.stdin, MAX_OUTPUT_BYTES);
-    this.#master.process.on("close", () => {
+    const shared = ["-M", "-N", "-S", this.#control, "-o", "ControlPersist=no"];
+    const connect = `ConnectTimeout=${options.connectS ?? CONNECT_S}`;
+    const alive = ["-o", connect, "-o", "ServerAliveInterval=15"];
+    this.#master = new TiedSsh([...shared, ...FIXED, ...alive, "-F", file, ...destination(host)]);
+    const ssh = this.#master.process;
+    this.#errors = gatherOutput(ssh.stderr, MAX_OUTPUT_BYTES);
+    ssh.on("exit", () => {
       this.#ended = true;
     });
   }
@@ -120,42 +136,61 @@ export class SshConnection {
     return { code, stdout: at < 0 ? stdout : stdout.slice(at + MARKER.length + 1), stderr };
   }
 
-  /**
-   * Runs a script that prints one line, and then keeps something until its standard input ends with
-   * this connection. Returns the line.
-   */
-  hold(script: string): Promise<string> {
+  /** Runs a script that prints one line, and then keeps something until its standard input ends. */
+  async hold(script: string): Promise<Held> {
     const child = this.#asRoot(["sh", "-s"]);
     child.stdin.on("error", () => undefined); // The script may end early.
-    child.stdin.write(`${ENVIRONMENT}\necho '${MARKER}'\n${script}\n`);
-    return new Promise((resolve, reject) => {
+    child.stdin.write(`${ENVIRONMENT}\n{ echo '${MARKER}'\n${script}\nexit\n}\n`);
+    const errors = gatherOutput(child.stderr, MAX_OUTPUT_BYTES);
+    const closed = once(child, "close");
+    const line = await new Promise<string>((resolve, reject) => {
       let output = "";
       child.stdout.on("data", (chunk: Buffer) => {
         output += chunk.toString();
-        const line = new RegExp(`${MARKER}\\n(.*)\\n`).exec(output)?.[1];
-        if (line !== undefined) resolve(line);
+        const first = new RegExp(`${MARKER}\\n(.*)\\n`).exec(output)?.[1];
+        if (first !== undefined) resolve(first);
       });
-      child.on("error", reject);
-      child.on("close", () => reject(new SshError("a command ended early")));
+      closed.then(
+        () => reject(new SshError(lastLine(errors()) || "a command ended early")),
+        reject,
+      );
     });
+    const release = async (): Promise<void> => {
+      child.stdin.end();
+      await closed;
+    };
+    return { line, release };
   }
 
   /** Copies a file of this machine to a path on the host. */
   async upload(file: string, path: string): Promise<void> {
-    const child = this.#asRoot(["dd", `of=${path}`, "bs=64k"]);
-    const output = this.#output(child);
     const source = await open(file);
+    const child = this.#asRoot(["dd", `of=${path}`, "bs=64k"]);
     // If the host refuses the file, the exit code says more than the broken pipe.
-    await pipeline(source.createReadStream(), child.stdin).catch(() => undefined);
-    const { code, stderr } = await output;
+    const sent = pipeline(source.createReadStream(), child.stdin).catch(() => undefined);
+    const [{ code, stderr }] = await Promise.all([this.#output(child), sent]);
     if (code !== 0) throw new CliError(`cannot write ${path}: ${lastLine(stderr)}`);
   }
 
-  /** Makes a socket of the host available as a socket on this machine. Returns its path. */
+  /**
+   * Lets ssh forward a socket on this machine to one of the host, and returns its path. Only a
+   * connection shows whether the host allows that.
+   */
+  async forward(socket: string): Promise<string> {
+    const path = this.#newSocketPath();
+    const request = this.#shared(["-O", "forward", "-L", `${path}:${socket}`], []);
+    request.stdin.end();
+    const { code, stderr } = await this.#output(request);
+    if (code !== 0) throw new SshError(`cannot forward ${socket}: ${lastLine(stderr)}`);
+    return path;
+  }
+
+  /** Like `forward`, with a command on the host for each connection. That works through sudo, too. */
   async reach(socket: string): Promise<string> {
-    const path = join(this.#folder, `${this.#servers.length}.sock`);
+    const path = this.#newSocketPath();
+    const command = joinCommand(socket);
     const server = createServer({ allowHalfOpen: true }, client => {
-      joinSocket(client, words => this.#asRoot(words), socket);
+      joinSocket(client, this.#asRoot(command));
     });
     this.#servers.push(server);
     server.listen(path);
@@ -173,9 +208,17 @@ export class SshConnection {
     return join(this.#folder, "ssh");
   }
 
+  #newSocketPath(): string {
+    this.#sockets += 1;
+    return join(this.#folder, `${this.#sockets}.sock`);
+  }
+
   async #ready(): Promise<void> {
     while (!existsSync(this.#control)) {
       if (this.#ended) {
+        const { stderr } = this.#master.process;
+        // The time-out only means that the text so far is all there is.
+        await finished(stderr, { signal: AbortSignal.timeout(LAST_WORDS_MS) }).catch(() => null);
         this.close();
         throw new SshError(
           this.#errors().replaceAll("\r", "").trim() || "ssh ended without an error message",
@@ -191,11 +234,17 @@ export class SshConnection {
     return child;
   }
 
-  /** Without the shared connection, ssh would make a new one. ProxyCommand prevents that. */
   #session(words: readonly string[]): ChildProcessWithoutNullStreams {
-    const shared = ["-S", this.#control, "-o", "ControlMaster=no", "-o", "ProxyCommand=false"];
-    const args = [...shared, ...FIXED, ...destination(this.#host), ...words];
-    return spawn("ssh", args, { stdio: ["pipe", "pipe", "pipe"] });
+    return this.#shared(["-T", "-o", "LogLevel=ERROR"], words);
+  }
+
+  /**
+   * Starts an ssh that uses the shared connection. It reads no configuration, which could add
+   * forwardings or a jump host. ProxyCommand keeps it from making a new connection if that one is lost.
+   */
+  #shared(options: readonly string[], words: readonly string[]): ChildProcessWithoutNullStreams {
+    const shared = ["-F", "/dev/null", "-S", this.#control, "-o", "ProxyCommand=false"];
+    return spawn("ssh", [...shared, ...options, "--", this.#host.host, ...words]);
   }
 
   async #output(child: ChildProcessWithoutNullStreams): Promise<SshOutput> {
@@ -215,7 +264,7 @@ export class SshConnection {
  */
 function settingsFile({ asks, acceptsNewKeys }: SshOptions): string {
   return [
-    `BatchMode ${asks ? "no" : "yes"}`,
+    ...(asks ? [] : ["BatchMode yes"]),
     `Include "${join(userInfo().homedir, ".ssh/config")}"`,
     "Include /etc/ssh/ssh_config",
     `StrictHostKeyChecking ${acceptsNewKeys ? "accept-new" : "ask"}`,

@@ -8,20 +8,15 @@ const MARKER = Buffer.from("-- swarmd --\n");
  * The command that joins its standard input and output with a socket on its host. The quotes and
  * words mean the same in all shells, also in fish and csh.
  */
-function joinCommand(socket: string): string[] {
+export function joinCommand(socket: string): string[] {
   if (!/^[\w./-]+$/.test(socket)) throw new CliError(`no socket can have the path '${socket}'`);
   const own = `exec swarmd -H unix://${socket} dial-stdio`;
   const docker = `exec docker -H unix://${socket} system dial-stdio`;
   return ["sh", "-c", `'echo "-- swarmd --"; command -v docker >/dev/null && ${docker}; ${own}'`];
 }
 
-/** Joins a local connection with a socket on a host, by a command that `start` runs there. */
-export function joinSocket(
-  client: Socket,
-  start: (words: readonly string[]) => ChildProcessWithoutNullStreams,
-  socket: string,
-): void {
-  const command = start(joinCommand(socket));
+/** Joins a local connection with the `joinCommand` that runs on a host. */
+export function joinSocket(client: Socket, command: ChildProcessWithoutNullStreams): void {
   client.on("error", () => command.kill());
   client.on("close", () => command.kill());
   command.on("error", () => client.destroy());

@@ -1,4 +1,5 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcessByStdio, spawn } from "node:child_process";
+import type { Readable, Writable } from "node:stream";
 
 /** Runs ssh until it ends, or until the standard input does. */
 const TIED = `exec 3<&0
@@ -12,15 +13,14 @@ exit "$code"`;
 
 /** An ssh program for a connection that stays open. It ends with this process, also if that is killed. */
 export class TiedSsh {
-  readonly process: ChildProcess;
+  readonly process: ChildProcessByStdio<Writable, null, Readable>;
 
-  constructor(args: readonly string[], stderr: "pipe" | "inherit") {
-    const command = ["-c", TIED, "sh", ...args];
-    this.process = spawn("sh", command, { stdio: ["pipe", "ignore", stderr] });
+  constructor(args: readonly string[]) {
+    this.process = spawn("sh", ["-c", TIED, "sh", ...args], { stdio: ["pipe", "ignore", "pipe"] });
     this.process.on("exit", () => this.end());
   }
 
   end(): void {
-    this.process.stdin?.destroy();
+    this.process.stdin.destroy();
   }
 }

@@ -1,8 +1,11 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
+import { INSTALL_ENGINE, installPackage } from "../../cli/hosts/steps.ts";
 import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
+import { HETZNER, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import { isBareRootPrepared } from "../lab/bare/root.ts";
+import type { RunResult } from "../lab/run.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
@@ -36,7 +39,7 @@ async function configureSshd(host: BareHost, ...lines: readonly string[]): Promi
 }
 
 t.test("servers that are set up in unusual ways", { skip }, async t => {
-  const lab = await BareHosts.create(testFolder("up-odd-hosts"));
+  const lab = await BareHosts.create(testFolder("up-odd-hosts"), HETZNER);
   t.teardown(() => lab.down());
   const [jump, fish, csh, inner] = [
     await lab.boot(),
@@ -61,6 +64,59 @@ t.test("servers that are set up in unusual ways", { skip }, async t => {
     const { code, stdout } = await lab.onLaptop(terminal, { input: `${PASSWORD}\n` });
     t.equal(code, 0, stdout);
     t.equal(stdout.match(/install Docker Engine, install swarmd, /g)?.length, 4, stdout);
+    const addresses = [...stdout.matchAll(/ at ([\d.]+)/g)].map(([, address]) => address);
+    t.same(
+      addresses,
+      lab.hosts.map(({ privateAddr }) => privateAddr),
+      "they use the private network",
+    );
+  });
+
+  await t.test("hosts get addresses that work between them", async t => {
+    const pair = names.slice(0, 2);
+    const plan = (...args: readonly string[]): Promise<RunResult> => lab.onLaptop([...up, ...args]);
+    const at = (first: string, second: string): RegExp =>
+      new RegExp(`at ${first}\\n.* at ${second}\\n`);
+    const byPublic = { code: 0, stdout: at(jump.addr, fish.addr) };
+    t.match(await plan("--network", PUBLIC_NETWORK, ...pair), byPublic);
+    t.match(await plan(`root@${jump.addr}`), {
+      stdout: new RegExp(`at ${jump.addr}\\nThe host also has ${jump.privateAddr}.* --network`),
+    });
+    // As in another project of the provider, where a stranger has the first host's private address.
+    await fish.sh(`ip addr add ${jump.privateAddr}/32 dev lo
+systemd-run -u stranger systemd-socket-activate -l 0.0.0.0:2377 -a --inetd echo hello`);
+    t.match(await plan(...pair), byPublic);
+    t.match(await plan("--network", HETZNER.network, ...pair), {
+      code: 1,
+      stderr: `${jump.privateAddr}:2377: not from ann@${fish.addr}\nOpen the ports`,
+    });
+    t.match(await plan(...pair.toReversed()), {
+      code: 1,
+      stderr: /another program uses port 2377/,
+    });
+    await fish.sh(`ip addr del ${jump.privateAddr}/32 dev lo; systemctl stop stranger`);
+  });
+
+  await t.test("apt installs what the host needs, whatever its lists say", async t => {
+    // Its lists are old, one source is broken, and a package mentions one that does not exist.
+    await jump.sh(`cd /srv/packages
+cp Packages Packages.today
+sed -i '/^Package: haproxy$/,/^$/s/^Version: .*/Version: 1.0-deleted/' Packages
+touch -d yesterday Packages
+apt-get -q update
+sed '/^Package: docker.io$/a Enhances: docker-cli' Packages.today >Packages
+echo 'deb [trusted=yes] file:/gone ./' >>/etc/apt/sources.list
+echo 'APT::Get::Simulate "true";' >/etc/apt/apt.conf.d/simulate`);
+    const installed = async (script: string): Promise<string> =>
+      (await jump.try(["sh", "-c", script])).stderr.match(/^Inst .*/gm)?.join("\n") ?? "";
+    t.match(await installed(installPackage("/none.deb")), /^Inst haproxy \(2\./m);
+    const plain = await installed(INSTALL_ENGINE);
+    t.match(plain, /^Inst docker.io /m);
+    t.notMatch(plain, /^Inst apparmor /m);
+    await jump.sh(`mount -t tmpfs tmpfs /sys/module
+mkdir -p /sys/module/apparmor/parameters
+echo Y >/sys/module/apparmor/parameters/enabled`);
+    t.match(await installed(INSTALL_ENGINE), /^Inst apparmor /m);
   });
 
   await t.test("those that cannot be used are named with the reason", async t => {

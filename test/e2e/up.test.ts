@@ -4,9 +4,10 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import packageJson from "../../package.json" with { type: "json" };
 import { BareHosts } from "../lab/bare/hosts.ts";
+import { DIGITALOCEAN, HETZNER, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import { isBareRootPrepared } from "../lab/bare/root.ts";
 import { writeImages } from "../lab/images.ts";
-import { clientAddr, DEFAULT_NETWORK } from "../lab/plan.ts";
+import { clientAddr } from "../lab/plan.ts";
 import { must, plainEnv, type RunResult } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
 import { labUnavailable } from "../support/e2e.ts";
@@ -18,6 +19,8 @@ import { testFolder } from "../support/test-labs.ts";
 /** The first package waits until npm has fetched Node.js. */
 const TIMEOUT_MS = 900_000;
 const PORT = 8080;
+/** `up-odd-hosts.test.ts` has Hetzner's addresses. */
+const PROVIDER = process.env["SWARMD_LAB_PROVIDER"] === "hetzner" ? HETZNER : DIGITALOCEAN;
 
 t.setTimeout(NO_TIMEOUT);
 
@@ -28,7 +31,7 @@ function unavailable(): string | false {
 }
 
 async function createHosts(t: Test, name: string, count: number): Promise<BareHosts> {
-  const hosts = await BareHosts.create(testFolder(name));
+  const hosts = await BareHosts.create(testFolder(name), PROVIDER);
   t.teardown(() => hosts.down());
   await Promise.all(Array.from({ length: count }, () => hosts.boot()));
   return hosts;
@@ -74,6 +77,11 @@ t.test(
     t.match(await swarmd(...up), { code: 0, stdout: /create the cluster/, stderr: "" });
     const nodes = await swarmd("node", "ls");
     t.equal(nodes.stdout.match(/Ready +Active +(Leader|Reachable)/g)?.length, 3, nodes.stdout);
+    const names = lab.hosts.map(({ name }) => name);
+    const advertised = async (): Promise<string> =>
+      (await swarmd("node", "inspect", "-f", "{{.Status.Addr}}", ...names)).stdout;
+    const privateAddrs = lab.hosts.map(({ privateAddr }) => `${privateAddr}\n`).join("");
+    t.equal(await advertised(), privateAddrs);
 
     // One host has the image, and all others get it.
     const images = join(lab.dir, "images.tar");
@@ -95,7 +103,7 @@ t.test(
     const [manager] = lab.hosts;
     const site = "shop.example.com";
     const laptop = {
-      addr: clientAddr(DEFAULT_NETWORK),
+      addr: clientAddr(PUBLIC_NETWORK),
       dir: join(lab.dir, "acme"),
       command: (command: readonly string[]) => lab.laptopCommand(command),
     };
@@ -117,15 +125,81 @@ t.test(
     const again = await swarmd(...up);
     t.equal(again.stdout.match(/nothing to do\n/g)?.length, 3, again.stdout);
 
-    t.match(await swarmd("host", "rm", manager?.name ?? ""), {
-      code: 0,
-      stdout: /has left the cluster/,
-    });
-    const left = await swarmd("node", "ls");
-    t.equal(
-      left.stdout.match(/Ready/g)?.length,
-      2,
-      "the laptop's context works with another manager",
+    const [, heir, last] = lab.hosts;
+    if (manager === undefined || heir === undefined || last === undefined)
+      throw new Error("no hosts");
+    const contextHosts = async (): Promise<string[]> => {
+      const { stdout } = await lab.onLaptop(["sh", "-c", "cat .docker/contexts/meta/*/meta.json"]);
+      return [...stdout.matchAll(/"ssh:\/\/root@([\d.]+)\//g)].map(([, addr = ""]) => addr).sort();
+    };
+
+    await t.test(
+      "a new laptop learns all managers, and opens their ports for colleagues",
+      async t => {
+        await lab.onLaptop(["rm", "-r", ".docker"]);
+        t.match((await swarmd("ps")).stderr, /This machine knows no cluster/);
+        // Another program has the port of this forwarding: the authority.
+        const taken = `0.0.0.0:${new URL(authority.directory).port}`;
+        await lab.writeSshConfig(
+          `LocalForward ${taken} 127.0.0.1:5432\nExitOnForwardFailure yes\n` +
+            "ControlMaster auto\nControlPath ~/.ssh/%C\nControlPersist 5\n",
+        );
+        const opened = await swarmd(
+          "up",
+          "--yes",
+          "--api-addr",
+          "0.0.0.0:2376",
+          `root@${manager.addr}`,
+        );
+        t.match(opened, { code: 0, stderr: "" }, opened.stdout);
+        t.same(await contextHosts(), [manager.addr, heir.addr, last.addr]);
+        t.match(await swarmd("access", "add", "ann", "--role", "view"), { code: 0 });
+        for (const { addr } of lab.hosts) {
+          const ping = ["curl", "-sk", `https://${addr}:2376/_ping`];
+          await eventually(
+            async () => /needs a certificate/.test((await lab.onLaptop(ping)).stdout),
+            {
+              what: `${addr} answers colleagues`,
+            },
+          );
+        }
+      },
     );
+
+    await t.test("managers are removed, one of them through a jump host", async t => {
+      const route = `swarmd.ssh=root@${manager.privateAddr} via root@${heir.addr}`;
+      await swarmd("node", "update", "--label-add", route, manager.name);
+      t.match(await swarmd("host", "rm", manager.name), {
+        code: 0,
+        stdout: /has left the cluster/,
+        stderr: /cannot lose a manager now: it has 2, and needs 3. Add a host/,
+      });
+      t.same(await contextHosts(), [heir.addr, last.addr]);
+      t.match(await swarmd("node", "demote", heir.name), { code: 0 });
+      t.match(await swarmd("host", "rm", last.name), {
+        code: 1,
+        stderr: /only manager: add --promote/,
+      });
+      const replaced = await swarmd("host", "rm", "--promote", last.name);
+      t.match(replaced, { code: 0, stdout: /is a manager now.*has left the cluster/s });
+      t.same(await contextHosts(), [heir.addr]);
+    });
+
+    await t.test("a cluster that grows one host at a time gets three managers", async t => {
+      // swarmd's socket is reached without the `docker` command, too.
+      await last.sh("mv /usr/bin/docker /usr/bin/docker.away");
+      const second = await swarmd("up", "--yes", `root@${last.addr}`);
+      t.match(second, { code: 0, stdout: /join as worker/, stderr: "" });
+      const third = await swarmd("up", "--yes", `root@${manager.addr}`);
+      const promotion = new RegExp(
+        `^${last.name} +\\(not listed\\) +become a manager, open 0.0`,
+        "m",
+      );
+      t.match(third, { code: 0, stdout: promotion, stderr: "" });
+      const { stdout } = await swarmd("node", "ls");
+      t.equal(stdout.match(/Ready +Active +(Leader|Reachable)/g)?.length, 3, stdout);
+      t.equal(await advertised(), privateAddrs);
+      t.same(await contextHosts(), [manager.addr, heir.addr, last.addr]);
+    });
   },
 );

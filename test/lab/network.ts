@@ -88,6 +88,12 @@ export async function block(
   ]);
 }
 
+/** No host finds another one at an address of this network. */
+export async function isolate(dir: string, network: string): Promise<void> {
+  const rule = `add rule bridge ${TABLE} forward arp daddr ip ${network} drop`;
+  await inUnderlay(dir, "lab", ["nft", rule]);
+}
+
 /** Both ways; also when only one, or none, is blocked. */
 export async function unblock(dir: string, a: string, b: string): Promise<void> {
   const pairs = blockedPairs(a, b, false).join(", ");
@@ -113,7 +119,7 @@ export function clientPrefix(dir: string): string[] {
   return ["nsenter", `--net=/run/netns/${underlayName(dir)}`, "--"];
 }
 
-async function inUnderlay(
+export async function inUnderlay(
   dir: string,
   where: string,
   command: readonly string[],
@@ -122,7 +128,7 @@ async function inUnderlay(
   return must(where, [...clientPrefix(dir), ...command], input === undefined ? {} : { input });
 }
 
-async function ipBatch(namespace: string, lines: readonly string[]): Promise<void> {
+export async function ipBatch(namespace: string, lines: readonly string[]): Promise<void> {
   const command = ["ip", "-n", namespace, "-batch", "-"];
   const result = await run(command, { input: `${lines.join("\n")}\n` });
   if (result.code !== 0) {

@@ -11,6 +11,8 @@ export interface HostFacts {
   readonly machine: string;
   readonly hasSystemd: boolean;
   readonly hasApt: boolean;
+  /** Whether it has the programs with which hosts try each other's addresses. */
+  readonly canTry: boolean;
   /** Its clock minus this machine's. */
   readonly clockAheadMs: number;
   readonly freeBytes: number;
@@ -42,6 +44,8 @@ export interface SwarmdFacts {
   readonly version: string;
   /** The build that its package names. Empty if another way installed it. */
   readonly build: string;
+  /** The setting `api-addr` in its file. Empty without one. */
+  readonly apiAddr: string;
   /** Empty if the daemon does not answer. */
   readonly state: string;
   readonly error: string;
@@ -64,13 +68,27 @@ export interface SeenHost {
 export interface SeenCluster {
   readonly id: string;
   readonly nodes: readonly SeenNode[];
+  /** The flags of earlier runs of `swarmd up`. */
+  readonly remembered: Remembered;
+}
+
+/** The flags that also apply to hosts that are added later. Null: the flag was not given. */
+export interface Remembered {
+  /** The number of managers. */
+  readonly managers: number | null;
+  /** The setting `api-addr` of all managers. */
+  readonly apiAddr: string | null;
 }
 
 export interface SeenNode {
   readonly id: string;
+  readonly name: string;
   readonly role: NodeRole;
   readonly isLeader: boolean;
-  readonly address: string;
+  /** Whether it is ready and not drained. */
+  readonly isUsable: boolean;
+  /** ADDRESS:PORT of a manager. Empty for workers. */
+  readonly managerAddr: string;
 }
 
 export function isMember({ swarmd }: HostFacts): boolean {
@@ -98,12 +116,17 @@ export function parseFacts(text: string, nowMs: number): HostFacts {
     machine: one("machine"),
     hasSystemd: has("systemd"),
     hasApt: has("apt"),
+    canTry: has("trial"),
     clockAheadMs: Number(one("seconds")) * MS_PER_S - nowMs,
     freeBytes: Number(one("freeKib")) * BYTES_PER_KIB,
     addresses: (values.get("address") ?? []).flatMap(parseAddress),
     route: one("route"),
     engine: engineFacts(one("engine"), parseObject(one("engineInfo"))),
-    swarmd: { build: one("build"), ...swarmdFacts(one("swarmd"), parseObject(one("swarmdInfo"))) },
+    swarmd: {
+      build: one("build"),
+      apiAddr: one("apiAddr").replace(/["']|\s*#.*/g, ""),
+      ...swarmdFacts(one("swarmd"), parseObject(one("swarmdInfo"))),
+    },
   };
 }
 
@@ -144,7 +167,7 @@ function engineFacts(state: string, info: Json): EngineFacts {
   };
 }
 
-function swarmdFacts(version: string, info: Json): Omit<SwarmdFacts, "build"> {
+function swarmdFacts(version: string, info: Json): Omit<SwarmdFacts, "build" | "apiAddr"> {
   const swarm = objectOf(info["Swarm"]);
   const managers = Array.isArray(swarm["RemoteManagers"]) ? swarm["RemoteManagers"] : [];
   return {

@@ -1,5 +1,5 @@
-import { ownAddresses } from "./addresses.ts";
-import type { HostFacts, SeenCluster, SeenHost } from "./facts.ts";
+import { addressesIn, ownAddresses } from "./addresses.ts";
+import { type HostFacts, isMember, type SeenCluster, type SeenHost } from "./facts.ts";
 
 /** Why a host cannot be in the cluster, and what its owner can do. */
 export interface HostFault {
@@ -21,6 +21,7 @@ export function hostFault(
   facts: HostFacts,
   all: readonly SeenHost[],
   cluster: SeenCluster | null,
+  network: string | null,
 ): HostFault | null {
   return (
     twinFault(facts, all) ??
@@ -28,7 +29,8 @@ export function hostFault(
     systemFault(facts) ??
     engineFault(facts) ??
     diskFault(facts) ??
-    clockFault(facts, all)
+    clockFault(facts, all) ??
+    networkFault(facts, network)
   );
 }
 
@@ -120,5 +122,15 @@ function clockFault(facts: HostFacts, all: readonly SeenHost[]): HostFault | nul
   return {
     cause: `its clock is ${minutes} minutes ${errorMs > 0 ? "ahead" : "behind"}`,
     cure: "run `timedatectl set-ntp true` there",
+  };
+}
+
+/** Members keep their addresses. */
+function networkFault(facts: HostFacts, network: string | null): HostFault | null {
+  if (network === null || isMember(facts) || addressesIn(facts, network).length > 0) return null;
+  const own = ownAddresses(facts.addresses).map(({ address }) => address);
+  return {
+    cause: `it has no address in ${network}, only ${own.join(", ")}`,
+    cure: "attach it to that network, or change --network",
   };
 }

@@ -1,12 +1,19 @@
 import type { NodeRole } from "../../../src/model/state/rows.ts";
-import { chooseAddresses } from "./addresses.ts";
-import { type HostFacts, isMember, type SeenCluster, type SeenHost } from "./facts.ts";
+import {
+  type HostFacts,
+  isMember,
+  type Remembered,
+  type SeenCluster,
+  type SeenHost,
+  type SeenNode,
+} from "./facts.ts";
 import { hostFault } from "./faults.ts";
 import { managersFor, newManagers } from "./roles.ts";
 
-export interface Wish {
-  /** The number of managers; null: it depends on the number of hosts. */
-  readonly managers: number | null;
+/** The flags of `swarmd up`. */
+export interface Wish extends Remembered {
+  /** The network, as a CIDR, in which new hosts advertise their addresses. Null: the best that works. */
+  readonly network: string | null;
   /** The build of swarmd that all hosts should run. Null: each keeps its own. */
   readonly build: string | null;
 }
@@ -19,13 +26,18 @@ export type MembershipStep =
   | { readonly kind: "promote"; readonly nodeId: string };
 
 export interface HostPlan {
+  /** As the user typed it, or the name of a node that is not listed. */
   readonly host: string;
+  /** Empty for a host that is not yet a member. */
+  readonly nodeId: string;
   /** In their order. Empty: all programs run. */
   readonly programs: readonly ProgramStep[];
   /** Null: the host has its place in the cluster. */
   readonly membership: MembershipStep | null;
   /** Whether swarmd is replaced by another build, after all hosts have joined. */
   readonly isUpgraded: boolean;
+  /** The new value of its setting `api-addr`. Null: it stays. */
+  readonly apiAddr: string | null;
 }
 
 /** A host that is left as it is. */
@@ -36,52 +48,84 @@ export interface Fault {
 }
 
 export interface ClusterPlan {
+  /** The listed hosts that can be used. */
   readonly hosts: readonly HostPlan[];
-  readonly faults: readonly Fault[];
+  /** The nodes that change although they are not listed. */
+  readonly others: readonly HostPlan[];
 }
 
-/** Decides what to do on each host. `cluster` is null if none of them is in one. */
-export function planHosts(
+/** Separates the hosts that can be used from the others. `cluster` is null if there is none yet. */
+export function sortOut(
   seen: readonly SeenHost[],
   cluster: SeenCluster | null,
-  wish: Wish,
-): ClusterPlan {
+  { network }: Wish,
+): { readonly usable: readonly SeenHost[]; readonly faults: readonly Fault[] } {
   const faults = seen.flatMap(({ host, facts }) => {
-    const fault = hostFault(facts, seen, cluster);
+    const fault = hostFault(facts, seen, cluster, network);
     return fault === null ? [] : [{ host, ...fault }];
   });
-  const good = seen.filter(({ host }) => !faults.some(fault => fault.host === host));
-  const fresh = good.filter(({ facts }) => !isMember(facts));
+  return { usable: seen.filter(({ host }) => !faults.some(one => one.host === host)), faults };
+}
+
+/**
+ * Decides what to do on each host. Without a cluster, the first one creates it. `addresses` has the
+ * address that each new host advertises.
+ */
+export function planHosts(
+  usable: readonly SeenHost[],
+  cluster: SeenCluster | null,
+  wish: Wish,
+  addresses: ReadonlyMap<string, string>,
+): ClusterPlan {
   const nodes = cluster?.nodes ?? [];
-  const workers = good.flatMap(({ host, facts }) => {
-    const node = nodes.find(({ id }) => id === facts.swarmd.nodeId);
-    return node?.role === "worker" ? [{ host, nodeId: node.id }] : [];
-  });
-  const present = nodes.filter(({ role }) => role === "manager").length;
-  const wanted = wish.managers ?? managersFor(nodes.length + fresh.length);
-  const count = newManagers(wanted, present, fresh.length + workers.length);
-  const managers = new Set([...fresh, ...workers].slice(0, count).map(({ host }) => host));
-  const addresses = chooseAddresses(good, nodes);
-  const founder = cluster === null ? fresh[0]?.host : undefined;
-  const membershipOf = (host: string): MembershipStep | null => {
-    const address = addresses.get(host) ?? "";
-    const role = managers.has(host) ? "manager" : "worker";
-    if (host === founder) return { kind: "create", address };
-    if (fresh.some(one => one.host === host)) return { kind: "join", role, address };
-    const worker = workers.find(one => one.host === host);
-    if (worker === undefined || role === "worker") return null;
-    return { kind: "promote", nodeId: worker.nodeId };
+  const fresh = usable.filter(({ facts }) => !isMember(facts));
+  const listed = new Set(usable.map(({ facts }) => facts.swarmd.nodeId));
+  const unlisted = nodes.filter(({ id }) => !listed.has(id));
+  const workers = [...nodes.filter(({ id }) => listed.has(id)), ...unlisted].filter(isPromotable);
+  const managers = new Set(nodes.filter(({ role }) => role === "manager").map(({ id }) => id));
+  const wanted =
+    wish.managers ?? cluster?.remembered.managers ?? managersFor(nodes.length + fresh.length);
+  const count = newManagers(wanted, managers.size, fresh.length + workers.length);
+  const promoted = new Set(workers.slice(0, Math.max(count - fresh.length, 0)).map(({ id }) => id));
+  const promotion = (nodeId: string): MembershipStep | null =>
+    promoted.has(nodeId) ? { kind: "promote", nodeId } : null;
+  const entry = (host: SeenHost): MembershipStep => {
+    const [index, address] = [fresh.indexOf(host), addresses.get(host.host) ?? ""];
+    if (cluster === null && index === 0) return { kind: "create", address };
+    return { kind: "join", role: index < count ? "manager" : "worker", address };
   };
-  const hosts = good.map(({ host, facts }) => {
-    const { version, build } = facts.swarmd;
+  const rememberedApi = cluster?.remembered.apiAddr ?? null;
+  const hosts = usable.map(host => {
+    const { version, build, nodeId, apiAddr: ownApi } = host.facts.swarmd;
+    const membership = fresh.includes(host) ? entry(host) : promotion(nodeId);
+    const isManager = managers.has(nodeId) || (membership !== null && makesManager(membership));
+    // Only the flag replaces a value that somebody has set.
+    const apiAddr = wish.apiAddr ?? (ownApi === "" ? rememberedApi : null);
     return {
-      host,
-      programs: missingPrograms(facts),
-      membership: membershipOf(host),
+      host: host.host,
+      nodeId,
+      programs: missingPrograms(host.facts),
+      membership,
       isUpgraded: version !== "" && wish.build !== null && wish.build !== build,
+      apiAddr: isManager && apiAddr !== ownApi ? apiAddr : null,
     };
   });
-  return { hosts, faults };
+  const others = unlisted.flatMap(({ id, name }) => {
+    const membership = promotion(id);
+    if (membership === null && (!managers.has(id) || wish.apiAddr === null)) return [];
+    const apiAddr = wish.apiAddr ?? rememberedApi;
+    return [{ host: name, nodeId: id, programs: [], membership, isUpgraded: false, apiAddr }];
+  });
+  return { hosts, others };
+}
+
+/** A node that is down would cost the quorum a vote, and a drained one may be about to leave. */
+export function isPromotable({ role, isUsable }: SeenNode): boolean {
+  return role === "worker" && isUsable;
+}
+
+export function makesManager(step: MembershipStep): boolean {
+  return step.kind !== "join" || step.role === "manager";
 }
 
 /** An Engine that runs is never changed. */

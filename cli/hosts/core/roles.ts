@@ -18,3 +18,8 @@ export function newManagers(wanted: number, present: number, candidates: number)
   const missing = Math.min(Math.max(wanted - present, 0), candidates);
   return missing > 0 && (present + missing) % 2 === 0 ? missing - 1 : missing;
 }
+
+/** Whether a majority of the managers is left if one more fails. */
+export function survivesLoss(managers: number, working: number): boolean {
+  return working - 1 > managers / 2;
+}

@@ -13,27 +13,32 @@ export function programText(step: ProgramStep): string {
 }
 
 export function membershipText(step: MembershipStep): string {
-  if (step.kind === "create") return `create the cluster at ${step.address}`;
-  return step.kind === "join" ? `join as ${step.role} at ${step.address}` : "become a manager";
+  if (step.kind === "promote") return "become a manager";
+  const what = step.kind === "create" ? "create the cluster" : `join as ${step.role}`;
+  return step.address === "" ? what : `${what} at ${step.address}`;
+}
+
+export function apiText(apiAddr: string): string {
+  return `open ${apiAddr} for colleagues`;
 }
 
 /** Whether nothing is missing on any host. */
-export function isIdle({ hosts }: ClusterPlan): boolean {
-  return hosts.every(host => hostText(host) === "");
+export function isIdle({ hosts, others }: ClusterPlan): boolean {
+  return [...hosts, ...others].every(host => hostText(host) === "");
 }
 
-function hostText({ programs, membership, isUpgraded }: HostPlan): string {
+function hostText({ programs, membership, isUpgraded, apiAddr }: HostPlan): string {
   const join = membership === null ? [] : [membershipText(membership)];
   const upgrade = isUpgraded ? ["upgrade swarmd"] : [];
-  return [...programs.map(programText), ...join, ...upgrade].join(", ");
+  const api = apiAddr === null ? [] : [apiText(apiAddr)];
+  return [...programs.map(programText), ...join, ...upgrade, ...api].join(", ");
 }
 
 /** A row for each host: its address, its system, and what will happen there. */
 export function planRows(plan: ClusterPlan, seen: readonly SeenHost[]): string[][] {
-  return seen.map(({ host, facts }) => {
-    const fault = plan.faults.find(one => one.host === host);
+  const listed = seen.map(({ host, facts }) => {
     const own = plan.hosts.find(one => one.host === host);
-    const text = own === undefined ? "" : hostText(own);
-    return [host, facts.system, fault === undefined ? text || "nothing to do" : "left out"];
+    return [host, facts.system, own === undefined ? "left out" : hostText(own) || "nothing to do"];
   });
+  return [...listed, ...plan.others.map(other => [other.host, "(not listed)", hostText(other)])];
 }

@@ -27,10 +27,12 @@ export async function addAccess(
   const { tokens, nowMs, view } = ctx;
   const listening = apiAddresses(view);
   if (listening.length === 0) {
+    const addr = `0.0.0.0:${DEFAULT_API_PORT}`;
     throw new SwarmError(
       "failed_precondition",
-      "no manager answers people on other machines yet: add the line `api-addr: " +
-        `0.0.0.0:${DEFAULT_API_PORT}\` to /etc/swarmd/swarmd.yaml on each manager, and restart swarmd there`,
+      `no manager answers people on other machines yet: run \`swarmd up --api-addr ${addr} ` +
+        `USER@MANAGER\`, or add the line \`api-addr: ${addr}\` to /etc/swarmd/swarmd.yaml on each ` +
+        "manager and restart swarmd there",
     );
   }
   return ctx.exclusive([LOCK], async () => {

@@ -68,6 +68,8 @@ mount -t tmpfs swarmd-lab "$root/tmp"
 echo "$0" >"$root/etc/hostname"
 printf '127.0.0.1 localhost\\n127.0.1.1 %s\\n' "$0" >"$root/etc/hosts"
 : >"$root/etc/fstab"
+rm -f "$root/etc/resolv.conf"
+echo 'nameserver 127.0.0.1' >"$root/etc/resolv.conf"
 if [ ! -s "$root/etc/machine-id" ]; then tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"; fi
 cd "$root"
 pivot_root . mnt

@@ -3,28 +3,34 @@ import { join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
 import { removeLab } from "../down.ts";
 import { attachHost, clientPrefix, createUnderlay } from "../network.ts";
-import { DEFAULT_NETWORK, type HostPlan, hostScope, planHost } from "../plan.ts";
+import { type HostPlan, hostScope, planHost } from "../plan.ts";
 import { must, plainEnv, type RunOptions, type RunResult, run } from "../run.ts";
 import { BOOT, INIT } from "./boot.ts";
+import { addressHost, createRouter, type Provider, PUBLIC_NETWORK } from "./providers.ts";
 import { prepareBareRoot } from "./root.ts";
 
 /** Hosts that have nothing but systemd and sshd, and a laptop whose key they know. */
 
 const BOOT_TIMEOUT_MS = 90_000;
+/** The hosts have the addresses of the README, from 203.0.113.7 on. */
+const FIRST_INDEX = 7;
 
 /** Runs a command with a home folder of its own, because ssh ignores $HOME. */
 const AT_HOME = `mount --make-rprivate / && mount --bind "$0" /root && cd /root && exec "$@"`;
 
 export class BareHost {
   readonly name: string;
+  /** Its public address. */
   readonly addr: string;
+  readonly privateAddr: string;
   /** The folder of the host's disk. */
   readonly dir: string;
   readonly #pid: number;
 
-  constructor(plan: HostPlan, dir: string, pid: number) {
+  constructor(plan: HostPlan, provider: Provider, dir: string, pid: number) {
     this.name = plan.name;
     this.addr = plan.addr;
+    this.privateAddr = provider.privateAddr(plan);
     this.dir = dir;
     this.#pid = pid;
   }
@@ -51,25 +57,28 @@ export class BareHost {
 export class BareHosts {
   readonly dir: string;
   readonly #hosts: BareHost[] = [];
+  readonly #provider: Provider;
   #count = 0;
 
-  private constructor(dir: string) {
+  private constructor(dir: string, provider: Provider) {
     this.dir = dir;
+    this.#provider = provider;
   }
 
   /** Makes the hosts' network and the laptop. */
-  static async create(dir: string): Promise<BareHosts> {
+  static async create(dir: string, provider: Provider): Promise<BareHosts> {
     await removeLab(dir, { isDamaged: true });
     await mkdir(join(dir, "laptop/.ssh"), { recursive: true, mode: 0o700 });
-    await createUnderlay(dir, DEFAULT_NETWORK);
-    const lab = new BareHosts(dir);
+    await createUnderlay(dir, PUBLIC_NETWORK);
+    await createRouter(dir, provider);
+    const lab = new BareHosts(dir, provider);
     const key = join(dir, "laptop/.ssh/id_ed25519");
     await must("laptop", ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key]);
     return lab;
   }
 
   get hosts(): readonly BareHost[] {
-    return this.#hosts;
+    return this.#hosts.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   }
 
   /** The laptop's home folder. */
@@ -79,15 +88,16 @@ export class BareHosts {
 
   /** Boots one more host, and waits until its sshd answers. */
   async boot(): Promise<BareHost> {
-    const content = await prepareBareRoot();
+    const plan = planHost(`m${FIRST_INDEX + this.#count}`, PUBLIC_NETWORK);
     this.#count += 1;
-    const plan = planHost(`m${this.#count}`);
+    const content = await prepareBareRoot();
     const disk = join(this.dir, plan.name);
     const ssh = join(disk, "changes/root/.ssh");
     await mkdir(join(disk, "changes"), { recursive: true, mode: 0o755 });
     await mkdir(ssh, { recursive: true, mode: 0o700 });
     await copyFile(join(this.home, ".ssh/id_ed25519.pub"), join(ssh, "authorized_keys"));
     await attachHost(this.dir, plan, false);
+    await addressHost(this.dir, this.#provider, plan);
     const scope = hostScope(this.dir, plan.name);
     const inNetwork = ["nsenter", `--net=/run/netns/${scope}`];
     const printed = await must(
@@ -95,7 +105,7 @@ export class BareHosts {
       [...inNetwork, "sh", "-c", BOOT, "sh", plan.name, scope, disk, content],
       { env: plainEnv({ INIT }) },
     );
-    const host = new BareHost(plan, disk, Number(printed));
+    const host = new BareHost(plan, this.#provider, disk, Number(printed));
     this.#hosts.push(host);
     await eventually(async () => (await host.try(["systemctl", "is-active", "ssh"])).code === 0, {
       what: `${plan.name} is up: ${await readFile(join(disk, "boot.log"), "utf8")}`,

@@ -13,21 +13,19 @@ import { must } from "../run.ts";
 
 const RELEASE = "bookworm";
 /** The number changes with the packages below. */
-const ROOT = join(CACHE, "bare", `${RELEASE}-2`);
+const ROOT = join(CACHE, "bare", `${RELEASE}-3`);
 const INSTALLED = [
   ...["systemd", "systemd-sysv", "dbus", "openssh-server", "sudo", "iproute2", "procps"],
   ...["ca-certificates", "netbase", "apt-utils", "fish", "tcsh"],
 ];
-const INSTALLABLE = [
-  ...["docker.io", "conntrack", "iptables", "nftables", "libstdc++6", "wireguard-tools"],
-  "haproxy",
-];
+const INSTALLABLE =
+  "docker.io conntrack iptables nftables libstdc++6 wireguard-tools haproxy apparmor";
 const TIMEOUT_MS = 1_800_000;
 
 /** Makes the folder `/srv/packages` the only source of packages. */
 const LOCAL_PACKAGES = `set -e
 apt-get update
-apt-get install -y --download-only --no-install-recommends ${INSTALLABLE.join(" ")}
+apt-get install -y --download-only --no-install-recommends ${INSTALLABLE}
 mkdir -p /srv/packages
 mv /var/cache/apt/archives/*.deb /srv/packages/
 cd /srv/packages

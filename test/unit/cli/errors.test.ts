@@ -12,10 +12,12 @@ const run = (socket: string, ...args: readonly string[]): Promise<Ran> =>
   runProgram(socket, args, addCommands);
 
 t.test("a daemon that cannot be reached: the remedy fits the machine", async t => {
-  const root = { isRoot: true, hasUnit: true, group: "root" };
+  const root = { isRoot: true, hasUnit: true, expectsDaemon: true, group: "root" };
   t.equal(socketRemedy("ENOENT", root), "Start it: systemctl start swarmd");
-  const user = { isRoot: false, hasUnit: false, group: "docker" };
+  const user = { isRoot: false, hasUnit: false, expectsDaemon: true, group: "docker" };
   t.match(socketRemedy("ECONNREFUSED", user), /^Start it: sudo swarmd daemon/);
+  const laptop = { ...user, expectsDaemon: false };
+  t.match(socketRemedy("ENOENT", laptop), /^This machine knows no cluster. `swarmd up USER@HOST`/);
   const denied = socketRemedy("EACCES", user);
   t.match(denied, /^Use sudo, or join its group .*: sudo usermod -aG docker \$USER$/);
   t.notMatch(

@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiClient } from "../../../cli/client.ts";
-import { untilActive } from "../../../cli/hosts/check.ts";
+import { checkNetwork, untilActive } from "../../../cli/hosts/check.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 t.test("an upgrade that waits for a locked manager says what to do", async t => {
@@ -12,4 +12,18 @@ t.test("an upgrade that waits for a locked manager says what to do", async t => 
   });
   client.close();
   t.match(error, { message: /m1 is locked: run `swarmd unlock` there/ });
+});
+
+t.test("the test of the network waits for a node that connects again", async t => {
+  const away = { what: "node", from: "m2", to: "", problem: "it could not probe", advice: "" };
+  const findings = [[away], []];
+  const { socket } = await fakeDaemon(t, {
+    "POST /swarmd/v1/network-doctor": () => ({ findings: findings.shift() }),
+  });
+  const { out, error } = await runProgram(socket, ["check"], (program, context) => {
+    program.command("check").action(async () => {
+      context.out(`blocked: ${await checkNetwork(context, context.client())}`);
+    });
+  });
+  t.same([out, error], ["blocked: false", null]);
 });

@@ -1,15 +1,22 @@
 import fc from "fast-check";
 import t from "tap";
+import { candidates, joiningAddress, untriedAddress } from "../../../cli/hosts/core/addresses.ts";
 import {
   type HostFacts,
   parseFacts,
   type SeenCluster,
   type SeenHost,
 } from "../../../cli/hosts/core/facts.ts";
-import { planHosts, upgradeOrder } from "../../../cli/hosts/core/plan.ts";
+import {
+  type ClusterPlan,
+  planHosts,
+  sortOut,
+  upgradeOrder,
+  type Wish,
+} from "../../../cli/hosts/core/plan.ts";
 import { planRows } from "../../../cli/hosts/core/words.ts";
 
-const NO_WISH = { managers: null, build: null };
+const NO_WISH: Wish = { managers: null, apiAddr: null, network: null, build: null };
 
 /** A server on its first day. */
 function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
@@ -21,6 +28,7 @@ function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
     machine: "x86_64",
     hasSystemd: true,
     hasApt: true,
+    canTry: true,
     clockAheadMs: 0,
     freeBytes: 20e9,
     addresses: [
@@ -31,8 +39,16 @@ function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
     route: "eth0",
     engine: { state: "absent", version: "", isInSwarm: false, isRootless: false },
     swarmd: {
-      ...{ version: "", build: "", state: "", error: "", nodeId: "", isManager: false },
-      ...{ clusterId: "", address: "", managers: [] },
+      version: "",
+      build: "",
+      apiAddr: "",
+      state: "",
+      error: "",
+      nodeId: "",
+      isManager: false,
+      clusterId: "",
+      address: "",
+      managers: [],
     },
     ...changes,
   };
@@ -40,13 +56,17 @@ function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
 }
 
 /** The same server as a member of the cluster. */
-function member(index: number, isManager: boolean): SeenHost {
+function member(index: number, isManager: boolean, apiAddr = ""): SeenHost {
   const { facts } = fresh(index);
   return fresh(index, {
     engine: { ...facts.engine, state: "running", version: "28.0.1" },
     swarmd: {
       ...facts.swarmd,
-      ...{ version: "0.2.0", state: "active", nodeId: `n${index}`, isManager },
+      version: "0.2.0",
+      state: "active",
+      nodeId: `n${index}`,
+      isManager,
+      apiAddr,
     },
   });
 }
@@ -58,13 +78,32 @@ function clusterOf(...members: readonly SeenHost[]): SeenCluster {
       id: facts.swarmd.nodeId,
       role: facts.swarmd.isManager ? "manager" : "worker",
       isLeader: facts === members[0]?.facts,
-      address: facts.addresses[1]?.address ?? "",
+      name: facts.name,
+      isUsable: true,
+      managerAddr: "",
     })),
+    remembered: { managers: null, apiAddr: null },
   };
 }
 
-function plans(seen: readonly SeenHost[], cluster: SeenCluster | null = null): string[] {
-  return planRows(planHosts(seen, cluster, NO_WISH), seen).map(([, , text]) => text ?? "");
+/** The plan for hosts that reach each other in their private network. */
+function planOf(
+  seen: readonly SeenHost[],
+  cluster: SeenCluster | null,
+  wish: Partial<Wish>,
+): ClusterPlan {
+  const addresses = new Map(
+    seen.map(({ host, facts }) => [host, candidates(facts, null)[0] ?? ""]),
+  );
+  return planHosts(seen, cluster, { ...NO_WISH, ...wish }, addresses);
+}
+
+function plans(
+  seen: readonly SeenHost[],
+  cluster: SeenCluster | null = null,
+  wish: Partial<Wish> = {},
+): string[] {
+  return planRows(planOf(seen, cluster, wish), seen).map(([, , text]) => text ?? "");
 }
 
 t.test("three fresh hosts become three managers, by their private addresses", async t => {
@@ -75,11 +114,34 @@ t.test("three fresh hosts become three managers, by their private addresses", as
   ]);
 });
 
-t.test("hosts without a common private network use the addresses of their routes", async t => {
-  const elsewhere = fresh(9, {
-    addresses: [{ device: "eth0", address: "198.51.100.9", cidr: "198.51.100.9/24" }],
+t.test("private addresses are tried first, and without a trial none is guessed", async t => {
+  const { facts } = fresh(1);
+  const anchor = { device: "eth0", address: "10.19.0.5", cidr: "10.19.0.5/16" };
+  const droplet = { ...facts, addresses: facts.addresses.toSpliced(1, 0, anchor) };
+  t.same(candidates(droplet, null), ["10.19.0.5", "10.0.0.1", "203.0.113.1"]);
+  t.same(candidates(droplet, "10.0.0.0/16"), ["10.0.0.1"]);
+  t.equal(untriedAddress(droplet, null), "203.0.113.1");
+  t.equal(untriedAddress(droplet, "10.0.0.0/16"), "10.0.0.1");
+});
+
+t.test("a host joins with the address from which it reaches a manager", async t => {
+  const { facts } = fresh(4);
+  const managers = ["203.0.113.1:2377", "203.0.113.2:2377"];
+  const trial = new Map([["203.0.113.2:2377", "203.0.113.4"]]);
+  t.equal(joiningAddress(facts, trial, managers, null), "203.0.113.4");
+  t.equal(joiningAddress(facts, trial, managers, "10.0.0.0/24"), "10.0.0.4");
+  t.equal(joiningAddress(facts, new Map(), managers, null), null);
+  t.equal(
+    joiningAddress(facts, undefined, managers, null),
+    "",
+    "without a trial, its daemon chooses",
+  );
+  const { faults } = sortOut([fresh(4), member(1, true)], null, {
+    ...NO_WISH,
+    network: "10.9.0.0/16",
   });
-  t.match(plans([fresh(1), elsewhere]), [/at 203\.0\.113\.1$/, /at 198\.51\.100\.9$/]);
+  t.match(faults, [{ host: "root@h4", cause: /no address in 10.9.0.0\/16, only 203/ }]);
+  t.equal(faults.length, 1, "members keep their addresses");
 });
 
 t.test("a second host is a worker, and a third makes both managers", async t => {
@@ -88,6 +150,34 @@ t.test("a second host is a worker, and a third makes both managers", async t => 
   t.same(plans([one, two], clusterOf(one, two)), ["nothing to do", "nothing to do"]);
   const more = plans([one, two, fresh(3)], clusterOf(one, two));
   t.match(more, ["nothing to do", "become a manager", /join as manager/]);
+});
+
+t.test("workers that are not listed are promoted, unless they cannot or should not be", async t => {
+  const cluster = clusterOf(member(1, true), member(2, false));
+  const third = [fresh(3)];
+  t.match(planRows(planOf(third, cluster, {}), third), [
+    ["root@h3", /Debian/, /join as manager/],
+    ["h2", "(not listed)", "become a manager"],
+  ]);
+  const asWorker = ["install Docker Engine, install swarmd, join as worker at 10.0.0.3"];
+  const nodes = cluster.nodes.map(node => ({ ...node, isUsable: node.role === "manager" }));
+  t.same(plans(third, { ...cluster, nodes }), asWorker, "a worker that is down or drained");
+  const single = { ...cluster, remembered: { managers: 1, apiAddr: null } };
+  t.same(plans(third, single), asWorker, "an earlier --managers 1");
+  t.equal(plans(third, single, { managers: 3 })[1], "become a manager");
+});
+
+t.test("all managers get the port for colleagues, also later ones", async t => {
+  const [apiAddr, open] = ["0.0.0.0:2376", "open 0.0.0.0:2376 for colleagues"];
+  const seen = [member(1, true, apiAddr), member(2, true, "10.0.0.2:9"), member(4, false)];
+  const cluster = clusterOf(...seen, member(3, true));
+  t.same(plans(seen, cluster, { apiAddr }), ["nothing to do", open, "nothing to do", open]);
+  const later = { ...cluster, remembered: { managers: null, apiAddr } };
+  t.same(plans(seen, later), ["nothing to do", "nothing to do", "nothing to do"]);
+  t.match(plans([fresh(5)], later, { managers: 5 }), [
+    `manager at 10.0.0.5, ${open}`,
+    `become a manager, ${open}`,
+  ]);
 });
 
 t.test("programs that run are left alone", async t => {
@@ -106,7 +196,7 @@ t.test("hosts of another build are upgraded, the leader last", async t => {
   const seen = [leader, manager, worker];
   const cluster = clusterOf(...seen);
   const order = (build: string | null): string[] =>
-    upgradeOrder(planHosts(seen, cluster, { managers: null, build }), seen, cluster);
+    upgradeOrder(planOf(seen, cluster, { build }), seen, cluster);
   t.same(order("b2"), ["root@h3", "root@h2", "root@h1"]);
   t.same(order(""), [], "hosts that run this build are not upgraded");
   t.same(order(null), []);
@@ -141,9 +231,9 @@ t.test("a host that cannot be used is named with cause and cure, and others go o
   const one = member(1, true);
   for (const [changes, cause, cure] of cases) {
     const seen = [one, fresh(2), fresh(3, changes)];
-    const { hosts, faults } = planHosts(seen, clusterOf(one), NO_WISH);
+    const { usable, faults } = sortOut(seen, clusterOf(one), NO_WISH);
     t.match(faults, [{ host: "root@h3", cause, cure }], String(cause));
-    t.equal(hosts.length, 2);
+    t.equal(usable.length, 2);
   }
 });
 
@@ -152,16 +242,21 @@ t.test("any hosts become one cluster with an odd number of managers", async () =
     managers: fc.constantFrom(0, 1, 3, 5),
     workers: fc.nat(5),
     added: fc.integer({ min: 1, max: 12 }),
+    listsMembers: fc.boolean(),
     wish: fc.constantFrom(null, 1, 3, 5, 7),
   });
   fc.assert(
-    fc.property(sizes, ({ managers, workers, added, wish }) => {
+    fc.property(sizes, ({ managers, workers, added, listsMembers, wish }) => {
       const present = managers === 0 ? 0 : managers + workers;
       const members = Array.from({ length: present }, (_, i) => member(i + 1, i < managers));
       const seen = [...members, ...Array.from({ length: added }, (_, i) => fresh(present + i + 1))];
       const cluster = present === 0 ? null : clusterOf(...members);
-      const { hosts, faults } = planHosts(seen, cluster, { managers: wish, build: null });
-      const steps = hosts.flatMap(({ membership }) => (membership === null ? [] : [membership]));
+      const { hosts, others } = planOf(seen.slice(listsMembers ? 0 : present), cluster, {
+        managers: wish,
+      });
+      const steps = [...hosts, ...others].flatMap(({ membership }) =>
+        membership === null ? [] : [membership],
+      );
       const founders = steps.filter(({ kind }) => kind === "create").length;
       const fresher = steps.filter(
         step => step.kind === "promote" || (step.kind === "join" && step.role === "manager"),
@@ -169,11 +264,10 @@ t.test("any hosts become one cluster with an odd number of managers", async () =
       const total = managers + founders + fresher;
       const enough = wish ?? (seen.length >= 7 ? 5 : 3);
       return (
-        faults.length === 0 &&
         founders === (managers === 0 ? 1 : 0) &&
         steps.filter(({ kind }) => kind !== "promote").length === added &&
         total % 2 === 1 &&
-        total <= Math.max(enough, managers)
+        total === Math.max(Math.min(enough, seen.length - ((seen.length + 1) % 2)), managers)
       );
     }),
   );
@@ -186,6 +280,7 @@ t.test("facts are read from the script's lines, whatever a program prints", asyn
       ...["seconds=100", "name=h1", "kernel=Linux", "machine=x86_64", "system=", "has=systemd"],
       ...["freeKib=1000", "address=eth0 10.0.0.1/24", "address=wg0 10.9.0.1", "engine=running"],
       ...[`engineInfo=${JSON.stringify(info)}`, "swarmd=0.2.0", "swarmdInfo=Cannot connect", "x"],
+      'apiAddr="0.0.0.0:2376" # for ann',
     ].join("\n"),
     90_000,
   );
@@ -193,6 +288,6 @@ t.test("facts are read from the script's lines, whatever a program prints", asyn
     ...{ name: "h1", system: "Linux", hasSystemd: true, hasApt: false, clockAheadMs: 10_000 },
     ...{ freeBytes: 1_024_000, engine: { state: "running", version: "28.0.1", isInSwarm: true } },
     addresses: [{ cidr: "10.0.0.1/24" }, { address: "10.9.0.1", cidr: "10.9.0.1/32" }],
-    swarmd: { version: "0.2.0", state: "", nodeId: "", managers: [] },
+    swarmd: { version: "0.2.0", apiAddr: "0.0.0.0:2376", state: "", nodeId: "", managers: [] },
   });
 });

@@ -3,6 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { findContext, impliedContext, writeContext } from "../../../cli/docker-contexts.ts";
+import { withSetting } from "../../../cli/hosts/api-port.ts";
+import { isApiAddr, isNetwork } from "../../../cli/hosts/core/flags.ts";
 import { formatRoute, parseRoute } from "../../../cli/hosts/core/ssh-label.ts";
 import { parseTargets, readHosts } from "../../../cli/hosts/targets.ts";
 
@@ -70,4 +72,28 @@ t.test("commands use the only cluster among Docker's contexts, or the current on
   delete process.env["DOCKER_CONTEXT"];
   writeFileSync(join(folder, "config.json"), "");
   t.throws(() => impliedContext(), { message: `cannot read ${folder}/config.json: ` });
+});
+
+t.test("--network and --api-addr take only what suits all hosts", async t => {
+  t.same(["10.0.0.0/16", "10.0.0.0", "fd00::/8", "10.0.0.0/33"].filter(isNetwork), ["10.0.0.0/16"]);
+  const addresses = [
+    "0.0.0.0:2376",
+    "[::]:443",
+    "10.0.0.1:2376",
+    "2376",
+    "0.0.0.0:0",
+    "0.0.0.0:70000",
+  ];
+  t.same(addresses.filter(isApiAddr), ["0.0.0.0:2376", "[::]:443"]);
+});
+
+t.test("a setting is added to the daemon's file, which keeps all else", async t => {
+  const set = (text: string): string | null => withSetting(text, "api-addr", "[::]:2376");
+  const line = 'api-addr: "[::]:2376"\n';
+  t.equal(set(""), line);
+  t.equal(set("# api-addr: 0.0.0.0:2376\n"), `# api-addr: 0.0.0.0:2376\n\n${line}`);
+  t.equal(set("log-level: warn # quiet"), `log-level: warn # quiet\n${line}`);
+  t.equal(set("api-addr: 10.0.0.1:1\n"), line);
+  t.equal(set(line), null);
+  for (const bad of ["a: [", "- a"]) t.throws(() => set(bad), /not a valid list of settings/);
 });

@@ -1,6 +1,8 @@
 import t, { type Test } from "tap";
 import { ApiClient } from "../../../cli/client.ts";
-import { removeNode } from "../../../cli/hosts/removal.ts";
+import type { SeenCluster } from "../../../cli/hosts/core/facts.ts";
+import { quorumWarning, removeNode, successorOf } from "../../../cli/hosts/removal.ts";
+import type { ApiNode } from "../../../cli/types.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const NODE = {
@@ -47,4 +49,49 @@ t.test("a host that has joined again as another node stays", async t => {
   const { out, told } = await remove(t, { NodeID: "n2", LocalNodeState: "active" });
   t.same(told, [DEMOTED, "DELETE /nodes/n1"]);
   t.match(out, /joined again as node n2, which stays/);
+});
+
+/** Nodes n1, n2 … by a letter each: m is a manager, w a worker. Capitals are down. */
+function clusterOf(letters: string): SeenCluster {
+  const nodes = [...letters].map((letter, i) => ({
+    id: `n${i + 1}`,
+    name: `h${i + 1}`,
+    role: /m/i.test(letter) ? ("manager" as const) : ("worker" as const),
+    isLeader: false,
+    isUsable: /[mw]/.test(letter),
+    managerAddr: "",
+  }));
+  return { id: "c", nodes, remembered: { managers: null, apiAddr: null } };
+}
+
+t.test("--promote replaces a manager by a worker that is ready", async t => {
+  t.equal(successorOf(NODE, clusterOf("mmmWw"), true)?.id, "n5");
+  t.equal(successorOf(NODE, clusterOf("mmmw"), false), null);
+  t.equal(
+    successorOf(NODE, clusterOf("mmmmw"), true),
+    null,
+    "a repeated command promotes no second one",
+  );
+  t.throws(() => successorOf(NODE, clusterOf("mmmW"), true), /no worker is ready/);
+  t.throws(() => successorOf(NODE, clusterOf("mw"), false), /only manager: add --promote/);
+  t.throws(() => successorOf(NODE, clusterOf("m"), false), /only manager w1. Add a host/);
+});
+
+t.test("a cluster that cannot lose a manager is told so", async t => {
+  const warning = (letters: string): string | null =>
+    quorumWarning(
+      clusterOf(letters).nodes.map(
+        ({ id, role, isUsable }): ApiNode => ({
+          ...NODE,
+          Description: { Hostname: id },
+          Spec: { ...NODE.Spec, Role: role },
+          ManagerStatus: { Reachability: isUsable ? "reachable" : "unreachable" },
+        }),
+      ),
+    );
+  t.equal(warning("mmm"), null);
+  t.equal(warning("mmmm"), null);
+  t.match(warning("mmw"), /it has 2, and needs 3. Promote a worker: swarmd node promote n3$/);
+  t.match(warning("m"), /Add a host/);
+  t.match(warning("mmmM"), /it has 4, and only 3 of them work/);
 });

@@ -1,57 +1,16 @@
 import { spawn } from "node:child_process";
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { dirname, join } from "node:path";
-import t, { type Test } from "tap";
+import t from "tap";
 import { ApiClient } from "../../../cli/client.ts";
-import { parseSshHost } from "../../../cli/ssh/address.ts";
+import { hostOf, routeTo } from "../../../cli/hosts/routes.ts";
+import { parseSshHost, sshUrl } from "../../../cli/ssh/address.ts";
 import { SshConnection } from "../../../cli/ssh/connection.ts";
+import type { ApiNode } from "../../../cli/types.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
-
-/** Records its arguments and forwards like `ssh -L`. The host "away" is unreachable. */
-const FAKE_SSH = `#!${process.execPath}
-const { readFileSync, rmSync, writeFileSync } = require("node:fs");
-const { connect, createServer } = require("node:net");
-const args = process.argv.slice(2);
-const settings = args.includes("-F") ? readFileSync(args[args.indexOf("-F") + 1], "utf8") : "";
-writeFileSync(process.env.SSH_CALL, JSON.stringify({ args, settings, pid: process.pid }));
-if (args.at(-1) === "away" || !args.includes("-L")) process.exit(255);
-const [own, remote] = args[args.indexOf("-L") + 1].split(":");
-// ssh creates the socket before it listens. A plain file refuses connections in the same way.
-writeFileSync(own, "");
-const server = createServer(client => {
-  const server = connect(remote);
-  client.pipe(server).pipe(client);
-  client.on("error", () => server.destroy());
-  server.on("error", () => client.destroy());
-});
-setTimeout(() => {
-  rmSync(own);
-  server.listen(own);
-}, 50);
-`;
-
-interface Call {
-  readonly args: readonly string[];
-  readonly settings: string;
-  readonly pid: number;
-}
-
-function withFakeSsh(t: Test): () => Call {
-  const folder = mkdtempSync(join(tmpdir(), "fake-ssh-"));
-  writeFileSync(join(folder, "ssh"), FAKE_SSH);
-  chmodSync(join(folder, "ssh"), 0o755);
-  const { PATH } = process.env;
-  process.env["PATH"] = `${folder}:${PATH}`;
-  process.env["SSH_CALL"] = join(folder, "call.json");
-  t.teardown(() => {
-    process.env["PATH"] = PATH;
-    delete process.env["SSH_CALL"];
-    rmSync(folder, { recursive: true, force: true });
-  });
-  return () => JSON.parse(readFileSync(join(folder, "call.json"), "utf8")) as Call;
-}
+import { WITHOUT_SSH as skip, withFakeSsh } from "../../support/fake-ssh.ts";
 
 t.test("an ssh address has a user, a port and a socket", async t => {
   const socket = "/run/swarmd/swarmd.sock";
@@ -59,12 +18,21 @@ t.test("an ssh address has a user, a port and a socket", async t => {
   t.same(parseSshHost("ssh://ann@m1:2222/tmp/d.sock"), {
     ...{ user: "ann", host: "m1", port: "2222", socket: "/tmp/d.sock" },
   });
-  for (const bad of ["ssh://", "ssh://-oProxyCommand=x", "ssh://a b", "ssh://m1:port"]) {
+  const far = "ssh://root@m1:22/tmp/d.sock?via=ann@gate:2222";
+  t.match(parseSshHost(far), { host: "m1", socket: "/tmp/d.sock", jump: "ann@gate:2222" });
+  t.equal(sshUrl(parseSshHost(far)), far);
+  for (const bad of [
+    "ssh://",
+    "ssh://m1?via=-x",
+    "ssh://-oProxyCommand=x",
+    "ssh://a b",
+    "ssh://m1:port",
+  ]) {
     t.throws(() => parseSshHost(bad), /use ssh:/, bad);
   }
 });
 
-t.test("requests reach a daemon's socket on another machine", async t => {
+t.test("requests reach a daemon's socket on another machine", { skip }, async t => {
   const call = withFakeSsh(t);
   const daemon = new FakeEngine();
   await daemon.start();
@@ -73,12 +41,13 @@ t.test("requests reach a daemon's socket on another machine", async t => {
   t.match(await client.get("/version"), { ApiVersion: "1.43" });
   const { args } = call();
   t.same(args.slice(-6), ["-l", "ann", "-p", "2222", "--", "m1"]);
-  const own = args[args.indexOf("-L") + 1]?.split(":")[0] ?? "";
+  const own = args[args.indexOf("-S") + 1] ?? "";
+  t.ok(args.includes("ClearAllForwardings=yes"), "the user's own forwardings are left out");
   client.close();
   t.notOk(existsSync(dirname(own)), "the temporary folder is removed");
 });
 
-t.test("a lost connection is opened again", async t => {
+t.test("a lost connection is opened again", { skip }, async t => {
   const call = withFakeSsh(t);
   const daemon = new FakeEngine();
   await daemon.start();
@@ -96,12 +65,12 @@ t.test("a lost connection is opened again", async t => {
   });
 });
 
-t.test("ssh ends with the program that started it, also if that is killed", async t => {
+t.test("ssh ends with the program that started it, also if that is killed", { skip }, async t => {
   const call = withFakeSsh(t);
   const folder = mkdtempSync(join(tmpdir(), "tied-ssh-"));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const module = join(import.meta.dirname, "../../../cli/ssh/program.ts");
-  const text = `new (await import(${JSON.stringify(module)})).TiedSsh(["-L", "${folder}/s:x", "m1"], "inherit");`;
+  const text = `new (await import(${JSON.stringify(module)})).TiedSsh(["-M", "-F", "/dev/null", "-S", "${folder}/s", "--", "m1"]);`;
   const program = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", text]);
   await eventually(() => existsSync(join(folder, "s")), { what: "ssh runs" });
   program.kill("SIGKILL");
@@ -116,16 +85,16 @@ t.test("ssh ends with the program that started it, also if that is killed", asyn
   t.pass();
 });
 
-t.test("an unreachable host is named", async t => {
+t.test("an unreachable host is named", { skip }, async t => {
   withFakeSsh(t);
   const away = new ApiClient("ssh://away");
-  await t.rejects(away.get("/version"), { message: /no connection to away: ssh ended/ });
+  await t.rejects(away.get("/version"), { message: /no connection to away: .*No route to host$/ });
   const stopped = new ApiClient("ssh://m1/tmp/no-such.sock");
   await t.rejects(stopped.get("/version"), { message: /nothing answers at \/tmp\/no-such.sock/ });
   stopped.close();
 });
 
-t.test("settings come from the account's folder, also with another HOME", async t => {
+t.test("settings come from the account's folder, also with another HOME", { skip }, async t => {
   const call = withFakeSsh(t);
   const { HOME } = process.env;
   process.env["HOME"] = "/elsewhere";
@@ -135,4 +104,52 @@ t.test("settings come from the account's folder, also with another HOME", async 
   const options = { asks: false, acceptsNewKeys: true };
   await t.rejects(SshConnection.open(parseSshHost("ssh://away"), options));
   t.match(call().settings, `\nInclude "${userInfo().homedir}/.ssh/config"\n`);
+});
+
+t.test("commands run on a host behind a jump host", { skip }, async t => {
+  withFakeSsh(t);
+  const host = parseSshHost("ssh://root@inner?via=root@gate");
+  const connection = await SshConnection.open(host, { asks: false, acceptsNewKeys: true });
+  t.teardown(() => connection.close());
+  t.same(await connection.run("whoami"), { code: 0, stdout: "root\n", stderr: "" });
+});
+
+t.test("a node's label has no names that only one machine knows", { skip }, async t => {
+  withFakeSsh(
+    t,
+    `User root
+Host far
+  HostName 10.0.0.5
+Host far 10.0.0.6
+  ProxyJump gate
+Host gate
+  HostName 10.0.0.1
+  ProxyJump 203.0.113.7:2222
+`,
+  );
+  const jump = "root@203.0.113.7:2222,root@10.0.0.1";
+  t.same(await routeTo(parseSshHost("ssh://far")), {
+    address: "root@10.0.0.5",
+    jump,
+    alias: "far",
+  });
+  const urlOf = async (label: string): Promise<string> => {
+    const Spec = { Role: "worker", Availability: "", Labels: { "swarmd.ssh": label } } as const;
+    const node: ApiNode = {
+      ID: "n",
+      Version: { Index: 1 },
+      CreatedAt: "",
+      UpdatedAt: "",
+      Status: { State: "" },
+      Spec,
+    };
+    return sshUrl(await hostOf(node)).replace("/run/swarmd/swarmd.sock", "");
+  };
+  t.equal(await urlOf("root@10.0.0.5 via a as far"), "ssh://far");
+  t.equal(
+    await urlOf("root@10.0.0.6 via a"),
+    "ssh://root@10.0.0.6",
+    "the own jump host comes first",
+  );
+  t.equal(await urlOf("root@10.0.0.7 via a as other"), "ssh://root@10.0.0.7?via=a");
 });

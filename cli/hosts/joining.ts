@@ -1,0 +1,51 @@
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { untilManager } from "./check.ts";
+import type { Cluster } from "./cluster.ts";
+import { type ClusterPlan, type HostPlan, makesManager, type Wish } from "./core/plan.ts";
+import { membershipText } from "./core/words.ts";
+import type { Fleet } from "./fleet.ts";
+import { createCluster, joinCluster, promote, remember, seeCluster } from "./membership.ts";
+
+/**
+ * Managers join one after the other, because each changes the quorum. Then workers join at once.
+ * Returns the cluster.
+ */
+export async function joinAll(
+  context: CliContext,
+  fleet: Fleet,
+  plan: ClusterPlan,
+  present: Cluster | null,
+  wish: Wish,
+): Promise<Cluster> {
+  const cluster = present ?? (await found(fleet, plan));
+  const { manager } = cluster;
+  await remember(manager, wish);
+  const run = async ({ host: name, membership: step }: HostPlan): Promise<void> => {
+    if (step === null || step.kind === "create") return;
+    fleet.tell(name, membershipText(step));
+    if (step.kind === "promote") {
+      await promote(manager, step.nodeId);
+      return untilManager(context, manager, step.nodeId);
+    }
+    await fleet.each([name], async host =>
+      joinCluster(await host.client(), manager, step.role, step.address),
+    );
+  };
+  const all = [...plan.hosts, ...plan.others];
+  const managers = all.filter(({ membership }) => membership !== null && makesManager(membership));
+  for (const one of managers) await run(one);
+  await Promise.all(all.filter(one => !managers.includes(one)).map(run));
+  return cluster;
+}
+
+async function found(fleet: Fleet, plan: ClusterPlan): Promise<Cluster> {
+  for (const { host: name, membership: step } of plan.hosts) {
+    if (step?.kind !== "create") continue;
+    fleet.tell(name, membershipText(step));
+    const manager = await fleet.host(name).client();
+    await createCluster(manager, step.address);
+    return { manager, seen: await seeCluster(manager) };
+  }
+  throw new CliError("no host can create the cluster");
+}

@@ -1,0 +1,39 @@
+import type { ApiClient } from "../client.ts";
+import { type DockerContext, writeContext } from "../docker-contexts.ts";
+import { parseSshHost, sshUrl } from "../ssh/address.ts";
+import type { ApiNode } from "../types.ts";
+import type { SshRoute } from "./core/ssh-label.ts";
+import { hostOf, labelledRoute, routeTo } from "./routes.ts";
+
+/**
+ * Writes a Docker context with all managers of the cluster. `urls` are the ways that this machine has
+ * used, the best one first. They come before the nodes' labels, which may name another user.
+ */
+export async function writeManagers(
+  { name, clusterId }: Pick<DockerContext, "name" | "clusterId">,
+  manager: ApiClient,
+  urls: readonly string[],
+): Promise<void> {
+  const nodes = await manager.get<ApiNode[]>("/nodes");
+  const managers = nodes.filter(({ Spec }) => Spec.Role === "manager");
+  const missing = new Map(
+    managers.flatMap(node => {
+      const route = labelledRoute(node);
+      return route === null ? [] : [[placeOf(route), node] as const];
+    }),
+  );
+  // Any of the known addresses may be that of a manager without a label.
+  const keepsAll = missing.size < managers.length;
+  const kept: string[] = [];
+  for (const url of new Set(urls.filter(one => one.startsWith("ssh://")))) {
+    if (missing.delete(placeOf(await routeTo(parseSshHost(url)))) || keepsAll) kept.push(url);
+  }
+  const added = await Promise.all([...missing.values()].map(hostOf));
+  const [host, ...others] = [...kept, ...added.map(sshUrl)];
+  if (host !== undefined) await writeContext({ name, host, others, clusterId });
+}
+
+/** HOST[:PORT], without the user. */
+function placeOf({ address }: SshRoute): string {
+  return address.replace(/^.*@/, "");
+}
