@@ -12,6 +12,7 @@ import {
   DEFAULT_SUBNET_SIZE,
   DEFAULT_SWARM_SPEC,
 } from "../model/service/defaults.ts";
+import { ENCRYPTED_PORT } from "../model/state/overlay.ts";
 import type { Availability } from "../model/state/rows.ts";
 import type { InitRequest, JoinRequest } from "./ports.ts";
 
@@ -94,6 +95,11 @@ export function readInitRequest(body: Json): InitRequest {
   if (dataPathPort < MIN_DATA_PATH_PORT || dataPathPort > MAX_DATA_PATH_PORT) {
     const range = `${MIN_DATA_PATH_PORT}-${MAX_DATA_PATH_PORT}`;
     throw oddlyInternal(`Datapath port number is not in valid range (${range}) : ${dataPathPort}`);
+  }
+  if (dataPathPort === ENCRYPTED_PORT) {
+    throw invalid(
+      `data path port ${dataPathPort} is reserved for encrypted networks: choose another one, such as 4791`,
+    );
   }
   validateSwarmSpec(spec);
   const autoLock = body["AutoLockManagers"] === true || spec.EncryptionConfig.AutoLockManagers;

@@ -7,6 +7,7 @@ import { decodeText } from "../base/text.ts";
 import { isLoopback, parseHttpAddress } from "../metrics/core/address.ts";
 import { DEFAULT_API_PORT } from "../model/access/port.ts";
 import type { GenericResourceSpec } from "../model/service/service-spec.ts";
+import { canonicalIp, cidrText, masked, parseCidr } from "../model/text/ip.ts";
 import { readOwnResources } from "./node/own-resources.ts";
 
 /**
@@ -25,6 +26,8 @@ export interface DaemonConfig {
   readonly listenAddr: string;
   /** `init` and `join` use it if they name none. Empty: found from the interfaces. */
   readonly advertiseAddr: string;
+  /** Addresses and networks besides those of the nodes from which overlay packets are accepted. */
+  readonly dataPathSources: readonly string[];
   /** ADDRESS:PORT of the API for people on other machines; empty for none. */
   readonly apiAddr: string;
   /** Length of a Raft tick in ms. An election takes 10 to 20 ticks. */
@@ -130,6 +133,15 @@ function list(raw: Raw): readonly string[] {
   throw new Error("takes a list");
 }
 
+function networks(raw: Raw): readonly string[] {
+  return list(raw).map(item => {
+    const network = parseCidr(item);
+    const canonical = network === null ? canonicalIp(item) : cidrText(masked(network));
+    if (canonical !== null) return canonical;
+    throw new Error(`takes IP addresses or networks such as 192.0.2.0/24, not '${item}'`);
+  });
+}
+
 type Settings = { readonly [K in keyof DaemonConfig]: Setting<DaemonConfig[K]> };
 
 /** All settings. The flag is `--flag`, the variable SWARMD_FLAG, and the key in the file `flag`. */
@@ -175,6 +187,12 @@ export const SETTINGS: Settings = {
     help: "address at which other nodes reach this one",
     fallback: "",
     parse: address,
+  },
+  dataPathSources: {
+    flag: "data-path-sources",
+    help: "addresses or networks besides the nodes that may send overlay packets, comma-separated",
+    fallback: [],
+    parse: networks,
   },
   apiAddr: {
     flag: "api-addr",
@@ -253,6 +271,7 @@ export function loadConfig(sources: ConfigSources): DaemonConfig {
     logLevel: get("logLevel"),
     listenAddr: get("listenAddr"),
     advertiseAddr: get("advertiseAddr"),
+    dataPathSources: get("dataPathSources"),
     apiAddr: get("apiAddr"),
     raftTickMs: get("raftTickMs"),
     httpAddr: get("httpAddr"),

@@ -298,7 +298,7 @@ export class Dispatcher {
     // COMPAT(0.1): release 0.1 does not name its processes.
     if (before !== "" && process !== "" && before !== process) await this.#refuseCopy(nodeId);
     session.process = process;
-    await this.#presence.arrived(nodeId, descriptionJson, decodeAddr(addr));
+    await this.#presence.arrived(session, descriptionJson, decodeAddr(addr));
     if (session.closed || this.#controller.signal.aborted) return;
     const older = this.#sessions.get(nodeId);
     if (older !== undefined) this.#end(older);

@@ -7,7 +7,9 @@ import type { Node, NodeDescription } from "../model/state/rows.ts";
 import type { StateStore } from "../state/ports.ts";
 import { heartbeatPeriodMs } from "./core/beat-pace.ts";
 import { Liveness, type LivenessOptions } from "./core/liveness.ts";
+import { seenFromAfter } from "./core/seen-from.ts";
 import { decodeDescription } from "./messages.ts";
+import type { NodeConnection } from "./node-session.ts";
 import { NodeWrites } from "./node-writes.ts";
 import type { Witnesses } from "./witnesses.ts";
 
@@ -118,15 +120,23 @@ export class NodePresence {
    * leads, because another one could send an old state. Throws permission_denied if the node is not
    * in this cluster, and invalid_argument for an invalid description.
    */
-  async arrived(nodeId: string, descriptionJson: string, addr: string): Promise<void> {
+  async arrived(
+    { nodeId, remoteIp }: Pick<NodeConnection, "nodeId" | "remoteIp">,
+    descriptionJson: string,
+    addr: string,
+  ): Promise<void> {
     const description = decodeDescription(descriptionJson);
     const node = this.#memberNode(nodeId);
     const status = { state: "ready", message: "", addr } as const;
+    const seenFrom = seenFromAfter(node, description, remoteIp);
+    const isSeen = isSameJson(node.seenFrom ?? [], seenFrom);
     const isKnown =
+      isSeen &&
       !this.#writes.isPending(nodeId) &&
       isSameJson(node.description, description) &&
       isSameStatus(node.status, status);
-    await this.#writes.submit(nodeId, isKnown ? null : nodePatch(nodeId, { description, status }));
+    const fields = { description, status, ...(!isSeen && { seenFrom }) };
+    await this.#writes.submit(nodeId, isKnown ? null : nodePatch(nodeId, fields));
     this.#memberNode(nodeId);
   }
 
@@ -243,6 +253,7 @@ function livenessOptions({ store, beatMs }: NodePresenceDeps): LivenessOptions {
 interface NodeFields {
   readonly description?: NodeDescription;
   readonly status?: Node["status"];
+  readonly seenFrom?: readonly string[];
 }
 
 function isSameJson(a: unknown, b: unknown): boolean {

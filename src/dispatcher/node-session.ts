@@ -16,6 +16,8 @@ const MAX_BACKLOG_MESSAGES = 4_096;
 /** The connection to one node. */
 export interface NodeConnection {
   readonly nodeId: string;
+  /** The address from which the connection comes; empty if unknown. */
+  readonly remoteIp: string;
   send(message: ManagerMessage): void;
   /** Messages that `send` accepted and the network has not taken yet. */
   readonly backlog: number;
@@ -36,6 +38,7 @@ export interface NodeSessionDeps {
 export class NodeSession {
   readonly id: string;
   readonly nodeId: string;
+  readonly remoteIp: string;
   readonly #connection: NodeConnection;
   readonly #logger: Logger;
   readonly #assignments: NodeAssignments;
@@ -61,6 +64,7 @@ export class NodeSession {
   constructor(id: string, connection: NodeConnection, deps: NodeSessionDeps) {
     this.id = id;
     this.nodeId = connection.nodeId;
+    this.remoteIp = connection.remoteIp;
     this.#connection = connection;
     this.#logger = deps.logger;
     this.#tables = deps.tables;

@@ -68,6 +68,7 @@ function serveSession(
   };
   const session = dispatcher.open({
     nodeId: nodeIdOf(context),
+    remoteIp: context.remoteIp,
     send: message => call.send(message),
     get backlog() {
       return call.backlog;

@@ -1,6 +1,7 @@
 import { TaskGroup } from "../base/async.ts";
 import { type Clock, sleep, type Timer } from "../base/clock.ts";
 import type { Commands, LinePrograms } from "../base/commands.ts";
+import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
@@ -9,7 +10,7 @@ import type { DataPathQuestion } from "../model/node/data-path.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { OverlayNetwork } from "../model/state/overlay.ts";
 import type { AskedAddress, OverlayCapability } from "../model/state/rows.ts";
-import { canonicalIp } from "../model/text/ip.ts";
+import { canonicalIp, familyOf } from "../model/text/ip.ts";
 import type { NetworkUpdate, PreparedNetworks } from "../worker/networks.ts";
 import type { HostRules } from "./core/nft.ts";
 import {
@@ -20,6 +21,7 @@ import {
   planNetwork,
 } from "./core/plan.ts";
 import { OverlayTable } from "./core/table.ts";
+import { type GuardRules, planGuard } from "./core/tunnel-guard.ts";
 import type { DataPath, DataPathCounts, ManagerLink } from "./data-path.ts";
 import type { HostProbe } from "./host-probe.ts";
 import { ChangeMonitors } from "./kernel/change-monitors.ts";
@@ -30,6 +32,7 @@ import { HostProgram } from "./kernel/host-rules.ts";
 import { Namespaces } from "./kernel/namespaces.ts";
 import { NetworkPrograms } from "./kernel/network-programs.ts";
 import { Sandboxes } from "./kernel/sandboxes.ts";
+import { TunnelGuard } from "./kernel/tunnel-guard.ts";
 import { LocalLeases, leaseRowsOf } from "./leases.ts";
 import { type LocalEndpoint, LocalState } from "./local-state.ts";
 import { Mesh } from "./mesh/mesh.ts";
@@ -71,6 +74,8 @@ export interface OverlayOptions {
   readonly pluginSocket: string;
   /** This host's address for overlay networks. */
   readonly addr: string;
+  /** Addresses and networks besides those of the nodes from which tunnels are accepted. */
+  readonly allowedSources: readonly string[];
 }
 
 export interface OverlayDeps {
@@ -98,6 +103,7 @@ export class Overlay implements DataPath {
   readonly #namespaces: Namespaces;
   readonly #programs: NetworkPrograms;
   readonly #host: HostProgram;
+  readonly #guard: TunnelGuard;
   readonly #naming: Naming;
   readonly #leases: LocalLeases;
   readonly #mesh: Mesh;
@@ -114,6 +120,8 @@ export class Overlay implements DataPath {
   #onCapability: () => void = () => undefined;
   /** Managers have sent all networks of this node, so all others can be removed. */
   #confirmed = false;
+  /** `starting`: the networks of an earlier daemon are still being taken over. */
+  #phase: "starting" | "running" | "left" = "starting";
   #saveTimer: Timer | null = null;
 
   private constructor(options: OverlayOptions, deps: OverlayDeps, state: LocalState) {
@@ -153,10 +161,15 @@ export class Overlay implements DataPath {
     const repairs = new NamespaceRepairs({ ...deps, table, state, namespaces, sandboxes });
     const flows = new Flows(deps);
     this.#host = new HostProgram({ ...retrying, flows, rules: plans => this.#hostRules(plans) });
+    this.#guard = new TunnelGuard(familyOf(options.addr), {
+      ...retrying,
+      rules: () => this.#guardRules(),
+    });
     const facts = (): PlanFacts => this.#facts();
     this.#programs = new NetworkPrograms({
       ...retrying,
       ...{ flows, namespaces, table, facts, repairs, host: this.#host },
+      guard: this.#guard,
       inUse: networkId => state.usesNetwork(networkId),
       openDns: (networkId, gateway) => this.#naming.open(networkId, gateway),
     });
@@ -164,6 +177,7 @@ export class Overlay implements DataPath {
       ...deps,
       ...{ state, table, namespaces, sandboxes, repairs, local, flows },
       host: this.#host,
+      guard: this.#guard,
       programs: this.#programs,
       mesh: this.#mesh,
       meshKeeper: this.#meshKeeper,
@@ -208,10 +222,14 @@ export class Overlay implements DataPath {
     });
     const problem = this.#local.facts.publishing || this.#host.problem;
     const { problem: mesh } = this.#meshKeeper;
+    const { problem: guard } = this.#guard;
     return [
       ...networks,
       ...(mesh === "" ? [] : [`encrypted networks do not work on this node: ${mesh}`]),
       ...(problem === "" ? [] : [`published ports do not answer on this node: ${problem}`]),
+      ...(guard === ""
+        ? []
+        : [`this node accepts packets of overlay networks from any address: ${guard}`]),
       ...this.#host.warnings,
     ];
   }
@@ -293,7 +311,7 @@ export class Overlay implements DataPath {
     const before = this.#local.underlay;
     const now = await this.#askUnderlay();
     if (!now.hasAddr && before.hasAddr) return;
-    if (now.mtu === before.mtu && now.hasAddr === before.hasAddr) return;
+    if (deepEqual(now, before)) return;
     this.#local.underlay = now;
     this.#deps.logger.info("overlay networks follow a change of the host's network", { ...now });
     this.#onCapability();
@@ -310,6 +328,8 @@ export class Overlay implements DataPath {
         return this.programmed();
       });
       await Promise.race([ready, sleep(clock, START_TIMEOUT_MS, this.#stop.signal)]);
+      this.#phase = "running";
+      await this.#guard.update();
       this.#local.facts = { ...this.#local.facts, problem: await this.#listen() };
     }
     if (this.problem === "") return;
@@ -346,6 +366,7 @@ export class Overlay implements DataPath {
 
   async clear(signal: AbortSignal): Promise<void> {
     if (this.problem !== "") return;
+    this.#phase = "left";
     this.#table.apply([], true);
     for (const { id } of [...this.#state.networks.values()]) {
       await this.#deps.engine.clear(id, signal);
@@ -355,6 +376,7 @@ export class Overlay implements DataPath {
     this.#state.nameservers.clear();
     await Promise.all(this.#programs.ids().map(id => this.#programs.sync(id)));
     await this.#host.remove();
+    await this.#guard.update();
     await this.#mesh.remove();
     await this.#state.save();
     await this.#state.saveTables(() => this.#table.snapshot());
@@ -366,9 +388,10 @@ export class Overlay implements DataPath {
     const { addr } = this.#options;
     if (this.problem !== "") return { addr, publicKey: "", problem: this.problem };
     const { publicKey, publicKeys, lagging } = this.#mesh;
+    const { hasAddr, ownAddrs = [] } = this.#local.underlay;
     return {
       ...{ addr, publicKey, problem: "" },
-      ...(!this.#local.underlay.hasAddr && { translated: true }),
+      ...(!hasAddr && { translated: true, ownAddrs }),
       ...(this.#ipv6Problem() === "" && { ipv6: true }),
       ...(publicKey !== "" && { changesKeys: true }),
       ...(publicKeys.length > 0 && { meshKeys: publicKeys }),
@@ -382,6 +405,9 @@ export class Overlay implements DataPath {
     this.#naming.changed(touched);
     if (this.problem !== "") return;
     this.#program(touched);
+    if (isComplete || changes.some(({ kind }) => kind === "host" || kind === "network")) {
+      void this.#guard.update();
+    }
     if (changes.some(({ action, kind }) => action === "remove" && kind === "network")) {
       void this.#auditor.networkRemoved(this.#stop.signal);
     }
@@ -470,6 +496,13 @@ export class Overlay implements DataPath {
   #hostRules(plans: readonly NetworkPlan[]): HostRules | null {
     if (!plans.some(({ ingress }) => ingress) && this.#awaitsIngress()) return null;
     return planHostRules(plans, this.#options.addr);
+  }
+
+  #guardRules(): GuardRules | null | "unknown" {
+    const { nodeId, allowedSources } = this.#options;
+    if (this.#phase === "left") return null;
+    if (this.#phase === "starting" || !this.#table.hosts.has(nodeId)) return "unknown";
+    return planGuard(this.#table, this.#programs.plans(), allowedSources);
   }
 
   #awaitsIngress(): boolean {

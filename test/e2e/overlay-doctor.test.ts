@@ -1,9 +1,19 @@
 import t from "tap";
 import type { DoctorReport, NetworkStatus } from "../../src/model/answers/data-path-status.ts";
 import { namespaceOf } from "../../src/overlay/core/names.ts";
+import { GUARD_TABLE } from "../../src/overlay/core/tunnel-guard.ts";
 import type { LabHost } from "../lab/lab.ts";
-import { labUnavailable, must, startLab, swarmd, until, untilRunning } from "../support/e2e.ts";
+import {
+  containersOf,
+  labUnavailable,
+  must,
+  startLab,
+  swarmd,
+  until,
+  untilRunning,
+} from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { udpSender } from "../support/load.ts";
 
 /** Tests the reports of nodes about blocked connections and wrong rules. */
 
@@ -14,6 +24,26 @@ import { NO_TIMEOUT } from "../support/eventually.ts";
 const AUDIT_LIMIT_MS = 40_000;
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
+
+/** An Ethernet broadcast of a type for experiments, which nobody answers. */
+const FRAME = `ffffffffffff02000000009988b5${"00".repeat(46)}`;
+
+/** A VXLAN device, as `ip -j -d -s link` shows it. */
+interface Tunnel {
+  readonly linkinfo: { readonly info_data: { readonly id: number } };
+  readonly stats64: { readonly rx: { readonly packets: number } };
+}
+
+/** Gives a host's tunnels and sessions another source, as a router with NAT does. */
+function translation(source: string): string {
+  return `table ip translation {
+  chain post {
+    type nat hook postrouting priority srcnat;
+    oifname "eth0" meta l4proto { tcp, udp } th dport { 2377, 4789 } snat to ${source}
+  }
+}
+`;
+}
 
 t.test("the command line shows the state of the network", { skip }, async t => {
   const lab = await startLab(t, "doctor", { managers: 1, workers: 2 });
@@ -81,6 +111,72 @@ t.test("the command line shows the state of the network", { skip }, async t => {
     t.match(stdout, /FAIL VXLAN: 5 of 6 ways/);
     await w1.exec(["nft", "delete", "table", "ip", "firewall"]);
     t.same(ways(await examine()), [], "after the repair the doctor finds no fault");
+  });
+
+  await t.test("only nodes can send into a network, and other tunnels stay open", async t => {
+    const id = (await must(m1, "network", "inspect", "--format", "{{.Id}}", "blue")).trim();
+    const blue = ["-n", namespaceOf(id), "link", "show", "vx0"];
+    const other = ["link", "show", "other"];
+    const device = async (words: readonly string[]): Promise<Tunnel> =>
+      JSON.parse(await w1.exec(["ip", "-j", "-d", "-s", ...words]))[0];
+    const received = async (words: readonly string[]): Promise<number> =>
+      (await device(words)).stats64.rx.packets;
+    const hasDropped = async (host: LabHost, chain: string): Promise<boolean> =>
+      /packets [1-9]/.test(await host.exec(["nft", "list", "chain", "ip", GUARD_TABLE, chain]));
+    const send = (vni: number): string[] =>
+      udpSender(w1.addr, 4789, `08000000${vni.toString(16).padStart(6, "0")}00${FRAME}`);
+    const vni = (await device(blue)).linkinfo.info_data.id;
+    const before = await received(blue);
+
+    await w1.exec(["nft", "delete", "table", "ip", GUARD_TABLE]);
+    await until("the audit restores the rules", async () =>
+      (await w1.exec(["nft", "list", "tables"])).includes(GUARD_TABLE),
+    );
+    await lab.asClient(send(vni));
+    await until("the stranger's packet is dropped", () => hasDropped(w1, "strangers"));
+    const [task] = await containersOf(w2);
+    const pid = await w2.docker(["inspect", "--format", "{{.State.Pid}}", task?.id ?? ""]);
+    await w2.exec(["nsenter", "-n", "-t", pid.trim(), ...send(vni)]);
+    await until("a task cannot send with its host's address", () => hasDropped(w2, "forwarded"));
+    t.equal(await received(blue), before);
+    await w2.exec(send(vni));
+    await until("the same packet of a node arrives", async () => (await received(blue)) > before);
+
+    await w1.exec([
+      "ip",
+      "link",
+      "add",
+      "other",
+      "up",
+      "type",
+      "vxlan",
+      "id",
+      "77",
+      "dstport",
+      "4789",
+    ]);
+    await lab.asClient(send(77));
+    await until(
+      "another tunnel gets the stranger's packet",
+      async () => (await received(other)) > 0,
+    );
+    await w1.exec(["ip", "link", "del", "other"]);
+  });
+
+  await t.test("a node behind address translation is known by its sessions", async t => {
+    const outside = w2.addr.replace(/\d+$/, "200");
+    await w2.exec(["ip", "addr", "add", `${outside}/32`, "dev", "eth0"]);
+    await w2.exec(["nft", "-f", "-"], { input: translation(outside) });
+    // Flows that the host already tracks would keep their source.
+    await w2.tryExec(["conntrack", "-D", "-p", "udp"]);
+    const found = await examine();
+    t.ok(ways(found).includes("vxlan w2 w1"), "until it connects again, it is a stranger");
+    t.match(found.report.findings[0]?.advice, /data-path-sources/);
+    await w2.stop();
+    await w2.start();
+    await until("its packets pass", async () => (await examine()).code === 0);
+    await w2.exec(["nft", "delete", "table", "ip", "translation"]);
+    await w2.tryExec(["conntrack", "-D", "-p", "udp"]);
   });
 
   await t.test("a link with a small MTU is found with its size", async t => {

@@ -193,7 +193,12 @@ const socket = require("node:dgram").createSocket("udp4");
 socket.send(Buffer.from(hex, "hex"), port, host, () => socket.close());
 `;
 
+/** The command that sends a datagram. */
+export function udpSender(host: string, port: number, hex: string): string[] {
+  return [process.execPath, "-e", UDP_SEND, JSON.stringify([host, port, hex])];
+}
+
 /** Sends a datagram from outside the cluster. */
 export async function sendUdp(lab: Lab, host: string, port: number, hex: string): Promise<void> {
-  await lab.asClient([process.execPath, "-e", UDP_SEND, JSON.stringify([host, port, hex])]);
+  await lab.asClient(udpSender(host, port, hex));
 }

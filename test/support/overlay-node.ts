@@ -7,6 +7,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import type { EngineRecord } from "../../src/model/state/overlay.ts";
 import type { TableSnapshot } from "../../src/overlay/core/table.ts";
+import { GUARD_TABLE } from "../../src/overlay/core/tunnel-guard.ts";
 import type { Underlay } from "../../src/overlay/kernel/host-facts.ts";
 import { LocalState } from "../../src/overlay/local-state.ts";
 import { Overlay } from "../../src/overlay/overlay.ts";
@@ -19,10 +20,13 @@ export const SELF = { id: "n1", addr: "192.0.2.1" } as const;
 /** Remembers what was loaded into the host's own tables. Everything else succeeds. */
 export class HostTables implements Commands, LinePrograms {
   readonly loaded: string[] = [];
+  /** The same for the table that protects the tunnels. */
+  readonly guards: string[] = [];
 
   async run(command: readonly string[], input = ""): Promise<string> {
-    if (command.join(" ") === "nft -f -") this.loaded.push(input);
-    if (command.includes("list")) return this.loaded.at(-1) ?? "";
+    const scripts = [...command, input].join().includes(GUARD_TABLE) ? this.guards : this.loaded;
+    if (command.join(" ") === "nft -f -") scripts.push(input);
+    if (command.includes("list")) return scripts.at(-1) ?? "";
     return command.includes("-j") ? "[]" : "";
   }
 
@@ -79,7 +83,7 @@ export async function overlayNode(
   const pluginSocket = `${dir}/plugin.sock`;
   const removed: string[] = [];
   const overlay = await Overlay.open(
-    { ...places, nodeId: SELF.id, pluginSocket, addr: addr ?? SELF.addr },
+    { ...places, nodeId: SELF.id, pluginSocket, addr: addr ?? SELF.addr, allowedSources: [] },
     {
       engine: {
         ensure: async ({ id }) => id,

@@ -122,6 +122,7 @@ function withNameOnly(node: Node): Node {
       plugins: [],
     },
     status: { ...node.status, addr: "" },
+    seenFrom: [],
     certificatePem: "",
   };
 }

@@ -192,7 +192,8 @@ function blocked(port: number, from: ProbedHost, to: ProbedHost): DoctorFinding 
     problem: `no packet to ${to.addr} UDP port ${port} arrives`,
     advice:
       `let UDP port ${port} pass from ${from.addr} to ${to.addr} in the firewalls of both hosts ` +
-      `and of the network between them (RFC 7348)${why.join("")}`,
+      `and of the network between them (RFC 7348)${why.join("")}; if the network gives these packets ` +
+      `another source address, name it in the setting data-path-sources of ${to.hostname}`,
   };
 }
 

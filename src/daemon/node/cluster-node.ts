@@ -244,13 +244,13 @@ export class ClusterNode {
     const { identity, commands, probe, engine, engineInfo, requests, ownResources } = this.#deps;
     const { clock, rng, logger } = this.#deps;
     const { nodeId, clusterId } = identity.current();
-    const { dataDir, pluginSocket, apiAddr } = config;
+    const { dataDir, pluginSocket, apiAddr, dataPathSources } = config;
     const addr = this.state.advertiseAddr;
     const dataPathAddr = dataPathAddrOf(this.state);
     this.#worker = await WorkerSide.open(
       {
         ...{ dataDir, runDir, pluginSocket, apiAddr },
-        ...{ nodeId, clusterId, addr, dataPathAddr },
+        ...{ nodeId, clusterId, addr, dataPathAddr, dataPathSources },
       },
       {
         clients: this.#clients,

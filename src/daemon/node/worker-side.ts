@@ -55,6 +55,8 @@ export interface WorkerSideOptions {
   readonly addr: string;
   /** This host's address for overlay networks. */
   readonly dataPathAddr: string;
+  /** Who may send their packets besides the nodes. */
+  readonly dataPathSources: readonly string[];
   /** Socket of the network plugin; empty without overlay networks. */
   readonly pluginSocket: string;
   /** HOST:PORT of the API for people on other machines; empty for none. */
@@ -323,7 +325,7 @@ async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): P
   const dir = join(workerDirOf(options.dataDir), "overlay");
   const memoryDir = await overlayMemoryDir(options.runDir, { ...deps, logger });
   return Overlay.open(
-    { nodeId, dir, memoryDir, pluginSocket, addr },
+    { nodeId, dir, memoryDir, pluginSocket, addr, allowedSources: options.dataPathSources },
     { engine: networks, commands, probe, clock, rng, logger },
   );
 }

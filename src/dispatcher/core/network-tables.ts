@@ -298,9 +298,11 @@ function same(a: object, b: object): boolean {
 function hostOf(node: Node): OverlayHost | null {
   const overlay = node.description?.overlay;
   if (node.overlayIndex === undefined || overlay === undefined || overlay.addr === "") return null;
-  const { addr, publicKey, ipv6, meshKeys } = overlay;
+  const { addr, publicKey, ipv6, meshKeys, translated } = overlay;
+  const own = translated === true ? overlay.ownAddrs : [];
   return {
     ...{ id: node.id, index: node.overlayIndex, addr, publicKey },
+    ...(own !== undefined && { sources: [...own, ...(node.seenFrom ?? [])] }),
     ...(ipv6 === true && { ipv6 }),
     ...(meshKeys !== undefined && { meshKeys }),
   };

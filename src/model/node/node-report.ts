@@ -20,7 +20,7 @@ import {
   type TaskStatus,
 } from "../state/rows.ts";
 import type { TaskState } from "../state/task-state.ts";
-import { parseCidr, parseIp } from "../text/ip.ts";
+import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
 
 /**
  * Reads a node's report about itself and its tasks. The dispatcher uses it for new reports. The API
@@ -35,6 +35,8 @@ const ID_MAX_BYTES = 256;
 const WIREGUARD_KEY = /^[A-Za-z0-9+/]{43}=$/;
 /** A node has a key of the present generation, and one of the generation before it. */
 const MAX_MESH_KEYS = 2;
+/** Every node gets the addresses of every other. */
+const MAX_OWN_ADDRS = 32;
 /** Limit of a node's labels, plugins and generic resources, and of a task's ports. */
 const MAX_ITEMS = 10_000;
 
@@ -150,6 +152,9 @@ function overlayOf(value: unknown): { readonly overlay?: OverlayCapability } {
       addr: parseIp(addr) === null ? "" : addr,
       publicKey: WIREGUARD_KEY.test(publicKey) ? publicKey : "",
       ...(fields["translated"] === true && { translated: true }),
+      ...(Array.isArray(fields["ownAddrs"]) && {
+        ownAddrs: itemsOf(fields["ownAddrs"], MAX_OWN_ADDRS, one => canonicalIp(textOf(one))),
+      }),
       ...(fields["ipv6"] === true && { ipv6: true }),
       ...meshOf(fields),
       problem: textOf(fields["problem"]),

@@ -17,6 +17,11 @@ export const NETWORK_OPTION = "swarmd.network";
 export const NETWORK_ID_LABEL = "swarmd.network.id";
 export const NETWORK_ATTACHABLE_LABEL = "swarmd.network.attachable";
 
+/** Encrypted networks use their own UDP port, so that no unencrypted packet can reach them. */
+export const ENCRYPTED_PORT = 4790;
+/** The UDP port of WireGuard. Two generations of keys use it and the next one in turn. */
+export const MESH_PORT = 51_820;
+
 /** A network of the cluster on an Engine, with its running containers. */
 export interface EngineRecord {
   /** The Engine's own id. */
@@ -46,6 +51,11 @@ export interface OverlayHost {
   readonly index: number;
   /** IP address for tunnels to this host. */
   readonly addr: string;
+  /**
+   * Other addresses from which its tunnels may come. COMPAT(0.2): absent if they are unknown, because
+   * the leader is of release 0.2, or this node is and has a translated address.
+   */
+  readonly sources?: readonly string[];
   /** WireGuard public key in base64. Without one, the node cannot use encrypted networks. */
   readonly publicKey: string;
   /**

@@ -108,6 +108,8 @@ export interface OverlayCapability {
   readonly addr: string;
   /** The host does not have the address itself, because of address translation. */
   readonly translated?: true;
+  /** With it: the host's own addresses. COMPAT(0.2): nodes of release 0.2 do not report them. */
+  readonly ownAddrs?: readonly string[];
   /** WireGuard public key in base64. If empty, the node cannot use encrypted networks. */
   readonly publicKey: string;
   /** Whether containers can have IPv6 addresses. Absent: they cannot. */
@@ -147,6 +149,11 @@ export interface Node extends RowMeta {
   readonly certificatePem: string;
   /** The cluster's `rootGeneration` when this certificate was issued. Absent: 0. */
   readonly rootGeneration?: number;
+  /**
+   * The last addresses from which its sessions came, if they differ from its data path address. Behind
+   * address translation, its tunnels come from there too.
+   */
+  readonly seenFrom?: readonly string[];
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;
   /** On a manager: the state features that it can read. Absent: none. */

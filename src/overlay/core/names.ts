@@ -1,4 +1,4 @@
-import type { OverlayNetwork } from "../../model/state/overlay.ts";
+import { ENCRYPTED_PORT, MESH_PORT, type OverlayNetwork } from "../../model/state/overlay.ts";
 import { cidrText, familyOf, type IpFamily, parseCidr, sizeOf } from "../../model/text/ip.ts";
 
 /** Names, numbers and addresses that all hosts must derive in the same way. */
@@ -34,8 +34,6 @@ export const UPLINK = {
 } as const;
 
 export const TUNNEL_DEVICE = "vx0";
-/** Encrypted networks use their own port, so that no unencrypted packet can reach them. */
-export const ENCRYPTED_PORT = 4790;
 const ID_CHARS = 12;
 export const NAMESPACE_PREFIX = "swarmd-";
 
@@ -74,7 +72,6 @@ export function meshAddr(index: number): string {
 /** The network with the mesh addresses of all hosts. */
 export const MESH_PREFIX_BITS = 18;
 const MESH_PREFIX = "swg";
-const MESH_PORT = 51_820;
 
 /** Two generations of keys can exist at the same time. They use two slots in turn. */
 function meshSlot(generation: number): 0 | 1 {

@@ -43,7 +43,7 @@ export function tableFamily(family: IpFamily): "ip" | "ip6" {
 }
 
 /** Replaces the table, if it exists. */
-function fresh(family: IpFamily, table: string, body: readonly string[]): string {
+export function fresh(family: IpFamily, table: string, body: readonly string[]): string {
   const name = `${WORDS[family].ip} ${table}`;
   const lines = body.map(line => `  ${line}`).join("\n");
   return `table ${name}\ndelete table ${name}\ntable ${name} {\n${lines}\n}\n`;

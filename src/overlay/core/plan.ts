@@ -1,12 +1,13 @@
 import {
   addressesOf,
+  ENCRYPTED_PORT,
   MTU_MIN,
   type OverlayEndpoint,
   type OverlayNetwork,
   type OverlayService,
 } from "../../model/state/overlay.ts";
 import { familyOf, type IpFamily } from "../../model/text/ip.ts";
-import { ENCRYPTED_PORT, tunnelPort } from "./names.ts";
+import { tunnelPort } from "./names.ts";
 import type { HostRules } from "./nft.ts";
 import type { NetworkTable, OverlayTable } from "./table.ts";
 

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
-import { isIPv6 } from "node:net";
+import { isIPv4, isIPv6 } from "node:net";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
@@ -232,7 +232,12 @@ export interface Underlay {
   readonly mtu: number;
   /** False if the advertised address is translated on the way (an elastic IP). */
   readonly hasAddr: boolean;
+  /** Only without it: the addresses among which the kernel chooses the source of tunnels. */
+  readonly ownAddrs?: readonly string[];
 }
+
+/** Devices that lead to containers and virtual machines, not to other hosts. */
+const INNER_DEVICE = /^(docker|br-[0-9a-f]{12}|veth|virbr|swin|swg)/;
 
 /** The device with this address, else that of the default route. */
 export async function underlayOf(addr: string): Promise<Underlay> {
@@ -242,7 +247,14 @@ export async function underlayOf(addr: string): Promise<Underlay> {
   const text = await readFile(`/sys/class/net/${device}/mtu`, "utf8").catch(() => "");
   // A tunnel without a source address uses IPv4.
   const hasAddr = found !== undefined || isIPv6(addr);
-  return { mtu: Number(text.trim()) || DEFAULT_MTU, hasAddr };
+  const mtu = Number(text.trim()) || DEFAULT_MTU;
+  if (hasAddr) return { mtu, hasAddr };
+  const ownAddrs = interfaces
+    .filter(([name]) => !INNER_DEVICE.test(name))
+    .flatMap(([, addrs]) => addrs)
+    .filter(({ address, internal }) => !internal && isIPv4(address))
+    .map(({ address }) => address);
+  return { mtu, hasAddr, ownAddrs };
 }
 
 /** The addresses of this host's devices. */

@@ -1,6 +1,7 @@
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { ENCRYPTED_PORT } from "../../model/state/overlay.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
 import { type IsStranded, strandedOnHost } from "../core/flows.ts";
 import {
@@ -10,7 +11,7 @@ import {
   lacksEngineRules,
   USER_CHAIN,
 } from "../core/forwarding.ts";
-import { ENCRYPTED_PORT, UPLINK } from "../core/names.ts";
+import { UPLINK } from "../core/names.ts";
 import { guardScript, HOST_TABLE, type HostRules, hostTableScript } from "../core/nft.ts";
 import type { NetworkPlan } from "../core/plan.ts";
 import { type AuditLog, HOST_SCOPE } from "../reports/audit-log.ts";

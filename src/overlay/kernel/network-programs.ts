@@ -18,6 +18,7 @@ import type { Flows } from "./flows.ts";
 import { inodeOf } from "./host-facts.ts";
 import type { HostProgram } from "./host-rules.ts";
 import type { Namespaces } from "./namespaces.ts";
+import type { TunnelGuard } from "./tunnel-guard.ts";
 
 export interface NetworkProgramsDeps extends RetryingWorkerDeps {
   readonly namespaces: Namespaces;
@@ -30,6 +31,7 @@ export interface NetworkProgramsDeps extends RetryingWorkerDeps {
   readonly repairs: Pick<NamespaceRepairs, "removeNamespaces" | "plugAgain">;
   /** The host's rules depend on the programmed plans. */
   readonly host: Pick<HostProgram, "sync">;
+  readonly guard: Pick<TunnelGuard, "update">;
   readonly audits: AuditLog;
   readonly counters: OverlayCounters;
   readonly logger: Logger;
@@ -58,6 +60,10 @@ export class NetworkPrograms {
   /** Networks with a namespace on this host. */
   ids(): string[] {
     return [...this.#programs.keys()];
+  }
+
+  plans(): readonly NetworkPlan[] {
+    return [...this.#programs.values()].map(({ plan }) => plan);
   }
 
   get programmedCount(): number {
@@ -211,12 +217,14 @@ export class NetworkPrograms {
     this.#programs.set(networkId, { plan, programmed: next, base });
     this.#unsure.delete(networkId);
     if (strandsFlows) this.#releaseFlows(plan);
+    // No container joins a new tunnel before it is protected.
+    if (adopted) await this.#deps.guard.update();
     await this.#serveNames(plan);
     this.#syncHost();
   }
 
   #syncHost(): void {
-    void this.#deps.host.sync([...this.#programs.values()].map(({ plan }) => plan));
+    void this.#deps.host.sync(this.plans());
   }
 
   #releaseFlows(plan: NetworkPlan): void {
@@ -274,6 +282,7 @@ export class NetworkPrograms {
     // Start no program without need: each change of hosts leads here while no port is published.
     if (wasHere || (await inodeOf(namespaceOf(networkId))) !== null) {
       await this.#deps.namespaces.remove(networkId);
+      await this.#deps.guard.update();
     }
     this.#syncHost();
   }

@@ -9,6 +9,7 @@ import { hasOldIptables } from "../kernel/host-facts.ts";
 import type { HostProgram } from "../kernel/host-rules.ts";
 import type { Namespaces } from "../kernel/namespaces.ts";
 import type { NetworkPrograms } from "../kernel/network-programs.ts";
+import type { TunnelGuard } from "../kernel/tunnel-guard.ts";
 import type { LocalLeases } from "../leases.ts";
 import type { LocalEndpoint, LocalState } from "../local-state.ts";
 import type { MeshKeeper } from "../mesh/mesh-keeper.ts";
@@ -32,6 +33,7 @@ export interface DataPathAuditorDeps {
   readonly repairs: NamespaceRepairs;
   readonly programs: NetworkPrograms;
   readonly host: HostProgram;
+  readonly guard: TunnelGuard;
   readonly monitors: ChangeMonitors;
   readonly flows: Pick<Flows, "retry">;
   readonly plugin: PluginServer;
@@ -76,6 +78,7 @@ export class DataPathAuditor {
     await this.#check(signal, () => this.auditEndpoints(touched));
     await this.#check(signal, () => leases.audit());
     if (isHostTouched || hasOldIptables()) await this.#check(signal, () => host.audit());
+    if (isHostTouched) await this.#check(signal, () => this.#deps.guard.audit());
     await this.#check(signal, () => meshKeeper.audit(isHostTouched));
     const ids = [...touched];
     const next = async (): Promise<void> => {

@@ -200,6 +200,11 @@ t.test("init and join read Docker's requests", async t => {
     ],
     [
       "init",
+      { ...listen, DataPathPort: 4790 },
+      "400 data path port 4790 is reserved for encrypted networks: choose another one, such as 4791",
+    ],
+    [
+      "init",
       { ...listen, DefaultAddrPool: ["10.0.0.0"] },
       "500 invalid base pool 10.0.0.0: invalid CIDR address: 10.0.0.0",
     ],

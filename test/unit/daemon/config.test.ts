@@ -92,6 +92,25 @@ t.test("configuration: all errors are reported together", async t => {
   t.equal(optional.listenAddr, "0.0.0.0:2377");
 });
 
+t.test("further sources of overlay packets are addresses or networks", async t => {
+  const load = (text: string): readonly string[] =>
+    loadConfig({
+      flags: { "data-path-sources": text },
+      env: {},
+      file: { path: "/nonexistent/swarmd.yaml", required: false },
+    }).dataPathSources;
+  t.same(load("192.0.2.7, 10.1.2.3/8,FD00::1,0.0.0.0/0"), [
+    "192.0.2.7",
+    "10.0.0.0/8",
+    "fd00::1",
+    "0.0.0.0/0",
+  ]);
+  t.throws(
+    () => load("router"),
+    /--data-path-sources takes IP addresses or networks .* not 'router'/,
+  );
+});
+
 t.test("the resources of the setting join those of the Engine", async t => {
   const load = (text: string): readonly GenericResourceSpec[] =>
     loadConfig({

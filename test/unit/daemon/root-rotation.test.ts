@@ -140,7 +140,7 @@ t.test("nodes renew in small groups, and the root changes after the last one", a
     const hear = ({ body }: ManagerMessage): void => {
       if (body?.$case === "managers" && body.value.renew) asked.add(nodeId);
     };
-    const connection = { nodeId, send: hear, backlog: 0, close: () => undefined };
+    const connection = { nodeId, send: hear, remoteIp: "", backlog: 0, close: () => undefined };
     const description = JSON.stringify(aNode({ id: nodeId }).description);
     const value = { descriptionJson: description, addr: "", process: "" };
     dispatcher.open(connection).onMessage({ body: { $case: "hello", value } });

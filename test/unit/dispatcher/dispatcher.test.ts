@@ -81,6 +81,7 @@ class Peer {
 
   constructor(dispatcher: Dispatcher, nodeId: string) {
     this.#session = dispatcher.open({
+      remoteIp: "",
       nodeId,
       send: message => void this.got.push(message),
       backlog: 0,

@@ -68,6 +68,7 @@ class Rig {
       `s-${nodeId}`,
       {
         nodeId,
+        remoteIp: "",
         backlog: 0,
         send: ({ body }) => {
           if (body?.$case !== "assignments") return;

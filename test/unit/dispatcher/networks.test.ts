@@ -114,6 +114,7 @@ class Peer {
 
   constructor(dispatcher: Dispatcher, nodeId: string, addr: string) {
     this.#session = dispatcher.open({
+      remoteIp: "",
       nodeId,
       send: message => {
         const { body } = message;

@@ -60,6 +60,7 @@ t.test("a removed network's device does not keep its VXLAN id from the next netw
   const server: Pick<DnsServer, "close"> = { close: () => undefined };
   const stop = new AbortController();
   const programs = new NetworkPrograms({
+    guard: { update: async () => undefined },
     ...deps,
     namespaces,
     signal: stop.signal,
