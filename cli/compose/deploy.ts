@@ -281,10 +281,10 @@ class Deployment {
   async #deployServices(specs: ReadonlyMap<string, ApiObject>): Promise<string[]> {
     let changes = await this.#changesOf(specs);
     this.#tellClosedPorts(changes);
-    for (;;) {
+    for (let isDone = false; !isDone; ) {
       const exchanging = exchangesPorts(changes);
       if (exchanging.length === 0) break;
-      await this.#exchangePorts(exchanging);
+      isDone = await this.#exchangePorts(exchanging);
       changes = await this.#changesOf(specs);
     }
     const ids: string[] = [];
@@ -328,24 +328,27 @@ class Deployment {
   }
 
   /**
-   * One request moves all ports, so an interruption leaves each of them with one service. Does
-   * nothing if a service has changed since it was read.
+   * One request moves all ports and host names, so an interruption leaves each of them with one
+   * service. Does nothing and returns false if a service has changed since it was read.
    */
-  async #exchangePorts(changes: readonly PlannedChange[]): Promise<void> {
+  async #exchangePorts(changes: readonly PlannedChange[]): Promise<boolean> {
+    const hasNames = changes.some(({ after }) => readService(after).hostRoutes.length > 0);
+    const what = hasNames ? "published ports and host names" : "published ports";
     const names = changes.map(({ name }) => name).join(", ");
     const Services = changes.flatMap(({ known, spec }) =>
       known === undefined ? [] : [{ ID: known.ID, Version: known.Version.Index, Spec: spec }],
     );
     try {
-      await saying(`failed to exchange published ports of services ${names}`, () =>
-        this.#deps.api.post("/swarmd/v1/services/ports", { Services }),
+      await saying(`failed to exchange ${what} of services ${names}`, () =>
+        this.#deps.api.post("/swarmd/v1/services/ports", { Services, HostNames: true }),
       );
     } catch (error) {
-      if (isOutdated(error)) return;
+      if (isOutdated(error)) return false;
       throw error;
     }
-    this.#deps.out(`Exchanged published ports of services ${names}\n`);
-    this.#done.push(`published ports of services ${names}`);
+    this.#deps.out(`Exchanged ${what} of services ${names}\n`);
+    this.#done.push(`${what} of services ${names}`);
+    return true;
   }
 
   /**

@@ -173,7 +173,10 @@ export interface Operations {
     result: None;
   };
   /** Changes the published ports of several services at once, so that they can exchange them. */
-  "service.ports": { args: { readonly services: readonly Versioned[] }; result: None };
+  "service.ports": {
+    args: { readonly services: readonly Versioned[]; readonly withHostNames?: boolean };
+    result: None;
+  };
   "service.remove": { args: Ref; result: None };
   /** Returns where the tasks of a new or updated service would go, and why some would wait. */
   "service.plan": {

@@ -1,6 +1,7 @@
 import { addTo } from "../../../src/base/group-by.ts";
+import { hostRoutesOf, routeKey } from "../../../src/model/service/options/host-names.ts";
 import { publishedKey } from "../../../src/model/service/service-port.ts";
-import type { PortConfig, ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { fullNames, startsAfter } from "../../../src/model/service/start-order.ts";
 
 /** A service of a deployment. */
@@ -11,20 +12,26 @@ export interface ServiceChange {
   readonly after: ServiceSpec;
 }
 
-function portsOf(spec: ServiceSpec | undefined): readonly PortConfig[] {
-  return spec?.EndpointSpec?.Ports ?? [];
-}
+/** What only one service can have. */
+type KeysOf = (spec: ServiceSpec | undefined) => readonly string[];
 
-/** Returns a function for the services that give up a port which another one gets. */
-function giversOf<T extends ServiceChange>(services: readonly T[]): (service: T) => readonly T[] {
-  const byPort = new Map<string | null, T[]>();
+const portsOf: KeysOf = spec =>
+  (spec?.EndpointSpec?.Ports ?? []).flatMap(port => publishedKey(port) ?? []);
+const namesOf: KeysOf = spec => hostRoutesOf(spec?.Labels ?? {}).map(routeKey);
+const entrancesOf: KeysOf = spec => [...portsOf(spec), ...namesOf(spec)];
+
+/** Returns a function for the services that give up something which another one gets. */
+function giversOf<T extends ServiceChange>(
+  services: readonly T[],
+  keysOf = entrancesOf,
+): (service: T) => readonly T[] {
+  const byKey = new Map<string, T[]>();
   for (const service of services) {
-    const kept = new Set(portsOf(service.after).map(publishedKey));
-    const given = portsOf(service.before).map(publishedKey);
-    for (const key of new Set(given)) if (!kept.has(key)) addTo(byPort, key, service);
+    const kept = new Set(keysOf(service.after));
+    for (const key of new Set(keysOf(service.before)))
+      if (!kept.has(key)) addTo(byKey, key, service);
   }
-  byPort.delete(null);
-  return ({ after }) => portsOf(after).flatMap(port => byPort.get(publishedKey(port)) ?? []);
+  return ({ after }) => keysOf(after).flatMap(key => byKey.get(key) ?? []);
 }
 
 /** Puts each item behind those that it needs. In a circle, one of them comes too early. */
@@ -49,8 +56,9 @@ function afterNeeds<T>(items: readonly T[], needsOf: (item: T) => readonly T[]):
 }
 
 /**
- * Puts a service that gives up a published port before the one that gets it, because no port can
- * have two owners. Each service stays behind those after which it starts. Otherwise the order stays.
+ * Puts a service that gives up a published port or a host name before the one that gets it, because
+ * neither can have two owners. Each service stays behind those after which it starts. Otherwise the order
+ * stays.
  */
 export function inOrderOfPorts<T extends ServiceChange>(services: readonly T[]): readonly T[] {
   const byName = new Map(services.map(service => [service.name, service]));
@@ -63,19 +71,22 @@ export function inOrderOfPorts<T extends ServiceChange>(services: readonly T[]):
 }
 
 /**
- * The present services that must change their ports together before the others are updated in this
- * order: one of them gets a port that a later one gives up, such as when two exchange their ports.
+ * The present services that must change their ports and host names together before the others are
+ * updated in this order: one of them gets a port that a later one gives up, such as when two exchange
+ * their ports. A name always moves so, because its visitors would find no service in between.
  */
 export function exchangesPorts<T extends ServiceChange>(ordered: readonly T[]): readonly T[] {
   const givers = giversOf(ordered);
+  const nameGivers = giversOf(ordered, namesOf);
   const done = new Set<T>();
   const exchanging = new Set<T>();
   for (const service of ordered) {
     const later = givers(service).filter(giver => !done.has(giver));
-    if (later.length > 0) for (const one of [service, ...later]) exchanging.add(one);
+    const together = [...later, ...(service.before === undefined ? [] : nameGivers(service))];
+    if (together.length > 0) for (const one of [service, ...together]) exchanging.add(one);
     done.add(service);
   }
-  // The set grows while it is read, until it has everything that gives a port to one of its services.
+  // The set grows while it is read, until it has everything that gives to one of its services.
   for (const service of exchanging) for (const giver of givers(service)) exchanging.add(giver);
   return [...exchanging].filter(({ before }) => before !== undefined);
 }

@@ -127,13 +127,15 @@ async function update(exchange: Exchange): Promise<void> {
 
 /** `{"Services": [{"ID": …, "Version": …, "Spec": …}]}` */
 async function changePorts(exchange: Exchange): Promise<void> {
-  const { Services: sent } = (await exchange.jsonObject("services")) as { Services?: unknown };
+  const { Services: sent, HostNames } = await exchange.jsonObject("services");
   const services = (Array.isArray(sent) ? sent : []).map((one: unknown) => {
     const { ID: ref, Version: version, Spec: spec } = Object(one) as Record<string, unknown>;
     if (typeof ref === "string" && typeof version === "number") return { ref, version, spec };
     throw new SwarmError("invalid_argument", "each service needs an ID and a Version");
   });
-  await exchange.control().call("service.ports", { services }, exchange.signal);
+  await exchange
+    .control()
+    .call("service.ports", { services, withHostNames: HostNames === true }, exchange.signal);
   exchange.reply(200, {});
 }
 
@@ -162,6 +164,6 @@ export const SERVICE_ROUTES = [
     help:
       'Takes `{"Services": [{"ID": …, "Version": …, "Spec": …}]}` and gives the services the ' +
       "published ports of these specs, all at once, so that they can exchange ports. Everything " +
-      "else of the services stays.",
+      'else of the services stays. With `"HostNames": true`, the label `swarmd.host` changes too.',
   },
 ] as const satisfies readonly ApiRoute[];

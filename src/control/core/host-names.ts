@@ -21,11 +21,13 @@ function edgePortOf(spec: ServiceSpec): number | null {
 /**
  * Refuses host names of other services, host names while the edge is off, and published ports that
  * belong to the edge. A service keeps what it has. `present` is its spec before an update.
+ * `others` are the other services as they will be, if some change at the same time.
  */
 export function checkHostNames(
   view: StateView,
   { id, spec }: Pick<Service, "id" | "spec">,
   present: ServiceSpec = {},
+  others?: readonly Service[],
 ): void {
   const isOn = view.table("edge").get(EDGE_ID) !== undefined;
   const port = edgePortOf(spec);
@@ -40,7 +42,7 @@ export function checkHostNames(
   const added = readService(spec).hostRoutes.filter(route => !had.has(routeKey(route)));
   if (added.length === 0) return;
   if (!isOn) throw rpcError("failed_precondition", "the edge is off: run `swarmd edge on` first");
-  const owners = new HostRoutes(view).owners();
+  const owners = new HostRoutes(view).owners(others);
   for (const route of added) {
     const owner = owners.get(routeKey(route));
     if (owner === undefined || owner.id === id) continue;

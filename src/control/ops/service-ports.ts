@@ -1,5 +1,5 @@
 import { normalizeServiceSpec, validateServiceSpec } from "../../model/api/validate-service.ts";
-import { withPortsOf } from "../../model/service/edit-spec.ts";
+import { withHostNamesOf, withPortsOf } from "../../model/service/edit-spec.ts";
 import { findPortConflict, portConflictMessage } from "../../model/service/published-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
@@ -7,9 +7,11 @@ import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { OperationContext } from "../context.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
+import { checkHostNames } from "../core/host-names.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
 import { updateServiceChanges } from "../core/service-rows.ts";
 import type { OperationArgs, OperationResult } from "../operations.ts";
+import { HOST_NAMES_LOCK } from "./edge.ts";
 
 interface Changed {
   readonly service: Service;
@@ -23,18 +25,20 @@ function portsOf({ service, spec }: Changed, asked: ReadonlySet<string | null>) 
 }
 
 /**
- * Gives services the published ports of the sent specs. Everything else of them stays. One write
- * has all services, because each may get a port that another one gives up.
+ * Gives services the published ports of the sent specs, and their host names if asked. Everything else of
+ * them stays. One write has all services, because each may get what another one gives up.
  */
 export async function changePorts(
   ctx: OperationContext,
   args: OperationArgs<"service.ports">,
 ): Promise<OperationResult<"service.ports">> {
-  await ctx.exclusive(["ports"], async () => {
+  await ctx.exclusive(["ports", HOST_NAMES_LOCK], async () => {
     const changed = args.services.map(({ ref, version, spec: sent }): Changed => {
       const service = findService(ctx.view, ref);
       if (service.version !== version) throw outOfSequence();
-      const spec = withPortsOf(service.spec, normalizeServiceSpec(sent));
+      const wanted = normalizeServiceSpec(sent);
+      const withPorts = withPortsOf(service.spec, wanted);
+      const spec = args.withHostNames ? withHostNamesOf(withPorts, wanted) : withPorts;
       validateServiceSpec(spec, service.spec);
       return { service, spec };
     });
@@ -44,6 +48,7 @@ export async function changePorts(
       const others = all.filter(({ id }) => id !== service.id);
       const conflict = findPortConflict(readService(spec).ports, others);
       if (conflict !== null) throw rpcError("invalid_argument", portConflictMessage(conflict));
+      checkHostNames(ctx.view, { id: service.id, spec }, service.spec, others);
     }
     const asked = new Set(changed.flatMap(({ spec }) => readService(spec).ports.map(publishedKey)));
     await ctx.submit(

@@ -1,4 +1,5 @@
 import { givenName, isClusterImage } from "./options/cluster-image.ts";
+import { HOST_LABEL } from "./options/host-names.ts";
 import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
 import { readService } from "./read-service.ts";
 import type {
@@ -144,11 +145,18 @@ export function withParallelism(spec: ServiceSpec, least: number): ServiceSpec {
 
 /** Takes over the published ports of another spec, with their addresses. */
 export function withPortsOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec {
-  const { [PUBLISH_ADDRESS_LABEL]: _old, ...labels } = spec.Labels ?? {};
-  const address = other.Labels?.[PUBLISH_ADDRESS_LABEL];
   return {
-    ...spec,
-    Labels: address === undefined ? labels : { ...labels, [PUBLISH_ADDRESS_LABEL]: address },
+    ...withLabelOf(spec, other, PUBLISH_ADDRESS_LABEL),
     EndpointSpec: { ...spec.EndpointSpec, Ports: other.EndpointSpec?.Ports ?? [] },
   };
+}
+
+export function withHostNamesOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec {
+  return withLabelOf(spec, other, HOST_LABEL);
+}
+
+function withLabelOf(spec: ServiceSpec, other: ServiceSpec, key: string): ServiceSpec {
+  const { [key]: _old, ...labels } = spec.Labels ?? {};
+  const value = other.Labels?.[key];
+  return { ...spec, Labels: value === undefined ? labels : { ...labels, [key]: value } };
 }

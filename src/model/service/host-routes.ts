@@ -46,9 +46,11 @@ export class HostRoutes {
    * The service of each name and path. New labels cannot take a name from another service, but labels
    * of Traefik may be older than that rule: the oldest service has the name.
    */
-  owners(): ReadonlyMap<string, Service> {
+  owners(
+    among: Iterable<Service> = this.#view.table("services").all(),
+  ): ReadonlyMap<string, Service> {
     const owners = new Map<string, Service>();
-    const services = [...this.#view.table("services").all()].filter(one => !one.pendingDelete);
+    const services = [...among].filter(one => !one.pendingDelete);
     services.sort((a, b) => a.createdAtMs - b.createdAtMs);
     for (const service of services) {
       for (const route of this.served(service.spec)) {

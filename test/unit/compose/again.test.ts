@@ -3,6 +3,7 @@ import { addStackFileCommands } from "../../../cli/commands/stack-deploy.ts";
 import type { StackApi } from "../../../cli/compose/api.ts";
 import { deployStack } from "../../../cli/compose/deploy.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
+import { HostRoutes } from "../../../src/model/service/host-routes.ts";
 import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
 import { type ManagerRig, managerRig } from "../../support/manager-rig.ts";
@@ -122,6 +123,28 @@ t.test("--prune keeps the services of other profiles", async t => {
   await deploy(`services: {web: {image: a}, old: {image: a}, ${tool}}`, "--profile", "ops");
   const { out } = await deploy(`services: {web: {image: a}, ${tool}}`, "--prune");
   t.same(out.match(/Removing .*/g), ["Removing service st_old"]);
+});
+
+t.test("host names move between the services of a stack without a gap", async t => {
+  const rig = await managerRig(t);
+  const deploy = await stack(t, rig);
+  await rig.ask("POST", "/swarmd/v1/edge/on", { json: {} });
+  const file = (blue: string, green: string): string => {
+    const site = (names: string) => `{image: a, deploy: {labels: {swarmd.host: "${names}"}}}`;
+    return `services: {blue: ${site(blue)}, green: ${site(green)}}`;
+  };
+  await deploy(file("www.test", "next.test"));
+  const owners: unknown[] = [];
+  rig.store.onCommit(() => {
+    const owner = new HostRoutes(rig.store.view).owners().get("www.test")?.spec.Name;
+    if (owners.at(-1) !== owner) owners.push(owner);
+  });
+  t.equal((await deploy(file("next.test", "www.test"))).error, null);
+  t.equal((await deploy(file("next.test,www.test", "old.test"))).error, null);
+  t.match((await deploy(file("old.test,www.test", "next.test,www.test"))).error, {
+    message: /www.test belongs to service st_blue/,
+  });
+  t.same(owners, ["st_green", "st_blue"]);
 });
 
 t.test("services exchange their published ports", async t => {

@@ -3,7 +3,7 @@ import type { Labels } from "../service-spec.ts";
 import { NO_CLAIMS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
 
 /** Service label with the host names at which the edge serves the service. */
-const HOST_LABEL = "swarmd.host";
+export const HOST_LABEL = "swarmd.host";
 /** Service label: how the program in the containers speaks. */
 const HOST_PROTOCOL_LABEL = "swarmd.host.protocol";
 
@@ -71,7 +71,7 @@ export function routeKey({ host, path }: Pick<HostRoute, "host" | "path">): stri
   return `${host}${path}`;
 }
 
-function hostRoutesOf(labels: Labels): readonly HostRoute[] {
+export function hostRoutesOf(labels: Labels): readonly HostRoute[] {
   return parseHostRoutes(labels[HOST_LABEL] ?? "") ?? [];
 }
 
