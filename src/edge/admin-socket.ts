@@ -1,10 +1,60 @@
 import { connect } from "node:net";
+import type { Clock } from "../base/clock.ts";
+import { withDeadline } from "../base/deadline.ts";
+import { errnoOf } from "../base/errors.ts";
 import { readBytes } from "../base/read-bytes.ts";
+import type { ProxyCommand } from "./core/site-plan.ts";
 
-/** Sends one command to a running HAProxy. Returns its answer. */
-export async function askProxy(path: string, command: string, maxBytes: number): Promise<string> {
-  const socket = connect(path);
-  socket.write(`${command}\n`);
-  const bytes = await readBytes(socket, maxBytes, () => new Error("the answer is too long"));
-  return bytes.toString("utf8");
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+const ANSWER_TIMEOUT_MS = 10_000;
+
+/** The runtime API of HAProxy (chapter 9.3 of its management guide). */
+export class AdminSocket {
+  readonly #path: string;
+  readonly #clock: Clock;
+
+  constructor(path: string, clock: Clock) {
+    this.#path = path;
+    this.#clock = clock;
+  }
+
+  /** Sends one command, and returns its answer. */
+  ask(command: string): Promise<string> {
+    const never = new AbortController().signal;
+    return withDeadline(
+      this.#clock,
+      "a command to HAProxy",
+      ANSWER_TIMEOUT_MS,
+      never,
+      async signal => {
+        const socket = connect({ path: this.#path, signal });
+        socket.write(`${command}\n`);
+        const tooLong = (): Error => new Error("the answer of HAProxy is too long");
+        return (await readBytes(socket, ANSWER_BYTES_MAX, tooLong)).toString("utf8");
+      },
+    );
+  }
+
+  /** Sends the commands in turn. Rejects at the first one that fails. */
+  async run(commands: Generator<ProxyCommand, void, string>): Promise<void> {
+    for (let next = commands.next(); !next.done; ) {
+      const { text, success } = next.value;
+      const answer = await this.ask(text);
+      // The lines after the first may contain a key.
+      if (!success.test(answer)) throw new Error(`${text.split("\n")[0]}: ${answer.trim()}`);
+      next = commands.next(answer);
+    }
+  }
+
+  /** The process that accepts new visitors; 0 if there is none. */
+  async workerPid(): Promise<number> {
+    try {
+      const [, pid] = /^Pid: (\d+)$/m.exec(await this.ask("show info")) ?? [];
+      if (pid === undefined) throw new Error("HAProxy has closed its socket without an answer");
+      return Number(pid);
+    } catch (error) {
+      if (["ENOENT", "ECONNREFUSED"].includes(errnoOf(error))) return 0;
+      throw error;
+    }
+  }
 }

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Lab } from "../lab/lab.ts";
-import { watchConnections } from "../support/edge/long-connections.ts";
+import { type LongOptions, watchConnections } from "../support/edge/long-connections.ts";
 import { type ChaosOptions, parseChaosArgs, USAGE } from "./args.ts";
 import { formatTimeline, formatViolations, summary } from "./core/report.ts";
 import { dropRecords, keepLogs, keepRecords } from "./records.ts";
@@ -51,7 +51,7 @@ async function onLab(
     say(`a cluster of ${lab.hosts().length} hosts is up, seed ${options.seed}`);
     signal.throwIfAborted();
     const faultMs = options.minutes * MS_PER_MINUTE;
-    if (options.edge) return await watchEdge(lab, dir, faultMs, say);
+    if (options.edge) return await watchEdge(lab, dir, { forMs: faultMs, seed: options.seed, say });
     run = new ChaosRun({ seed: options.seed, faultMs }, { lab, onLine: say });
     const result = await run.run(signal);
     signal.throwIfAborted();
@@ -65,16 +65,13 @@ async function onLab(
   }
 }
 
-/** Prints the connections that were lost without a good reason. */
-async function watchEdge(
-  lab: Lab,
-  dir: string,
-  forMs: number,
-  say: (text: string) => void,
-): Promise<number> {
-  const { lost, requests, open } = await watchConnections(lab, { forMs, say });
-  say(`${requests} requests, ${open} open connections, ${lost.length} lost`);
-  if (lost.length === 0) return 0;
+/** Prints the connections that were lost without a good reason, and requests that went wrong. */
+async function watchEdge(lab: Lab, dir: string, options: LongOptions): Promise<number> {
+  const { lost, requests, open, sites } = await watchConnections(lab, options);
+  options.say(`${requests} requests, ${open} open connections, ${lost.length} lost`);
+  options.say(`${sites.answers} answers of changing sites, ${sites.faults.length} faults`);
+  if (lost.length + sites.faults.length === 0) return 0;
+  for (const fault of sites.faults) console.log(fault);
   await keepLogs(dir, lab);
   for (const visit of lost) console.log(JSON.stringify(visit));
   console.log(`logs: ${dir}`);

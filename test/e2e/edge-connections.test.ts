@@ -12,7 +12,8 @@ t.setTimeout(NO_TIMEOUT);
 t.test("connections through the edge outlive failures of others", { skip }, async t => {
   const lab = await startLab(t, "edge-connections", { managers: 3, workers: 0 });
   const say = (text: string): void => t.comment(text);
-  const { lost, requests, open } = await watchConnections(lab, { forMs: 0, say });
+  const { lost, requests, open, sites } = await watchConnections(lab, { forMs: 0, seed: 1, say });
+  t.same(sites.faults, [], `${sites.answers} answers of sites that change`);
   t.same(lost, [], `${requests} requests, ${open} open connections`);
   t.ok(open > 0 && requests > 100, "there were visitors");
 

@@ -1,9 +1,9 @@
-import { spawn } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
 import type { LabHost } from "../lab/lab.ts";
-import { AcmeAuthority } from "../support/acme-authority.ts";
+import { AcmeAuthority, BINDING } from "../support/acme-authority.ts";
 import { labUnavailable, leaderOf, must, startLab, swarmd, until } from "../support/e2e.ts";
+import { CurlVisitor } from "../support/edge/curl-visitor.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 
 /** Tests host names with HTTPS on real hosts, with HAProxy and a certificate authority. */
@@ -11,47 +11,16 @@ import { NO_TIMEOUT } from "../support/eventually.ts";
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
-/** Asks a site again and again, each time with a new connection. */
-class Visitor {
-  #output = "";
-  readonly #end: () => Promise<void>;
-
-  constructor(host: LabHost, url: string) {
-    const ask = `while :; do curl -sk -m 30 -o /dev/null -w '%{http_code}\\n' ${url}; done`;
-    const [program = "", ...args] = host.execCommand(["sh", "-c", ask]);
-    const child = spawn(program, args, { stdio: ["ignore", "pipe", "ignore"], detached: true });
-    child.stdout.setEncoding("utf8").on("data", (text: string) => {
-      this.#output += text;
-    });
-    const ended = new Promise<void>(done => child.once("close", () => done()));
-    this.#end = async () => {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-      await ended;
-    };
-  }
-
-  get answers(): readonly string[] {
-    return this.#output.split("\n").slice(0, -1);
-  }
-
-  async stop(): Promise<readonly string[]> {
-    await this.#end();
-    return this.answers;
-  }
-}
-
 t.test("a service at its host name", { skip }, async t => {
   const lab = await startLab(t, "edge", { managers: 3, workers: 0 });
   const hosts = lab.hosts();
   const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
-  const authority = await AcmeAuthority.start(
-    {
-      addr: m3.addr,
-      dir: join(m3.paths.dir, "acme"),
-      command: command => m3.execCommand(command),
-    },
-    m2.addr,
-  );
+  const place = {
+    addr: m3.addr,
+    dir: join(m3.paths.dir, "acme"),
+    command: m3.execCommand.bind(m3),
+  };
+  const authority = await AcmeAuthority.start(place, m2.addr, true);
   t.teardown(() => authority.stop());
   const names = "shop.example.com api.example.com";
   for (const host of hosts) {
@@ -59,10 +28,13 @@ t.test("a service at its host name", { skip }, async t => {
   }
   const get = (host: LabHost, url: string, ...flags: string[]): Promise<string> =>
     host.tryExec(["curl", "-sk", "-m", "20", ...flags, url]).then(({ stdout }) => stdout);
-  const on = ["edge", "on", "--ca", authority.directory, "--ca-root", authority.certificate];
+  const on = ["edge", "on", ...authority.flags];
 
   await t.test("it answers with a certificate on every host", async t => {
-    t.match(await must(m1, ...on), /The edge is on/);
+    t.match(await swarmd(m2, on), { code: 1, stderr: /requires external account binding/ });
+    const bound = ["swarmd", ...on, "--eab-kid", BINDING.id, "--eab-key-file", "-"];
+    t.match(await m2.tryExec(bound, { input: "AAAA\n" }), { code: 1, stderr: /authority refuses/ });
+    t.match(await m2.exec(bound, { input: `${BINDING.key}\n` }), /The edge is on/);
     const label = ["--label", "swarmd.host=shop.example.com"];
     await must(
       m1,
@@ -96,9 +68,31 @@ t.test("a service at its host name", { skip }, async t => {
     t.notMatch(log, /secret/);
   });
 
-  await t.test("others cannot reach the port behind the edge", async t => {
-    const { code } = await m1.tryExec(["curl", "-s", "-m", "5", `http://${m2.addr}:61000/`]);
-    t.not(code, 0);
+  await t.test("the port behind the edge answers only at its own address of the host", async t => {
+    const map = await m2.exec(["cat", join(m2.paths.dir, "edge/routes.map")]);
+    const [, address = "", port] = /^shop\S+ ([\d.]+)\/(\d+)/m.exec(map) ?? [];
+    const ask = (host: LabHost, at: string) =>
+      host.tryExec(["curl", "-s", "-m", "5", `http://${at}:${port}/`]);
+    t.match(await ask(m2, address), { code: 0, stdout: / v1 / });
+    t.match(await ask(m1, m2.addr), { code: 7 }, "another host is refused");
+    t.match(await ask(m2, "127.128.0.0"), { code: 7 }, "so is an outdated route");
+    await must(
+      m1,
+      "service",
+      "create",
+      "-q",
+      "--name",
+      "taker",
+      "-p",
+      `${port}:80`,
+      "swarmd/web:2",
+    );
+    await until("a user has published the port", async () =>
+      / v2 /.test((await ask(m2, m2.addr)).stdout),
+    );
+    t.match(await ask(m2, address), { code: 7 }, "the old route does not lead there");
+    t.match(await get(m1, "https://shop.example.com/"), / v1 /);
+    await must(m1, "service", "rm", "taker");
   });
 
   await t.test("an update of HAProxy's package reaches the running process", async t => {
@@ -117,7 +111,7 @@ t.test("a service at its host name", { skip }, async t => {
   });
 
   await t.test("no request fails during an update, and while the leader dies", async t => {
-    const visitor = new Visitor(m1, "https://shop.example.com/");
+    const visitor = new CurlVisitor(m1.execCommand.bind(m1), "shop.example.com", [m2.addr]);
     await until("requests are answered", () => visitor.answers.length > 20);
     await must(m1, "service", "update", "--image", "swarmd/web:2", "shop");
     const leader = await leaderOf(lab);

@@ -101,7 +101,7 @@ t.test(
     }
 
     const [manager] = lab.hosts;
-    const site = "shop.example.com";
+    const site = "www.example.com";
     const laptop = {
       addr: clientAddr(PUBLIC_NETWORK),
       dir: join(lab.dir, "acme"),
@@ -109,18 +109,32 @@ t.test(
     };
     const authority = await AcmeAuthority.start(laptop, manager?.addr ?? "");
     t.teardown(() => authority.stop());
-    for (const host of lab.hosts) await host.sh(`echo '${manager?.addr} ${site}' >>/etc/hosts`);
-    const ca = ["--ca", authority.directory, "--ca-root", authority.certificate];
-    t.match(await swarmd("edge", "on", ...ca), { code: 0, stderr: "" });
-    const label = ["--label-add", `swarmd.host=${site}`];
-    t.match(await swarmd("service", "update", ...label, "shop"), { code: 0 });
-    for (const { addr } of lab.hosts) {
-      const there = ["--resolve", `${site}:443:${addr}`];
-      await eventually(
-        async () => (await lab.onLaptop(["curl", "-skf", ...there, `https://${site}/`])).code === 0,
-        { what: `${addr} answers at https://${site}` },
-      );
-    }
+    const entry = `echo '${manager?.addr} ${site}' >>/etc/hosts`;
+    for (const host of lab.hosts) await host.sh(entry);
+    const untilTrusted = async ({ issuingRoot }: AcmeAuthority): Promise<void> => {
+      for (const { addr } of lab.hosts) {
+        const curl = ["curl", "-sf", "--cacert", issuingRoot, "--resolve", `${site}:443:${addr}`];
+        await eventually(
+          async () => (await lab.onLaptop([...curl, `https://${site}/`])).code === 0,
+          {
+            what: `${addr} answers at https://${site}`,
+          },
+        );
+      }
+    };
+    t.match(await swarmd("edge", "on", ...authority.flags), { code: 0, stderr: "" });
+    const label = ["--label", `swarmd.host=${site}`];
+    const web = ["service", "create", "--name", "web", "--replicas", "3", ...label, "swarmd/web:1"];
+    t.match(await swarmd(...web), { code: 0 });
+    await untilTrusted(authority);
+    // The certificate of the first authority is replaced, as one of a staging authority is.
+    const caddy = await AcmeAuthority.startCaddy(laptop, site, manager?.addr ?? "");
+    t.teardown(() => caddy.stop());
+    t.match(await swarmd("edge", "on", ...caddy.flags), { code: 0, stderr: "" });
+    await untilTrusted(caddy);
+    t.match(await swarmd("ps"), { code: 0, stdout: /web\.3/ });
+    const listed = await lab.onLaptop(["docker", "--context", "swarmd", "service", "ls"]);
+    t.match(listed, { code: 0, stdout: /web +replicated +3\/3/ });
 
     const again = await swarmd(...up);
     t.equal(again.stdout.match(/nothing to do\n/g)?.length, 3, again.stdout);

@@ -6,6 +6,7 @@ import t, { type Test } from "tap";
 import type { RootCa } from "../../src/pki/ca.ts";
 import { formCluster } from "../lab/cluster.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
+import { AcmeAuthority } from "../support/acme-authority.ts";
 import {
   api,
   type Container,
@@ -16,10 +17,13 @@ import {
   must,
   nodeOf,
   startLab,
+  swarmd,
   until,
   untilRunning,
 } from "../support/e2e.ts";
+import { CurlVisitor } from "../support/edge/curl-visitor.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { arrive, PEOPLE_PORT } from "../support/laptop.ts";
 import {
   requestMany,
   requestsDuring,
@@ -40,6 +44,7 @@ const WRITE_EVERY_MS = 100;
 /** The longest wait is that of a write that must be sent to a new leader. */
 const LONGEST_GAP_MS = 5_000;
 const PORT = 8_080;
+const SITE = "shop.example.com";
 t.setTimeout(NO_TIMEOUT);
 
 /** From now on, daemons start with this program. The `swarmd` command does not change. */
@@ -208,6 +213,56 @@ async function rollingUpgrade(t: Test, lab: Lab): Promise<void> {
   });
 }
 
+/**
+ * Gives the cluster a site and a key of a person. Returns the test of both after the upgrade. The site's
+ * certificate is imported, because authorities refuse the requests of the old release.
+ */
+async function addSiteAndKey(t: Test, lab: Lab): Promise<(t: Test) => Promise<void>> {
+  const m1 = lab.host("m1");
+  const place = { addr: m1.addr, dir: join(lab.dir, "acme"), command: m1.execCommand.bind(m1) };
+  const authority = await AcmeAuthority.start(place, m1.addr);
+  t.teardown(() => authority.stop());
+  const [cert, key] = [join(lab.dir, "site.pem"), join(lab.dir, "site.key")];
+  const request = `req -x509 -nodes -newkey rsa:2048 -subj /CN=${SITE} -out ${cert} -keyout ${key}`;
+  await m1.exec(["openssl", ...request.split(" ")]);
+  await must(m1, "edge", "on", ...authority.flags);
+  await must(m1, "edge", "import", SITE, "--cert", cert, "--key", key);
+  await must(m1, "service", "update", "--label-add", `swarmd.host=${SITE}`, "site");
+  const addrs = lab.hosts().map(({ addr }) => addr);
+  const untilServed = async (name: string, ...flags: string[]): Promise<void> => {
+    for (const addr of addrs) {
+      const curl = [
+        "curl",
+        "-sf",
+        ...flags,
+        "--resolve",
+        `${name}:443:${addr}`,
+        `https://${name}/`,
+      ];
+      await until(`${addr} serves ${name}`, async () => (await lab.asClient(curl)).code === 0);
+    }
+  };
+  await untilServed(SITE, "--cacert", cert);
+  const laptop = await arrive(lab, m1, "ci", ["operate", "--project", "site"]);
+  const visitor = new CurlVisitor(lab.clientCommand.bind(lab), SITE, addrs);
+  return async t => {
+    const answers = await visitor.stop();
+    t.same([...new Set(answers)], ["200"], `none of ${answers.length} requests to the site fails`);
+    t.equal(await laptop.must("docker", "service", "ls", "--format", "{{.Name}}"), "site");
+    const next = `new.${SITE}`;
+    await m1.exec([
+      "swarmd",
+      "service",
+      "update",
+      "--label-add",
+      `swarmd.host=${SITE},${next}`,
+      "site",
+    ]);
+    await until("the order", async () => (await swarmd(m1, ["edge", "retry", next])).code === 0);
+    await untilServed(next, "--cacert", authority.issuingRoot);
+  };
+}
+
 async function restoreBackup(t: Test, lab: Lab, file: string, objects: unknown): Promise<void> {
   const w1 = lab.host("w1");
   await must(w1, "leave", "--force");
@@ -246,12 +301,15 @@ for (const release of RELEASES) {
     const released = await buildRelease(release, join(await temporaryFolder(t), "release"));
     startAs(released);
     await t.test("one host after the other under load, and from a backup", async t => {
-      const lab = await startLab(t, "upgrade", { mode: "bare", workers: 1 });
+      const daemonArgs = release.hasSites ? [`--api-addr=0.0.0.0:${PEOPLE_PORT}`] : [];
+      const lab = await startLab(t, "upgrade", { mode: "bare", workers: 1, daemonArgs });
       await settle(t, lab);
+      const testSiteAndKey = release.hasSites ? await addSiteAndKey(t, lab) : null;
       const file = join(lab.dir, "cluster.backup");
       await must(lab.host("m1"), "backup", file);
       const objects = await objectsOf(lab.host("m1"));
       await t.test("one host after the other", t => rollingUpgrade(t, lab));
+      if (testSiteAndKey !== null) await t.test("sites and keys of people", testSiteAndKey);
       await t.test("a backup", t => restoreBackup(t, lab, file, objects));
     });
     if (!release.failsWithOwnRoot) return;

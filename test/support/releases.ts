@@ -15,6 +15,8 @@ export interface Release {
   readonly commit: string;
   /** Its nodes accept no new connection after a change to certain root certificates of users. */
   readonly failsWithOwnRoot: boolean;
+  /** It has host names and keys for people. */
+  readonly hasSites: boolean;
 }
 
 /**
@@ -26,16 +28,19 @@ export const RELEASES: readonly Release[] = [
     name: "0.1.0 (9a3f0da)",
     commit: "9a3f0da5028d83203f2872fc9893c259b0b01bbb",
     failsWithOwnRoot: true,
+    hasSites: false,
   },
   {
     name: "0.1.0 (4a7aa2c)",
     commit: "4a7aa2c49d4d12bd94082406b32967a681411244",
     failsWithOwnRoot: false,
+    hasSites: false,
   },
   {
     name: "0.2.0 (edb29d6a)",
     commit: "edb29d6ac4f907daec88e96ffd7acf488ca22a9f",
     failsWithOwnRoot: false,
+    hasSites: true,
   },
 ];
 

@@ -14,6 +14,7 @@ import {
 } from "../../model/service/service-port.ts";
 import type { PortConfig } from "../../model/service/service-spec.ts";
 import type { Change } from "../../model/state/change.ts";
+import { EDGE_PORT_MAX, EDGE_PORT_MIN } from "../../model/state/edge.ts";
 import type { EdgePort, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
@@ -54,12 +55,6 @@ export function allocatePorts(view: StateView, service: Service): PortAllocation
   return { ok: true, ports };
 }
 
-/**
- * The edge reaches containers by ports that users rarely publish: they are above those that Linux
- * gives to clients.
- */
-const EDGE_PORT_MIN = 61_000;
-const EDGE_PORT_MAX = 65_535;
 export const EDGE_PORTS = `${EDGE_PORT_MIN}-${EDGE_PORT_MAX}`;
 
 /**

@@ -1,6 +1,9 @@
 import {
   decodeEdgeRequests,
   EDGE_REQUESTS_MAX,
+  type EdgeRequest,
+  type EdgeRequestsQuestion,
+  isFullPage,
   type SeenRequest,
 } from "../../model/node/edge-requests.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
@@ -25,13 +28,33 @@ export async function readEdgeRequests(
   );
   const question = { kind: "edge-requests", host, afterMs: args.afterMs, count } as const;
   const answers = await Promise.allSettled(
-    nodes.map(({ id }) => asker.ask(id, question, ANSWER_TIMEOUT_MS, ctx.signal)),
+    nodes.map(({ id }) =>
+      readPages(question, next => asker.ask(id, next, ANSWER_TIMEOUT_MS, ctx.signal)),
+    ),
   );
   const requests = nodes.flatMap((node, i): readonly SeenRequest[] => {
     const answer = answers[i];
     if (answer?.status !== "fulfilled") return [];
     const hostname = hostnameOf(node);
-    return decodeEdgeRequests(answer.value).map(request => ({ ...request, hostname }));
+    return answer.value.map(request => ({ ...request, hostname }));
   });
   return requests.sort((a, b) => a.atMs - b.atMs).slice(-count || requests.length);
+}
+
+/** Reads a node's requests from the newest page to the oldest. */
+async function readPages(
+  first: EdgeRequestsQuestion,
+  ask: (question: EdgeRequestsQuestion) => Promise<unknown>,
+): Promise<readonly EdgeRequest[]> {
+  let all: readonly EdgeRequest[] = [];
+  for (let question = first; ; ) {
+    const page = decodeEdgeRequests(await ask(question));
+    // COMPAT(0.2): nodes of release 0.2 know no pages, and repeat their answer.
+    if (page.some(({ atMs }) => atMs > (question.until?.atMs ?? atMs))) return all;
+    all = [...page, ...all];
+    if (!isFullPage(page) || all.length >= first.count) return all;
+    const atMs = all[0]?.atMs ?? 0;
+    const skip = all.filter(request => request.atMs === atMs).length;
+    question = { ...first, count: first.count - all.length, until: { atMs, skip } };
+  }
 }

@@ -25,6 +25,7 @@ import type { RpcClients } from "../../rpc/clients.ts";
 import { DispatcherClient } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
 import { fromGrpcError } from "../../rpc/status.ts";
 import type { HostCommands } from "../../system/host-commands.ts";
+import { maxOpenFiles } from "../../system/open-files.ts";
 import { TunnelDialer } from "../../tunnel/dialer.ts";
 import { Agent } from "../../worker/agent.ts";
 import { ContainerReach } from "../../worker/docker/container-reach.ts";
@@ -136,7 +137,7 @@ export class WorkerSide {
     });
     const edgeFolder = memoryFolder(join(options.runDir, "edge"), commands);
     this.#edge = new EdgeProxy(
-      { dir: edgeFolder.dir },
+      { dir: edgeFolder.dir, maxOpenFiles: maxOpenFiles() },
       {
         ...{ commands, clock, logger: logger.child({ part: "edge" }) },
         ensureDir: () => edgeFolder.ensure(),

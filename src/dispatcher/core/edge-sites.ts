@@ -1,4 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import { addTo } from "../../base/group-by.ts";
 import {
   compileConstraints,
   type NodeTest,
@@ -14,6 +15,7 @@ import {
   EDGE_ID,
   type EdgeChange,
   type EdgeSettings,
+  edgeAddress,
   type Site,
   type SiteRoute,
 } from "../../model/state/edge.ts";
@@ -90,7 +92,7 @@ function itemsOf(view: StateView, edge: Edge): Map<string, EdgeSettings | Site> 
       const { host, path, target, protocol } = route;
       const port = service.endpoint.edge?.find(one => one.target === target)?.published;
       if (port === undefined || owners.get(routeKey(route)) !== service) continue;
-      routes.set(host, [...(routes.get(host) ?? []), { path, port, protocol }]);
+      addTo(routes, host, { path, address: edgeAddress(service.id, target), port, protocol });
     }
   }
   const certificates = view.table("certificates");

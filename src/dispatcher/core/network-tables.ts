@@ -9,7 +9,7 @@ import { completePort, isHostPort } from "../../model/service/service-port.ts";
 import type { PortConfig } from "../../model/service/service-spec.ts";
 import { slotMates } from "../../model/service/stateful.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
-import { EDGE_ADDRESS } from "../../model/state/edge.ts";
+import { edgeAddress, SHARED_EDGE_ADDRESS } from "../../model/state/edge.ts";
 import { meshOf } from "../../model/state/mesh.ts";
 import {
   addressesOf,
@@ -245,7 +245,7 @@ export class NetworkTables {
     const published = service.pendingDelete ? [] : endpoint.ports;
     const ports = [
       ...published.flatMap(port => publishedPort(port, publishAddresses)),
-      ...(service.pendingDelete ? [] : edgePorts(endpoint.edge)),
+      ...(service.pendingDelete ? [] : edgePorts(service)),
     ];
     const targets = networks.map(({ Target, Aliases }) => ({
       networkId: Target,
@@ -336,10 +336,10 @@ function publishedPort(port: PortConfig, addresses: PublishAddresses): OverlayPo
 }
 
 /** Nothing outside the host reaches ports at this address, whatever the release of its node. */
-const EDGE_AT = [EDGE_ADDRESS];
-
-function edgePorts(ports: Service["endpoint"]["edge"] = []): OverlayPort[] {
-  return ports.map(port => ({ protocol: "tcp", ...port, at: EDGE_AT }));
+function edgePorts({ id, endpoint }: Service): OverlayPort[] {
+  return (endpoint.edge ?? []).map(port => {
+    return { protocol: "tcp", ...port, at: [SHARED_EDGE_ADDRESS, edgeAddress(id, port.target)] };
+  });
 }
 
 /** Networks that the node needs for this task; none before it has a node or after it has ended. */

@@ -15,7 +15,7 @@ const PREFIX = /\[(ALERT|WARNING)\] +(\S+ +)?\(\d+\) : /g;
 
 /** Says what to do if the proxy could not start. */
 export function startProblem(message: string): string {
-  const [, port] = /Address already in use\) for \[[^\]]*:(\d+)\]/.exec(message) ?? [];
+  const [, port] = /Address already in use\) (?:for )?\[[^\]]*:(\d+)\]/.exec(message) ?? [];
   if (port === undefined) {
     const lines = message.split("\n").filter(line => !line.includes("[NOTICE]"));
     return lines.join("; ").replace(PREFIX, "") || message;

@@ -1,8 +1,12 @@
-import type { EdgeRequest, EdgeRequestsQuestion } from "../../model/node/edge-requests.ts";
+import {
+  type EdgeRequest,
+  type EdgeRequestsQuestion,
+  lastPage,
+} from "../../model/node/edge-requests.ts";
 
 /**
  * The log of requests. HAProxy keeps the newest ones in memory, so they fill no disk, and they are there
- * while the daemon is stopped. A new configuration begins a new log.
+ * while the daemon is stopped. A reload begins a new log.
  */
 
 export const LOG_NAME = "requests";
@@ -16,42 +20,80 @@ export const LOG_SECTION = [
   `  maxlen ${LINE_BYTES_MAX}`,
   `  size ${LOG_BYTES}`,
 ] as const;
+/** A request that HAProxy cannot read has no host name, but its connection has one. */
 export const LOG_LINES = [
   `  log ring@${LOG_NAME} format raw local0`,
-  '  log-format "%[date(0,ms)] %ci %ST %B %Ta %ts %HM %[var(txn.host)] %[var(txn.path)]"',
+  "  option dontlognull",
+  '  log-format "%[date(0,ms)] %ci %ST %B %Ta %ts %[var(txn.own)] %[ssl_fc_sni,lower] %HM ' +
+    '%[var(txn.host),url_enc] %[var(txn.path)]"',
 ] as const;
 
-const LINE = /^(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (.*)$/;
+/** The answers that the back of the proxy gives in place of a task, with their reasons. */
+const OWN_ANSWERS: Readonly<Record<string, string>> = {
+  502: "the task closed without an answer, or its headers were invalid or above 15 KB",
+  503: "no task accepted the connection",
+  504: "the task did not answer in time",
+};
+const OWN_HEADER = "x-swarmd-own";
 
-/** Returns the newest requests to a host name, the oldest first. */
+/** The back marks its own answers, and the front notes the mark for the log. */
+export const OWN_ANSWER = {
+  marked: Object.keys(OWN_ANSWERS).map(
+    status =>
+      `  http-error status ${status} content-type text/plain ` +
+      `string "the service did not answer\\n" hdr ${OWN_HEADER} ${status} hdr cache-control no-cache`,
+  ),
+  noted: [
+    `  http-response set-var(txn.own) res.hdr_val(${OWN_HEADER})`,
+    `  http-response del-header ${OWN_HEADER}`,
+  ],
+} as const;
+
+const LINE = /^(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (\S+) (\S+) (.*)$/;
+/** HAProxy's word for a missing value. */
+const NONE = "-";
+
+/** Returns a page of the newest requests to a host name, the oldest first. */
 export function readRequests(
   log: string,
-  { host, afterMs, count }: Omit<EdgeRequestsQuestion, "kind">,
+  { host, afterMs, count, until }: Omit<EdgeRequestsQuestion, "kind">,
 ): readonly EdgeRequest[] {
-  const found: EdgeRequest[] = [];
-  const lines = log.split("\n");
-  for (let i = lines.length - 1; i >= 0 && found.length < count; i -= 1) {
-    const match = LINE.exec(lines[i] ?? "");
-    if (match === null || match[8] !== host) continue;
-    const [, atMs, client = "", status, bytes, durationMs, end = "", method = "", , path = ""] =
-      match;
-    if (Number(atMs) <= afterMs) continue;
-    found.push({
-      ...{ atMs: Number(atMs), client, method, path },
-      // Without an answer, HAProxy writes -1.
-      ...{ status: Math.max(0, Number(status)), bytes: Number(bytes) },
-      ...{ durationMs: Math.max(0, Number(durationMs)), problem: problemOf(end) },
-    });
-  }
-  return found.reverse();
+  const { atMs: untilMs, skip } = until ?? { atMs: Number.POSITIVE_INFINITY, skip: 0 };
+  const found = log
+    .split("\n")
+    .filter(line => line.includes(host))
+    .flatMap(line => readLine(line, host) ?? [])
+    .filter(({ atMs }) => atMs > afterMs && atMs <= untilMs)
+    // Each thread of HAProxy has its own clock.
+    .sort((a, b) => a.atMs - b.atMs);
+  const end = Math.max(0, found.length - skip);
+  return lastPage(found.slice(Math.max(0, end - count), end));
+}
+
+function readLine(line: string, wanted: string): EdgeRequest | null {
+  const [, atMs, client = "", status, bytes, durationMs, ...rest] = LINE.exec(line) ?? [];
+  const [end = "", own = "", connected, method = "", host, path = ""] = rest;
+  if ((host === NONE ? connected : host) !== wanted) return null;
+  return {
+    atMs: Number(atMs),
+    client,
+    method,
+    path,
+    // Without an answer, HAProxy writes -1.
+    status: Math.max(0, Number(status)),
+    bytes: Number(bytes),
+    durationMs: Math.max(0, Number(durationMs)),
+    problem: OWN_ANSWERS[own] ?? problemOf(end),
+  };
 }
 
 /** Explains HAProxy's code for the end of a session (chapter 8.5 of its manual). */
 function problemOf(end: string): string {
   const [by = "", during = ""] = end;
+  if (end === "PR") return "the request was invalid, or its headers were above 15 KB";
   if (by === "C" || by === "c") return "the visitor left";
   if (by !== "S" && by !== "s") return "";
-  if (during === "C") return "no task accepted the connection";
+  if (during === "C") return "the proxy accepted no more requests";
   if (during === "D") return "the task ended during its answer";
   return by === "s" ? "the task did not answer in time" : "the task closed without an answer";
 }

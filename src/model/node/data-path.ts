@@ -1,3 +1,4 @@
+import { fnvHash } from "../../base/hash.ts";
 import type { OverlayEndpoint, OverlayService } from "../state/overlay.ts";
 
 /** Questions of managers to nodes about other hosts and the data path, and the answers. */
@@ -110,18 +111,6 @@ export interface NetworkReport {
   readonly findings: readonly AuditFinding[];
 }
 
-const HASH_PRIME = 0x01000193;
-const HASH_START = 0x811c9dc5;
-
-/** FNV-1a with 32 bits. It detects differences, not attacks. */
-function hash(text: string): number {
-  let value = HASH_START;
-  for (let i = 0; i < text.length; i += 1) {
-    value = Math.imul(value ^ text.charCodeAt(i), HASH_PRIME);
-  }
-  return value >>> 0;
-}
-
 /** The result does not depend on the order of the rows. */
 export function summarize(
   services: Iterable<OverlayService>,
@@ -130,7 +119,7 @@ export function summarize(
   const sums = { services: 0, endpoints: 0, serving: 0 };
   let [sum, mixed] = [0, 0];
   const add = (row: object): void => {
-    const value = hash(JSON.stringify(row));
+    const value = fnvHash(JSON.stringify(row));
     sum = (sum + value) >>> 0;
     mixed = (mixed ^ value) >>> 0;
   };

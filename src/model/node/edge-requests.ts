@@ -17,13 +17,35 @@ export interface EdgeRequest {
   readonly problem: string;
 }
 
-/** Asks the node for the newest requests to a host name. The answer is `{ requests: EdgeRequest[] }`. */
+/**
+ * Asks the node for the newest requests to a host name. The answer is `{ requests: EdgeRequest[] }`, the
+ * oldest first. If it is a full page, the node may have older ones.
+ */
 export interface EdgeRequestsQuestion {
   readonly kind: "edge-requests";
   readonly host: string;
   /** Only requests after this time. */
   readonly afterMs: number;
   readonly count: number;
+  /** Continues before the last page: only requests up to this time, without the newest `skip`. */
+  readonly until?: { readonly atMs: number; readonly skip: number };
+}
+
+/** A page ends with the request that reaches this size in JSON, far below the limit of an answer. */
+const PAGE_CHARS = 160_000;
+
+/** The newest requests that make one page. */
+export function lastPage(requests: readonly EdgeRequest[]): readonly EdgeRequest[] {
+  let chars = 0;
+  const first = requests.findLastIndex(request => {
+    chars += JSON.stringify(request).length;
+    return chars >= PAGE_CHARS;
+  });
+  return requests.slice(Math.max(0, first));
+}
+
+export function isFullPage(requests: readonly EdgeRequest[]): boolean {
+  return JSON.stringify(requests).length >= PAGE_CHARS;
 }
 
 /** A request with the name of the host that received it. */

@@ -1,3 +1,4 @@
+import { fnvHash } from "../../base/hash.ts";
 import type { HostProtocol } from "../service/options/host-names.ts";
 import type { SiteCertificate } from "./rows.ts";
 import type { TableView } from "./view.ts";
@@ -8,15 +9,40 @@ import type { TableView } from "./view.ts";
 export const EDGE_ID = "@edge";
 
 /**
- * The proxy on a host reaches services at this address. It belongs to the host itself, so no other
- * host and no container can use it.
+ * The proxy on a host reaches services at addresses of this network. They belong to the host itself, so
+ * no other host and no container can use them.
  */
-export const EDGE_ADDRESS = "127.83.87.1";
+export const EDGE_NETWORK = "127.128.0.0/9";
+/** The edge's ports are those that users rarely publish: above the ones that Linux gives to clients. */
+export const EDGE_PORT_MIN = 61_000;
+export const EDGE_PORT_MAX = 65_535;
 
-/** Requests below a path of a site go to a port at EDGE_ADDRESS. */
+/** COMPAT(0.2): proxies and leaders of release 0.2 use this address for all services. */
+export const SHARED_EDGE_ADDRESS = "127.83.87.1";
+
+/**
+ * The address for a port of a service's containers. The number of an edge port is soon given to another
+ * service, but with another address. So an outdated route, or a request that still waits, reaches nobody.
+ */
+export function edgeAddress(serviceId: string, target: number): string {
+  const bits = fnvHash(`${target}/${serviceId}`);
+  return `127.${128 + (bits >>> 25)}.${(bits >>> 17) & 255}.${1 + (bits % 254)}`;
+}
+
+export interface Destination {
+  readonly address: string;
+  readonly port: number;
+}
+
+export function destinationOf({ address = SHARED_EDGE_ADDRESS, port }: SiteRoute): Destination {
+  return { address, port };
+}
+
+/** Requests below a path of a site go to a port of this host. */
 export interface SiteRoute {
   /** Empty for the whole site, or a path such as `/api`. */
   readonly path: string;
+  readonly address?: string;
   readonly port: number;
   readonly protocol: HostProtocol;
 }

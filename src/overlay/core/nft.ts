@@ -1,4 +1,5 @@
 import { addTo } from "../../base/group-by.ts";
+import { EDGE_NETWORK, EDGE_PORT_MIN } from "../../model/state/edge.ts";
 import {
   familyOf,
   type IpFamily,
@@ -216,6 +217,14 @@ export function guardScript(port: number): string {
  */
 const NOT_FOR_NEIGHBOURS = [`  iifname != "lo" ip daddr 127.0.0.0/8 accept`];
 
+/** An outdated route of the edge must not reach a program of the host that has taken its port. */
+const OUTDATED_ROUTES = [
+  "chain outdated {",
+  "  type filter hook output priority filter;",
+  `  ip daddr ${EDGE_NETWORK} tcp dport >= ${EDGE_PORT_MIN} ct direction original reject with tcp reset`,
+  "}",
+];
+
 function publishChains({ addr, subnets, ports }: HostRules): readonly string[] {
   if (addr === "") return [];
   const { hostDevice, hostAddr, innerAddr, net } = UPLINK;
@@ -232,6 +241,7 @@ function publishChains({ addr, subnets, ports }: HostRules): readonly string[] {
     `  oifname != "${hostDevice}" ip saddr ${innerAddr} masquerade`,
     "}",
     ...keepoutChain("icmp"),
+    ...OUTDATED_ROUTES,
   ];
 }
 
@@ -306,7 +316,8 @@ function matchesOf(family: IpFamily, ports: readonly HostPort[]): readonly strin
   const toPort = "fib daddr type local ct protocol . th dport";
   const placed = placedPorts(family, ports).length > 0;
   const at = `${toPort} . ${WORDS[family].ip} daddr @pub_at`;
-  return [`${toPort} @pub`, ...(placed ? [at] : [])];
+  const notForEdge = family === "ipv4" ? `ip daddr != ${EDGE_NETWORK} ` : "";
+  return [`${notForEdge}${toPort} @pub`, ...(placed ? [at] : [])];
 }
 
 function publishHooks(

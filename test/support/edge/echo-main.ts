@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { appendFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { hostname } from "node:os";
@@ -13,11 +14,19 @@ import { hostname } from "node:os";
 const WEBSOCKET_ID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /** Requests that are being answered get this time after the stop signal. */
 const GRACE_MS = 1_000;
+/** A folder in which each POST is noted. */
+const { POSTS } = process.env;
 const GREETING = `${hostname()}\n`;
 
 const web = createServer((request, response) => {
+  const { method, url = "", headers, socket } = request;
+  if (POSTS !== undefined && method === "POST")
+    appendFileSync(`${POSTS}/${hostname()}`, `${url}\n`);
   request.resume();
-  request.on("end", () => response.end(GREETING + JSON.stringify(request.headers)));
+  request.on("end", () => {
+    if (url.startsWith("/abort")) socket.destroy();
+    else response.end(GREETING + JSON.stringify(headers));
+  });
 });
 web.on("upgrade", (request, socket) => {
   const key = `${request.headers["sec-websocket-key"]}${WEBSOCKET_ID}`;

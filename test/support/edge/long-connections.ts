@@ -1,13 +1,18 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { SeededRng } from "../../../src/base/rng.ts";
 import type { Lab, LabHost } from "../../lab/lab.ts";
 import { importProgram } from "../../lab/programs.ts";
 import { AcmeAuthority } from "../acme-authority.ts";
 import { leaderOf, must, until } from "../e2e.ts";
 import { programCommand } from "../program.ts";
-import { lostVisits, type Outage, type Visit, Visitors } from "./visitors.ts";
+import { SiteBursts } from "./site-bursts.ts";
+import { hasReached, lostVisits, type Outage, Reporter, type Visit } from "./visitors.ts";
 
-/** Keeps connections to two services open through the edge, while parts of the cluster fail. */
+/**
+ * Keeps connections to two services open through the edge, while parts of the cluster fail and other
+ * sites change.
+ */
 
 export const WEB = "live.example.com";
 const GRPC = "streams.example.com";
@@ -16,7 +21,11 @@ const SERVICES = [
   { name: "streams", site: `${GRPC}:8081`, protocol: "h2c" },
 ] as const;
 
+const BURSTS_PER_ROUND = 3;
+
 export interface Judgement {
+  /** What is wrong with the sites that change, and the number of their answers. */
+  readonly sites: { readonly faults: readonly string[]; readonly answers: number };
   readonly lost: readonly Visit[];
   readonly requests: number;
   /** Long connections that are open at the end. */
@@ -26,6 +35,7 @@ export interface Judgement {
 export interface LongOptions {
   /** Rounds begin until this time has passed. There is at least one. */
   readonly forMs: number;
+  readonly seed: number;
   readonly say: (text: string) => void;
 }
 
@@ -40,23 +50,26 @@ export async function watchConnections(lab: Lab, options: LongOptions): Promise<
     },
     safe.addr,
   );
-  let visitors: Visitors | null = null;
+  let visitors: Reporter<Visit> | null = null;
+  let sites: SiteBursts | null = null;
   try {
     await startServices(lab, safe, authority);
-    visitors = await Visitors.start(lab, {
-      ...{ addrs: hosts.map(({ addr }) => addr), web: WEB, grpc: GRPC },
-    });
+    const where = { addrs: hosts.map(({ addr }) => addr), web: WEB, grpc: GRPC };
+    visitors = await Reporter.start<Visit>(lab, "visitors-main.ts", where);
+    sites = await SiteBursts.start(lab, safe, new SeededRng(options.seed));
     const outages: Outage[] = [];
     const startedMs = Date.now();
     for (let round = 1; round === 1 || Date.now() < startedMs + options.forMs; round += 1) {
-      outages.push(
-        await breakThings(lab, safe, visitors, text => options.say(`${round}: ${text}`)),
-      );
+      const say = (text: string): void => options.say(`${round}: ${text}`);
+      for (let burst = 0; burst < BURSTS_PER_ROUND; burst += 1) await sites.burst();
+      say("sites were created, renamed and removed");
+      outages.push(...(await breakThings(lab, safe, visitors.lines, say)));
     }
     const tasks = await containersOf(hosts);
-    return judge(visitors.visits, outages, tasks);
+    return { ...judge(visitors.lines, outages, tasks), sites: await sites.judge() };
   } finally {
     visitors?.stop();
+    sites?.stop();
     authority.stop();
   }
 }
@@ -65,7 +78,7 @@ function judge(
   visits: readonly Visit[],
   outages: readonly Outage[],
   tasks: ReadonlySet<string>,
-): Judgement {
+): Omit<Judgement, "sites"> {
   const long = visits.filter(({ kind }) => kind !== "request");
   const began = long.filter(({ endedMs }) => endedMs === 0).length;
   return {
@@ -85,8 +98,7 @@ async function startServices(lab: Lab, safe: LabHost, authority: AcmeAuthority):
   await safe.exec(["swarmd", "config", "create", "echo", "-"], {
     input: await readFile(program, "utf8"),
   });
-  const root = ["--ca", authority.directory, "--ca-root", authority.certificate];
-  await must(safe, "edge", "on", ...root);
+  await must(safe, "edge", "on", ...authority.flags);
   for (const { name, site, protocol } of SERVICES) {
     await must(
       ...([safe, "service", "create", "--quiet", "--name", name, "--replicas", "2"] as const),
@@ -112,13 +124,13 @@ async function serialAt(lab: Lab, addr: string, name: string): Promise<string> {
   return stdout.trim();
 }
 
-/** One failure of each kind. Returns when which host was without power. */
+/** One failure of each kind. Returns when a task and a host were lost. */
 async function breakThings(
   lab: Lab,
   safe: LabHost,
-  visitors: Visitors,
+  visits: readonly Visit[],
   say: (text: string) => void,
-): Promise<Outage> {
+): Promise<readonly Outage[]> {
   const before = await serialAt(lab, safe.addr, WEB);
   await must(safe, "edge", "retry", WEB);
   await until("the certificate is renewed", async () => {
@@ -133,12 +145,14 @@ async function breakThings(
   await leader.start();
   say(`the leader ${leader.name} was killed`);
 
+  const killMs = Date.now();
   for (const host of lab.hosts()) {
-    const [victim] = await containersOf([host]);
+    const [victim] = await containersOf([host], "--filter=name=^live", "--filter=name=^streams");
     if (victim === undefined) continue;
     await host.docker(["kill", victim]);
     break;
   }
+  const killed = { addr: "", fromMs: killMs, goneMs: Date.now(), toMs: Date.now() };
   say("a task was killed");
 
   for (let update = 0; update < 2; update += 1) {
@@ -151,20 +165,24 @@ async function breakThings(
   const host = lab.hosts().find(({ name }) => name !== safe.name) as LabHost;
   const fromMs = Date.now();
   await host.poweroff();
+  const goneMs = Date.now();
   await leaderOf(
     lab,
     lab.hosts().filter(({ name }) => name !== host.name),
   );
-  await until("visitors use the other hosts", () => visitors.hasReached(safe.addr, fromMs));
+  await until("visitors use the other hosts", () => hasReached(visits, safe.addr, fromMs));
   await host.poweron();
   const upMs = Date.now();
-  await until(`visitors use ${host.name} again`, () => visitors.hasReached(host.addr, upMs));
+  await until(`visitors use ${host.name} again`, () => hasReached(visits, host.addr, upMs));
   say(`the host ${host.name} lost power`);
-  return { addr: host.addr, fromMs, toMs: Date.now() };
+  return [killed, { addr: host.addr, fromMs, goneMs, toMs: Date.now() }];
 }
 
 /** The host names of all running containers, which are the beginnings of their ids. */
-async function containersOf(hosts: readonly LabHost[]): Promise<ReadonlySet<string>> {
-  const lists = await Promise.all(hosts.map(host => host.docker(["ps", "-q"])));
+async function containersOf(
+  hosts: readonly LabHost[],
+  ...filters: string[]
+): Promise<ReadonlySet<string>> {
+  const lists = await Promise.all(hosts.map(host => host.docker(["ps", "-q", ...filters])));
   return new Set(lists.flatMap(list => list.split("\n")).filter(id => id !== ""));
 }

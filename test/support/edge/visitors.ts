@@ -1,5 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import type { Lab } from "../../lab/lab.ts";
 import { programCommand } from "../program.ts";
 
@@ -16,17 +18,22 @@ export interface Visit {
   readonly why: string;
 }
 
-/** A host that lost power, until the visitors could use it again. */
+/** A host that lost power, until the visitors could use it again. A killed task has no address. */
 export interface Outage {
   readonly addr: string;
   readonly fromMs: number;
+  /** By now it was surely gone. */
+  readonly goneMs: number;
   readonly toMs: number;
 }
 
+/** The proxy may use a connection to a task for this long, and sends no request twice. */
+const REUSE_MS = 1_500;
+
 /**
  * The visits that failed without a good reason. A long connection may end with its host or its
- * container. A request may fail if its host failed, or if it was open when another host failed, which
- * may have had its container.
+ * container. A request may fail if its host failed, or if it may have been sent to a container that
+ * failed.
  */
 export function lostVisits(
   visits: readonly Visit[],
@@ -38,52 +45,37 @@ export function lostVisits(
     const isOpenAt = ({ fromMs, toMs }: Outage): boolean => startedMs <= toMs && endedMs >= fromMs;
     if (outages.some(outage => outage.addr === addr && isOpenAt(outage))) return false;
     if (kind !== "request") return runningTasks.has(task);
-    return !outages.some(({ fromMs }) => startedMs <= fromMs && endedMs >= fromMs);
+    return !outages.some(
+      ({ fromMs, goneMs }) => startedMs <= goneMs + REUSE_MS && endedMs >= fromMs,
+    );
   });
 }
 
-/** The visitors' program, outside the hosts. */
-export class Visitors {
+/** A program of this folder that runs outside the hosts, and prints lines of JSON. */
+export class Reporter<T> {
+  readonly lines: T[] = [];
   readonly #program: ChildProcess;
-  readonly #visits: Visit[] = [];
-  #rest = "";
 
-  private constructor(program: ChildProcess) {
+  private constructor(program: ChildProcess & { readonly stdout: Readable }) {
     this.#program = program;
-    program.stdout?.setEncoding("utf8").on("data", (text: string) => {
-      const lines = (this.#rest + text).split("\n");
-      this.#rest = lines.pop() ?? "";
-      for (const line of lines) this.#visits.push(JSON.parse(line) as Visit);
-    });
+    createInterface(program.stdout).on("line", line => this.lines.push(JSON.parse(line)));
   }
 
-  static async start(
-    lab: Lab,
-    site: {
-      readonly addrs: readonly string[];
-      readonly web: string;
-      readonly grpc: string;
-    },
-  ): Promise<Visitors> {
-    const program = await programCommand(join(import.meta.dirname, "visitors-main.ts"));
-    const [command = "", ...args] = lab.clientCommand([...program, JSON.stringify(site)]);
-    return new Visitors(
+  static async start<T>(lab: Lab, file: string, options: object): Promise<Reporter<T>> {
+    const program = await programCommand(join(import.meta.dirname, file));
+    const [command = "", ...args] = lab.clientCommand([...program, JSON.stringify(options)]);
+    return new Reporter(
       spawn(command, args, { stdio: ["ignore", "pipe", "inherit"], detached: true }),
     );
   }
 
-  get visits(): readonly Visit[] {
-    return this.#visits;
-  }
-
-  /** Whether a new request by this host has succeeded since then. */
-  hasReached(addr: string, sinceMs: number): boolean {
-    return this.#visits.some(
-      visit => visit.addr === addr && visit.why === "" && visit.startedMs > sinceMs,
-    );
-  }
-
   stop(): void {
+    this.#program.stdout?.destroy();
     if (this.#program.pid !== undefined) process.kill(-this.#program.pid, "SIGKILL");
   }
+}
+
+/** Whether a new request by this host has succeeded since then. */
+export function hasReached(visits: readonly Visit[], addr: string, sinceMs: number): boolean {
+  return visits.some(visit => visit.addr === addr && visit.why === "" && visit.startedMs > sinceMs);
 }

@@ -22,6 +22,8 @@ t.test("a port in use is named with the way to find its program", async t => {
   const text = "Binding [x:9] for frontend f: cannot bind socket (Address already in use) for ";
   t.match(startProblem(`${ALERT}${text}[0.0.0.0:80]`), /program uses port 80: ss -ltnp/);
   t.match(startProblem(`${ALERT}${text}[:::443]`), /program uses port 443/);
+  const of24 = `${ALERT}cannot bind socket (Address already in use) [0.0.0.0:80]`;
+  t.match(startProblem(of24), /program uses port 80/);
   t.equal(startProblem("another reason"), "another reason");
   const notice = "/usr/sbin/haproxy -c -f x: [NOTICE]   (42) : haproxy version is 2.6.12\n";
   const again = "[ALERT]    (42) : parsing [x:7] : no\n[ALERT] 358/155 (42) : Fatal";

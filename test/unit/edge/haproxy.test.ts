@@ -1,47 +1,65 @@
 import t from "tap";
-import { CONFIG_FILE, planProxy } from "../../../src/edge/core/haproxy.ts";
+import { configText } from "../../../src/edge/core/haproxy.ts";
+import { planSites, siteCommands, siteFiles } from "../../../src/edge/core/site-plan.ts";
+import type { Site } from "../../../src/model/state/edge.ts";
 
-const PATHS = { dir: "/run/swarmd/edge", chroot: "/run/swarmd/edge/empty" };
+const DIR = "/run/swarmd/edge";
+const HOST = { dir: DIR, hasIpv6: true, maxOpenFiles: 1_048_576 };
+const PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+const NONE = new Map<string, string>();
+const SITES: readonly Site[] = [
+  {
+    id: "shop.example.com",
+    routes: [
+      { path: "", address: "127.128.0.1", port: 61_000, protocol: "http" },
+      { path: "/api", address: "127.128.0.2", port: 61_001, protocol: "h2c" },
+    ],
+    pem: PEM,
+  },
+  { id: "new.example.com", routes: [{ path: "", port: 61_002, protocol: "http" }], pem: "" },
+];
 
 t.test("the proxy gets routes and certificates", async t => {
-  const { files } = planProxy(
-    [
-      {
-        id: "shop.example.com",
-        routes: [
-          { path: "", port: 61_000, protocol: "http" },
-          { path: "/api", port: 61_001, protocol: "h2c" },
-        ],
-        pem: "CERTIFICATE AND KEY",
-      },
-      { id: "new.example.com", routes: [{ path: "", port: 61_002, protocol: "http" }], pem: "" },
-    ],
-    "thumb",
-    PATHS,
-  );
-  t.equal(files.get("shop.example.com.pem"), "CERTIFICATE AND KEY");
-  t.equal(files.has("new.example.com.pem"), false);
-  t.equal(
-    files.get("certificates.txt"),
-    "/run/swarmd/edge/shop.example.com.pem shop.example.com\n",
-  );
-  t.equal(files.get("secure.txt"), "shop.example.com\n");
-  t.equal(
-    files.get("routes.map"),
-    "new.example.com/ 61002/http\n" +
-      "shop.example.com/ 61000/http\n" +
-      "shop.example.com/api/ 61001/h2c\n",
-  );
-  t.match(files.get(CONFIG_FILE), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
+  t.same(Object.fromEntries(siteFiles(DIR, planSites(SITES, NONE))), {
+    "shop.example.com.pem": PEM,
+    "certificates.txt": `${DIR}/shop.example.com.pem shop.example.com\n`,
+    "secure.map": "shop.example.com 1\n",
+    "routes.map":
+      "new.example.com/ 127.83.87.1/61002/http\n" +
+      "shop.example.com/ 127.128.0.1/61000/http\n" +
+      "shop.example.com/api/ 127.128.0.2/61001/h2c\n",
+  });
+  t.match(configText(HOST, "thumb", new Set()), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
 });
 
 t.test("what the installed version refuses is left out", async t => {
-  const pem = "CERTIFICATE AND KEY";
-  const { files } = planProxy([{ id: "a.example.com", routes: [], pem }], "thumb", PATHS, {
-    certificates: new Set(["a.example.com"]),
-    keywords: new Set(["close-spread-time"]),
-  });
-  t.equal(files.has("a.example.com.pem"), false);
-  t.notMatch(files.get(CONFIG_FILE), /close-spread-time/);
-  t.match(files.get(CONFIG_FILE), /srvtcpka-idle/);
+  const served = (refused: string) =>
+    planSites(SITES, new Map([["shop.example.com", refused]])).certificates.size;
+  t.same([served(PEM), served("an earlier one")], [0, 1]);
+  const text = configText(HOST, "thumb", new Set(["close-spread-time"]));
+  t.notMatch(text, /close-spread-time/);
+  t.match(text, /srvtcpka-idle/);
+});
+
+t.test("the configuration fits the host", async t => {
+  const text = (host: object) => configText({ ...HOST, ...host }, "thumb", new Set());
+  t.match(text({}), "bind [::]:443");
+  t.notMatch(text({ hasIpv6: false }), "[::]");
+  const total = (maxOpenFiles: number) => Number(/maxconn (\d+)/.exec(text({ maxOpenFiles }))?.[1]);
+  t.equal(total(1_048_576), 125_000);
+  t.ok(2 * total(1_024) + 100 < 1_024, "HAProxy wants two files for each connection");
+});
+
+t.test("no command is longer than HAProxy's buffer", async t => {
+  const sites = Array.from({ length: 2_000 }, (_, i) => ({ ...SITES[1], id: `${i}.example.com` }));
+  const after = planSites(sites as Site[], NONE);
+  const commands = siteCommands(DIR, planSites([], NONE), after);
+  const texts: string[] = [];
+  for (let next = commands.next(); !next.done; next = commands.next("New version created: 7")) {
+    texts.push(next.value.text);
+  }
+  t.ok(texts.every(text => text.length < 15_000));
+  t.equal(texts.at(-1), `commit map @7 ${DIR}/routes.map`);
+  t.equal(texts.map(text => text.split("<<\n")[1] ?? "").join(""), after.routes.join(""));
+  t.ok(siteCommands(DIR, after, after).next().done, "an equal plan needs none");
 });

@@ -1,0 +1,146 @@
+import { basename, join } from "node:path";
+import type { Clock } from "../base/clock.ts";
+import type { Commands } from "../base/commands.ts";
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Site } from "../model/state/edge.ts";
+import { AdminSocket } from "./admin-socket.ts";
+import {
+  ADMIN_SOCKET,
+  CONFIG_FILE,
+  configText,
+  OPTIONAL_KEYWORDS,
+  type ProxyHost,
+} from "./core/haproxy.ts";
+import { refusedCertificate, unknownKeywords } from "./core/haproxy-errors.ts";
+import { LOG_NAME } from "./core/request-log.ts";
+import { planSites, type SitePlan, siteCommands, siteFiles } from "./core/site-plan.ts";
+import { ProxyFiles } from "./proxy-files.ts";
+import { ProxyProcess } from "./proxy-process.ts";
+
+export interface HaproxyDeps {
+  readonly commands: Commands;
+  /** Makes the folder for keys. Its files must never reach a disk. */
+  readonly ensureDir: () => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** What a worker of HAProxy serves. */
+interface Loaded {
+  readonly pid: number;
+  readonly installedMs: number;
+  readonly thumbprint: string;
+  readonly plan: SitePlan;
+}
+
+/** The HAProxy of this host. Its methods must not run at the same time, except for `log`. */
+export class Haproxy {
+  readonly #host: ProxyHost;
+  readonly #logger: Logger;
+  readonly #socket: AdminSocket;
+  readonly #process: ProxyProcess;
+  readonly #files: ProxyFiles;
+  /** Null if it is not known. */
+  #loaded: Loaded | null = null;
+  /** The certificates that HAProxy refuses, by host name. */
+  readonly #refused = new Map<string, string>();
+
+  constructor(host: ProxyHost, { commands, ensureDir, clock, logger }: HaproxyDeps) {
+    this.#host = host;
+    this.#logger = logger;
+    this.#socket = new AdminSocket(join(host.dir, ADMIN_SOCKET), clock);
+    this.#process = new ProxyProcess(host.dir, { socket: this.#socket, commands, clock });
+    this.#files = new ProxyFiles(host.dir, ensureDir);
+  }
+
+  async isInstalled(): Promise<boolean> {
+    return (await this.#process.installedMs()) !== 0;
+  }
+
+  /** The names that have a certificate which HAProxy refuses. */
+  refusedIn(sites: readonly Site[]): readonly string[] {
+    const suspects = sites.filter(({ id }) => this.#refused.has(id));
+    const { certificates } = planSites(suspects, this.#refused);
+    return suspects
+      .filter(({ id, pem }) => pem !== "" && !certificates.has(id))
+      .map(({ id }) => id);
+  }
+
+  /** Whether the proxy runs as it was left, with the installed version of its program. */
+  async isCurrent(): Promise<boolean> {
+    const loaded = this.#loaded;
+    return (
+      loaded !== null &&
+      loaded.pid === (await this.#socket.workerPid()) &&
+      loaded.installedMs === (await this.#process.installedMs())
+    );
+  }
+
+  /** Changes the running proxy by commands. It is reloaded or started only if that is not enough. */
+  async serve(sites: readonly Site[], thumbprint: string): Promise<void> {
+    const loaded = (await this.isCurrent()) ? this.#loaded : null;
+    this.#loaded = null;
+    const plan = planSites(sites, this.#refused);
+    if (loaded?.thumbprint !== thumbprint || !(await this.#change(loaded.plan, plan))) {
+      await this.#load(sites, thumbprint);
+      return;
+    }
+    this.#loaded = { ...loaded, plan };
+    await this.#files.update(siteFiles(this.#host.dir, plan));
+  }
+
+  async stop(): Promise<void> {
+    this.#loaded = null;
+    await this.#process.stop();
+    await this.#files.clear();
+  }
+
+  /** The log of requests; empty if the proxy does not run. */
+  async log(): Promise<string> {
+    return (await this.#socket.workerPid()) === 0
+      ? ""
+      : this.#socket.ask(`show events ${LOG_NAME}`);
+  }
+
+  async #change(before: SitePlan, after: SitePlan): Promise<boolean> {
+    try {
+      await this.#socket.run(siteCommands(this.#host.dir, before, after));
+      return true;
+    } catch (error) {
+      this.#logger.warn("HAProxy is reloaded after a failed command", {
+        error: errorMessage(error),
+      });
+      return false;
+    }
+  }
+
+  /** Leaves out what HAProxy refuses, so that a bad certificate concerns only its own name. */
+  async #load(sites: readonly Site[], thumbprint: string): Promise<void> {
+    const installedMs = await this.#process.installedMs();
+    const keywords = new Set<string>();
+    this.#refused.clear();
+    for (;;) {
+      const plan = planSites(sites, this.#refused);
+      const config = configText(this.#host, thumbprint, keywords);
+      await this.#files.writeAll(
+        new Map([...siteFiles(this.#host.dir, plan), [CONFIG_FILE, config]]),
+      );
+      try {
+        await this.#process.check();
+      } catch (error) {
+        const message = errorMessage(error);
+        const host = basename(refusedCertificate(message), ".pem");
+        const pem = plan.certificates.get(host);
+        const lacking = unknownKeywords(message).filter(one => OPTIONAL_KEYWORDS.includes(one));
+        if (lacking.some(one => !keywords.has(one))) for (const one of lacking) keywords.add(one);
+        else if (pem !== undefined) this.#refused.set(host, pem);
+        else throw error;
+        continue;
+      }
+      this.#loaded = { pid: await this.#process.load(), installedMs, thumbprint, plan };
+      this.#logger.info("the edge serves host names", { names: sites.length });
+      return;
+    }
+  }
+}

@@ -1,0 +1,262 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { Agent, createServer as createSecureServer } from "node:https";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
+import * as grpc from "@grpc/grpc-js";
+import t from "tap";
+import { realClock } from "../../../src/system/real.ts";
+import { eventually, NO_TIMEOUT } from "../eventually.ts";
+import { answers, certificate, ProxyRig, routeTo, visit } from "./proxy-rig.ts";
+
+/** `test/integration/edge-proxy.test.ts` runs these tests in namespaces of their own. */
+
+const [dir = ""] = process.argv.slice(2);
+const PROGRAM = "/usr/sbin/haproxy";
+const SHOP = "shop.example.com";
+const PEM = certificate("first");
+t.setTimeout(NO_TIMEOUT);
+
+const delivered: string[] = [];
+function program(name: string): RequestListener {
+  return async (request, response) => {
+    const { url = "", method, headers, socket } = request;
+    delivered.push(`${method} ${url}`);
+    if (url.startsWith("/close")) return socket.destroy();
+    if (url.startsWith("/reset")) return socket.resetAndDestroy();
+    if (url === "/cookies") response.setHeader("Set-Cookie", "x".repeat(20_000));
+    // Longer than a connection may be stuck after a small request.
+    if (url === "/busy") await new Promise<void>(done => realClock.setTimer("busy", 8_000, done));
+    return response.end(`${name} ${(await text(request)).length} ${JSON.stringify(headers)}`);
+  };
+}
+
+const shop = await routeTo(createServer(program("shop")), 1);
+const blog = await routeTo(createServer(program("blog")), 2);
+const rig = new ProxyRig(dir);
+const pids = () => rig.processes().map(({ pid }) => pid);
+rig.setAccount("thumb");
+rig.set(SHOP, PEM, shop);
+await answers(`https://${SHOP}/`, "shop");
+await eventually(() => pids().length === 2, { what: "a master and its worker run" });
+const firstPids = pids();
+
+t.test("programs get the visitor's headers, but not forged addresses", async t => {
+  const forged = [
+    "X-Forwarded-For",
+    "X_Forwarded_For",
+    "x.forwarded.host",
+    "X_Real_IP",
+    "Forwarded",
+  ];
+  const headers = Object.fromEntries(forged.map(name => [name, "192.0.2.66"]));
+  const own = { access_token: "a", "trace.id": "b" };
+  const seen = await visit(`https://${SHOP}/cart?token=secret`, {
+    headers: { ...headers, ...own },
+  });
+  t.match(JSON.parse(seen.text.slice("shop 0 ".length)), {
+    ...own,
+    host: SHOP,
+    "x-forwarded-for": /^127.0.0.1$/,
+    "x-real-ip": /^127.0.0.1$/,
+    "x-forwarded-proto": "https",
+  });
+  t.notMatch(seen.text, "192.0.2.66");
+  const lines = await rig.logged(SHOP, ({ path }) => path.startsWith("/cart"));
+  t.match(lines, [{ client: "127.0.0.1", method: "GET", path: /^\/cart$/, status: 200 }]);
+});
+
+t.test("challenges are answered at both ports, and HTTP leads to HTTPS", async t => {
+  for (const scheme of ["http", "https"]) {
+    const seen = await visit(`${scheme}://${SHOP}/.well-known/acme-challenge/abc`);
+    t.same(seen, { status: 200, text: "abc.thumb" });
+  }
+  const seen = await visit(`http://${SHOP}/a?b`, { headers: { Host: `${SHOP}:80` } });
+  t.same(seen, { status: 308, text: `https://${SHOP}/a?b` });
+  t.match(await rig.logged(SHOP, ({ path }) => path === "/a"), [{ status: 308, problem: /^$/ }]);
+});
+
+t.test("a request whose program fails is delivered once, answered and logged", async t => {
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const session = connectHttp2("https://127.0.0.1", {
+    servername: SHOP,
+    rejectUnauthorized: false,
+  });
+  t.teardown(() => [agent.destroy(), session.destroy()]);
+  const clients = {
+    h1: async (method: string, path: string) =>
+      (await visit(`https://${SHOP}${path}`, { method, agent })).status,
+    h2: async (method: string, path: string) => {
+      const stream = session.request({ ":method": method, ":path": path, ":authority": SHOP });
+      return (await once(stream.end().resume(), "response"))[0][":status"];
+    },
+  };
+  for (const [name, ask] of Object.entries(clients)) {
+    for (const method of ["GET", "POST"]) {
+      for (const path of [`/close/${name}/${method}`, `/reset/${name}/${method}`]) {
+        // So both connections are used again, to the proxy and to the program.
+        await ask("GET", "/");
+        t.equal(await ask(method, path), 502, path);
+        t.equal(delivered.filter(line => line.endsWith(path)).length, 1);
+        const lines = await rig.logged(SHOP, line => line.path === path);
+        t.match(lines, { length: 1, 0: { status: 502, problem: /closed without an answer/ } });
+      }
+    }
+  }
+});
+
+t.test("what the proxy refuses is logged with the reason", async t => {
+  t.equal((await visit(`https://${SHOP}/cookies`)).status, 502);
+  t.match(await rig.logged(SHOP, ({ path }) => path === "/cookies"), [{ problem: /above 15 KB/ }]);
+  await visit(`https://${SHOP}/`, { headers: { Cookie: "x".repeat(20_000) } });
+  t.match(await rig.logged(SHOP, ({ problem }) => /^the request/.test(problem)), { length: 1 });
+});
+
+t.test("an upload waits for a busy program", async t => {
+  const seen = await visit(`https://${SHOP}/busy`, { method: "PUT" }, "x".repeat(20_000_000));
+  t.match(seen.text, /^shop 20000000 /);
+});
+
+t.test("programs may speak HTTPS and gRPC", async t => {
+  const secure = await routeTo(
+    createSecureServer({ cert: PEM, key: PEM }, program("tls")),
+    3,
+    "https",
+  );
+  const server = new grpc.Server();
+  const same = (bytes: Buffer) => bytes;
+  const echo: grpc.handleBidiStreamingCall<Buffer, Buffer> = call => {
+    call.on("data", bytes => call.write(bytes));
+    call.on("end", () => call.end(call.metadata));
+  };
+  server.register("/s/echo", echo as grpc.UntypedHandleCall, same, same, "bidi");
+  const insecure = grpc.ServerCredentials.createInsecure();
+  await new Promise(done => server.bindAsync("127.128.0.4:61000", insecure, done));
+  const h2c = { path: "/s", address: "127.128.0.4", port: 61_000, protocol: "h2c" } as const;
+  rig.set("api.example.com", PEM, secure, h2c);
+  await answers("https://api.example.com/", "tls");
+
+  const credentials = grpc.credentials.createSsl(null, null, null, { rejectUnauthorized: false });
+  const names = {
+    "grpc.ssl_target_name_override": "api.example.com",
+    "grpc.default_authority": "api.example.com",
+  };
+  const client = new grpc.Client("127.0.0.1:443", credentials, names);
+  t.teardown(() => [client.close(), server.forceShutdown()]);
+  const metadata = new grpc.Metadata();
+  metadata.set("user_id", "7");
+  const call = client.makeBidiStreamRequest("/s/echo", same, same, metadata);
+  for (const word of ["one", "two"]) {
+    call.write(Buffer.from(word));
+    t.equal(String(await once(call, "data")), word, "each message is passed on at once");
+  }
+  const [status] = await once(call.end(), "status");
+  t.same([status.code, status.metadata.get("user_id")], [grpc.status.OK, ["7"]]);
+  const error = await new Promise(done =>
+    client.makeUnaryRequest("/s/no", same, same, Buffer.of(), done),
+  );
+  t.match(error, { code: grpc.status.UNIMPLEMENTED }, "an answer that has only trailers");
+});
+
+async function subjectAt(servername: string): Promise<string> {
+  const socket = connectTls({
+    host: "127.0.0.1",
+    port: 443,
+    servername,
+    rejectUnauthorized: false,
+  });
+  const subject = () => String(socket.getPeerCertificate().subject.CN);
+  return once(socket, "secureConnect")
+    .then(subject, () => "")
+    .finally(() => socket.destroy());
+}
+
+t.test("names and certificates change without a reload", async t => {
+  const names = Array.from({ length: 300 }, (_, i) => `site${i}.example.com`);
+  for (const name of names) rig.set(name, PEM, blog, { ...shop, path: "/shop" });
+  await answers(`http://${names.at(-1)}/`, 308);
+  t.match((await visit(`https://${names.at(-1)}/shop/a`)).text, /^shop/);
+  t.match((await visit(`https://${names.at(-1)}/shopping`)).text, /^blog/);
+  // As a file from Windows with notes, one of which would be a command.
+  const noted = certificate("second").replace("-----\n-", "-----\n\ndisable frontend port443\n-");
+  rig.set(SHOP, noted.replaceAll("\n", "\r\n"), shop);
+  await eventually(async () => (await subjectAt(SHOP)) === "second", { what: "the renewal" });
+  for (const name of names) rig.remove(name);
+  const files = () => readdirSync(rig.dir).filter(name => name.endsWith(".pem"));
+  await eventually(() => files().length === 2, { what: "their keys are deleted" });
+  t.equal(await subjectAt("site0.example.com"), "");
+  t.same(pids(), firstPids);
+});
+
+t.test("a full folder is named, and holds up no change", async t => {
+  const filler = join(rig.dir, "filler");
+  t.throws(() => writeFileSync(filler, Buffer.alloc(8_000_000)), { code: "ENOSPC" });
+  rig.set("full.example.com", PEM, blog);
+  await answers("https://full.example.com/", "blog");
+  await eventually(() => rig.proxy.problem === `no space is left in ${rig.dir}`, {
+    what: "the reason",
+  });
+  rmSync(filler);
+  await eventually(() => rig.proxy.problem === "", { what: "the files are written" });
+  t.equal(readFileSync(join(rig.dir, "full.example.com.pem"), "utf8"), PEM);
+});
+
+t.test("a connection that an old process keeps has the present routes", async t => {
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  t.teardown(() => agent.destroy());
+  const ask = async () => (await visit("https://full.example.com/", { agent })).text;
+  t.match(await ask(), /^blog/);
+  rig.setAccount("next");
+  await answers(`http://${SHOP}/.well-known/acme-challenge/abc`, "abc.next");
+  rig.set("full.example.com", PEM, shop);
+  await answers("https://full.example.com/", "shop");
+  t.match(await ask(), /^shop/);
+});
+
+t.test("a burst of reloads leaves one proxy", async t => {
+  for (let i = 0; i < 10; i += 1) {
+    rig.setAccount(`burst${i}`);
+    await answers(`http://${SHOP}/.well-known/acme-challenge/abc`, `abc.burst${i}`);
+  }
+  await eventually(() => pids().length === 2, { what: "the old workers have ended" });
+  t.equal(pids()[0], firstPids[0]);
+});
+
+t.test("a refused or very long certificate concerns only its own name", async t => {
+  rig.failure = "the machine was busy";
+  rig.set("weak.example.com", certificate("weak", ["rsa:512"]), shop);
+  const chain = PEM.slice(0, PEM.indexOf("-----BEGIN PRIVATE")).repeat(40);
+  rig.set("long.example.com", chain + PEM, shop, { ...shop, path: "/closed", port: 61_001 });
+  await answers("https://long.example.com/", "shop");
+  const faults = () => rig.proxy.siteFaults;
+  await eventually(() => "weak.example.com" in faults(), { what: "the faults are found" });
+  t.match(faults(), { "weak.example.com": "certificate", "long.example.com/closed": "port" });
+  await eventually(() => pids().length === 2, { what: "the old worker has ended" });
+  const before = pids();
+  rig.set("late.example.com", PEM, blog);
+  await answers("https://late.example.com/", "blog");
+  t.same(pids(), before, "later changes need no reload");
+});
+
+t.test("the proxy returns after a kill, follows its package, and leaves no key", async t => {
+  for (const which of [0, -1]) {
+    const before = pids();
+    process.kill(before.at(which) ?? Number.NaN, "SIGKILL");
+    await eventually(() => !pids().some(pid => before.includes(pid)), { what: "it has ended" });
+    await answers("https://late.example.com/", "blog");
+  }
+  copyFileSync(PROGRAM, join(dir, "haproxy"));
+  execFileSync("mount", ["--bind", join(dir, "haproxy"), PROGRAM]);
+  const programs = () => rig.processes().map(({ program: inode }) => inode);
+  const { ino } = statSync(PROGRAM);
+  await eventually(() => programs().join() === [ino, ino].join(), { what: "the new program runs" });
+  t.match([rig.proxy.problem, (await visit(`https://${SHOP}/`)).status], [/^$/, 200]);
+  await rig.proxy.clear();
+  await eventually(() => pids().length === 0, { what: "the proxy has ended" });
+  await rig.end();
+  t.same(readdirSync(rig.dir), []);
+});
