@@ -24,7 +24,7 @@ export const LOG_SECTION = [
 export const LOG_LINES = [
   `  log ring@${LOG_NAME} format raw local0`,
   "  option dontlognull",
-  '  log-format "%[date(0,ms)] %ci %ST %B %Ta %ts %[var(txn.own)] %[ssl_fc_sni,lower] %HM ' +
+  '  log-format "%[var(txn.own)] %[ssl_fc_sni,lower] > %[date(0,ms)] %ci %ST %B %Ta %ts %HM ' +
     '%[var(txn.host),url_enc] %[var(txn.path)]"',
 ] as const;
 
@@ -49,7 +49,8 @@ export const OWN_ANSWER = {
   ],
 } as const;
 
-const LINE = /^(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (\S+) (\S+) (.*)$/;
+/** COMPAT(0.2): a proxy that release 0.2 has started writes only the part after the arrow. */
+const LINE = /^(?:(\S+) (\S+) > )?(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (.*)$/;
 /** HAProxy's word for a missing value. */
 const NONE = "-";
 
@@ -71,8 +72,8 @@ export function readRequests(
 }
 
 function readLine(line: string, wanted: string): EdgeRequest | null {
-  const [, atMs, client = "", status, bytes, durationMs, ...rest] = LINE.exec(line) ?? [];
-  const [end = "", own = "", connected, method = "", host, path = ""] = rest;
+  const [, own = "", connected, atMs, client = "", status, ...rest] = LINE.exec(line) ?? [];
+  const [bytes, durationMs, end = "", method = "", host, path = ""] = rest;
   if ((host === NONE ? connected : host) !== wanted) return null;
   return {
     atMs: Number(atMs),

@@ -5,10 +5,10 @@ import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 
-const LOG = `1000 192.0.2.1 200 512 12 -- - shop.example.com GET shop.example.com /a
-2000 192.0.2.1 200 512 12 -- - shop.example.com GET other.example.com /b
-3000 2001:db8::1 503 217 15003 -- 503 - POST shop.example.com /with space "%c3
-4000 192.0.2.1 -1 0 +7 CR - shop.example.com GET shop.example.com /c
+const LOG = `- shop.example.com > 1000 192.0.2.1 200 512 12 -- GET shop.example.com /a
+- shop.example.com > 2000 192.0.2.1 200 512 12 -- GET other.example.com /b
+503 - > 3000 2001:db8::1 503 217 15003 -- POST shop.example.com /with space "%c3
+- shop.example.com > 4000 192.0.2.1 -1 0 +7 CR GET shop.example.com /c
 broken line
 `;
 
@@ -31,9 +31,7 @@ t.test("a long log is read whole, in pages that fit into an answer", async t => 
   // Pages end within a millisecond, and some lines are a little out of order.
   const atMs = (i: number) => 1_000 + Math.floor(i / 700) - (i % 50 === 0 ? 1 : 0);
   const paths = Array.from({ length: 5_000 }, (_, i) => `/${i}`);
-  const log = paths
-    .map((path, i) => `${atMs(i)} ::1 200 5 1 -- - - GET ${host} ${path}`)
-    .join("\n");
+  const log = paths.map((path, i) => `${atMs(i)} ::1 200 5 1 -- GET ${host} ${path}`).join("\n");
   const ask = async (_: string, question: NodeQuestion) => {
     const requests = question.kind === "edge-requests" ? readRequests(log, question) : [];
     t.ok(JSON.stringify(requests).length < 170_000);
