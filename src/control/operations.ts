@@ -260,7 +260,13 @@ export interface Operations {
   "edge.retry": { args: { readonly name: string }; result: None };
   /** The newest requests to a host name, the oldest first. The leader asks the nodes. */
   "edge.requests": {
-    args: { readonly name: string; readonly afterMs: number; readonly count: number };
+    args: {
+      readonly name: string;
+      readonly afterMs: number;
+      readonly count: number;
+      /** Only requests to the paths of these services. Absent: all. */
+      readonly serviceIds?: readonly string[];
+    };
     result: readonly SeenRequest[];
   };
   /** Stores a certificate of the user. */

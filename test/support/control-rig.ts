@@ -26,7 +26,7 @@ import { newAccessRoot, signPerson } from "../../src/pki/access.ts";
 import type { PeerInfo, RaftNode } from "../../src/raft/ports.ts";
 import { realClock } from "../../src/system/real.ts";
 import { MemoryStore } from "./memory-store.ts";
-import { aCluster, aNode } from "./rows.ts";
+import { aCluster, aNetwork, aNode } from "./rows.ts";
 
 export const SELF_ID = "1".repeat(25);
 
@@ -218,6 +218,8 @@ export interface ControlRigOptions {
   readonly asker?: NodeAsker;
   readonly openAccount?: AccountOpener;
   readonly clock?: Clock;
+  /** Absent: it has an ingress network, like every new cluster. */
+  readonly hasIngress?: false;
   /** Whether an external CA answers at these URLs. By default, none does. */
   readonly reachesCa?: (urls: readonly string[], rootPem: string) => boolean;
 }
@@ -249,6 +251,15 @@ export function controlRig(options: ControlRigOptions = {}): ControlRig {
     },
     { op: "create", table: "members", row: member },
   );
+  if (options.hasIngress !== false) {
+    const spec = { Name: "ingress", Driver: "overlay", Ingress: true };
+    const subnets = [{ subnet: "10.255.0.0/24", gateway: "10.255.0.1" }];
+    store.put({
+      op: "create",
+      table: "networks",
+      row: aNetwork({ id: "ingress", spec, vni: 4_096, subnets }),
+    });
+  }
   const rng = new SeededRng(11);
   let tokens = 0;
   let unlockKeys = 0;

@@ -1,6 +1,6 @@
-import type { Person, Role } from "../../model/access/person.ts";
+import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, mayUseImage, owns } from "../../model/access/projects.ts";
-import type { Claim } from "../../model/service/claim.ts";
+import type { Claim, ClaimKind } from "../../model/service/claim.ts";
 import { claimsOf, powersOf } from "../../model/service/claims.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
@@ -8,8 +8,9 @@ import { findDependency } from "../../model/service/start-order.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { visibleServices } from "../core/lookup.ts";
+import { checkRoutes } from "./host-names.ts";
 import { type Asked, powersIn } from "./powers.ts";
-import { hostOutside, needsAdmin, outside } from "./refusals.ts";
+import { needsAdmin, outside, volumeOfAdmins } from "./refusals.ts";
 
 /** Refuses what the service gets with `spec`, unless it is the person's. The service keeps what it has. */
 export function checkClaims(
@@ -23,11 +24,14 @@ export function checkClaims(
   const powers = powersIn(view, spec).filter(power => !powersIn(view, present).includes(power));
   if (powers.length > 0) throw needsAdmin(`service ${name} would get`, powers);
   const had = new Set(claimsOf(present).map(claim => `${claim.kind} ${claim.name}`));
-  const foreign = claimsOf(spec).find(
-    claim => !had.has(`${claim.kind} ${claim.name}`) && !isOwn(asked, claim, spec, least),
-  );
-  if (foreign?.kind === "host name") throw hostOutside(person, foreign.name);
+  const added = claimsOf(spec).filter(claim => !had.has(`${claim.kind} ${claim.name}`));
+  const namesOf = (kind: ClaimKind): readonly string[] =>
+    added.filter(claim => claim.kind === kind).map(claim => claim.name);
+  const foreign = added.find(claim => !isOwn(asked, claim, spec, least));
   if (foreign !== undefined) throw outside(person, `${foreign.kind} ${foreign.name}`);
+  checkRoutes(asked, namesOf("host name"), least);
+  const shared = namesOf("volume").find(volume => isOfPowerful(view, volume));
+  if (shared !== undefined) throw volumeOfAdmins(shared);
 }
 
 function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: Role): boolean {
@@ -36,10 +40,10 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
   const ownsOne = (names: readonly string[]): boolean =>
     rights.some(({ project }) => names.some(one => owns(project, one)));
   switch (kind) {
+    // These have checks of their own.
     case "power":
-      return true;
     case "host name":
-      return ownsHost({ ...person, rights }, name);
+      return true;
     case "image":
       return mayUseImage(person, name);
     case "dependency": {
@@ -48,8 +52,6 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
       // The services of a stack come in any order.
       return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
     }
-    case "volume":
-      return ownsOne([name]) && !isOfPowerful(view, name);
     default:
       return ownsOne([name]);
   }
@@ -65,10 +67,4 @@ function isOfPowerful(view: StateView, volume: string): boolean {
   return [...visibleServices(view)]
     .filter(({ spec }) => powersOf(spec).length > 0)
     .some(({ spec }) => claimsOf(spec).some(one => one.kind === "volume" && isSame(one.name)));
-}
-
-/** A project owns the host names that have it as one part, such as `shop.example.com`. */
-export function ownsHost({ rights }: Person, host: string): boolean {
-  const parts = host.split(".");
-  return rights.some(({ project }) => project === "" || parts.includes(project.toLowerCase()));
 }

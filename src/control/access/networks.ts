@@ -5,6 +5,7 @@ import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { predefinedName } from "../../model/state/predefined-networks.ts";
 import type { Network } from "../../model/state/rows.ts";
 import { findNetwork } from "../core/lookup.ts";
+import { otherProjects, takesHostName } from "./host-names.ts";
 import type { Asked } from "./powers.ts";
 import { needsRole, outside, unknown } from "./refusals.ts";
 
@@ -16,7 +17,8 @@ export function isShared({ spec }: Network): boolean {
 export function checkNetworks(asked: Asked, sent: unknown, present: ServiceSpec = {}): void {
   const { view, person } = asked;
   const had = new Map(readService(present).networks.map(one => [one.Target, one.Aliases]));
-  for (const { Target, Aliases } of readService(normalizeServiceSpec(sent)).networks) {
+  const service = readService(normalizeServiceSpec(sent));
+  for (const { Target, Aliases } of service.networks) {
     if (predefinedName(Target) !== null) continue;
     const network = findNetwork(view, Target);
     const role = roleOn(person, network.spec.Name);
@@ -27,16 +29,27 @@ export function checkNetworks(asked: Asked, sent: unknown, present: ServiceSpec 
     }
     const added = Aliases.filter(alias => known?.includes(alias) !== true);
     for (const alias of added) checkAlias(asked, network, alias);
+    // The host name of a task is a name in the network too.
+    const { Hostname = "" } = service.container;
+    const isKept = known !== undefined && Hostname === readService(present).container.Hostname;
+    if (!isKept && takesHostName(asked, Hostname.toLowerCase())) {
+      throw outside(person, `hostname ${Hostname} on network ${network.spec.Name}`);
+    }
   }
 }
 
-/** On a network with others, an alias would take connections to the service of that name. */
-function checkAlias({ view, person }: Asked, { id, spec }: Network, alias: string): void {
+/** On a network with others, an alias would take connections to their services and sites. */
+function checkAlias(asked: Asked, { id, spec }: Network, alias: string): void {
+  const { view, person } = asked;
   const suffix = `.${spec.Name}`.toLowerCase();
   const plain = alias.toLowerCase().replace(/^tasks\./, "");
   const name = plain.endsWith(suffix) ? plain.slice(0, -suffix.length) : plain;
   const other = view.serviceByName(name);
-  if (other === undefined || isAtLeast(roleOn(person, other.spec.Name ?? ""), "deploy")) return;
-  const isThere = readService(other.spec).networks.some(({ Target }) => Target === id);
-  if (isThere) throw outside(person, `alias ${alias} on network ${spec.Name}`);
+  const isThere = readService(other?.spec).networks.some(({ Target }) => Target === id);
+  // The service may come later.
+  const isReserved = otherProjects(person).some(one => name.startsWith(`${one.toLowerCase()}_`));
+  const isOfOthers = (isThere || isReserved) && !isAtLeast(roleOn(person, name), "deploy");
+  if (isOfOthers || takesHostName(asked, name)) {
+    throw outside(person, `alias ${alias} on network ${spec.Name}`);
+  }
 }

@@ -28,13 +28,25 @@ export function hostOutside(person: Person, host: string): SwarmError {
   );
 }
 
+/** The error for a host name that suits the person's project, and another one too. */
+export function hostInUse(host: string): SwarmError {
+  return refused(`host name ${host} also belongs to another project: only an admin may do this`);
+}
+
+export function volumeOfAdmins(volume: string): SwarmError {
+  return refused(
+    `volume ${volume} is mounted by a service with power over its hosts: only an admin of the whole ` +
+      "cluster may mount it elsewhere",
+  );
+}
+
 function projectsOf({ rights }: Person): readonly string[] {
   return [...new Set(rights.map(({ project }) => project))].filter(Boolean).sort();
 }
 
 /** The error for what gives a service power over its hosts. */
 export function needsAdmin(what: string, powers: readonly string[]): SwarmError {
-  const text = `${what} power over its hosts (${powers.join(", ")})`;
+  const text = `${what} power over its hosts (${[...new Set(powers)].join(", ")})`;
   return refused(`${text}: only an admin of the whole cluster may do this`);
 }
 

@@ -1,4 +1,5 @@
 import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/access/projects.ts";
+import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
 import type { EdgeView } from "../../model/answers/edge-view.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import { withoutValues } from "../../model/service/hidden-values.ts";
@@ -102,6 +103,18 @@ export function seesNetwork(asked: Asked, network: Network): boolean {
 export function shownNetwork(asked: Asked, view: NetworkView): NetworkView {
   if (seesCluster(asked)) return view;
   return { ...view, services: view.services.filter(({ name }) => sees(asked, name)), peers: [] };
+}
+
+/** On a network of others, people see their own tasks. */
+export function shownNetworkStatus(asked: Asked, status: NetworkStatus): NetworkStatus {
+  if (sees(asked, status.name)) return status;
+  const isOwn = ({ taskId }: EndpointStatus): boolean =>
+    sees(asked, asked.view.table("tasks").get(taskId)?.serviceName ?? "");
+  const nodes = status.nodes.flatMap(node => {
+    const endpoints = node.endpoints.filter(isOwn);
+    return endpoints.length === 0 ? [] : [{ ...node, endpoints, report: null }];
+  });
+  return { ...status, services: status.services.filter(({ name }) => sees(asked, name)), nodes };
 }
 
 /** `docker service ps` shows the names of nodes, and whether they are up. */

@@ -22,10 +22,10 @@ import {
 import { VNI_OPTION } from "../core/network-plan.ts";
 import { findTaskContainer } from "../core/task-containers.ts";
 import type { OperationArgs, OperationName, OperationResult } from "../operations.ts";
-import { ownsHost } from "./claims.ts";
+import { checkImport, checkRetry } from "./host-names.ts";
 import { isShared } from "./networks.ts";
 import { type Asked, powersIn, powersOfTask } from "./powers.ts";
-import { hostOutside, needsRole, unknown } from "./refusals.ts";
+import { needsRole, unknown } from "./refusals.ts";
 import { checkNewService, checkRollback, checkUpdate, checkVersion } from "./services.ts";
 import {
   sees,
@@ -35,10 +35,12 @@ import {
   shownEdge,
   shownManagers,
   shownNetwork,
+  shownNetworkStatus,
   shownNode,
   shownPlan,
   shownService,
   shownTask,
+  shownText,
   shownUsage,
 } from "./sight.ts";
 
@@ -136,10 +138,9 @@ function checkLabels({ person }: Asked, name: string, old: Labels = {}, next: La
   throw needsRole(person, "deploy", name);
 }
 
-function checkHost<Args extends { readonly name: string }>({ person }: Asked, args: Args): Args {
-  const rights = person.rights.filter(({ role }) => isAtLeast(role, "deploy"));
-  if (ownsHost({ ...person, rights }, args.name)) return args;
-  throw hostOutside(person, args.name);
+function checkSeen(asked: Asked, args: Ref): Ref {
+  if (seesNetwork(asked, findNetwork(asked.view, args.ref))) return args;
+  throw unknown("network", args.ref);
 }
 
 /** An operation without a rule does not compile. */
@@ -265,10 +266,7 @@ export const OPERATION_RULES: { readonly [K in OperationName]: OperationRule<K> 
   "network.get": {
     role: "view",
     on: ofAnyProject,
-    check: (asked, args) => {
-      if (seesNetwork(asked, findNetwork(asked.view, args.ref))) return args;
-      throw unknown("network", args.ref);
-    },
+    check: checkSeen,
     show: shownNetwork,
   },
   "network.create": {
@@ -282,7 +280,7 @@ export const OPERATION_RULES: { readonly [K in OperationName]: OperationRule<K> 
     },
   },
   "network.remove": { role: "deploy", on: network },
-  "network.status": { role: "view", on: network },
+  "network.status": { role: "view", on: ofAnyProject, check: checkSeen, show: shownNetworkStatus },
   "lease.list": LOOKERS,
   "lease.release": ADMINS,
   "mesh.get": LOOKERS,
@@ -290,7 +288,10 @@ export const OPERATION_RULES: { readonly [K in OperationName]: OperationRule<K> 
   "cron.list": {
     role: "view",
     on: (asked, args) => (args.ref === "" ? [] : service(asked, args)),
-    show: only(({ name }) => name),
+    show: (asked, jobs) =>
+      jobs
+        .filter(({ name }) => sees(asked, name))
+        .map(job => ({ ...job, note: shownText(asked, job.note) })),
   },
   "cron.run": { role: "operate", on: service },
   "cron.suspend": { role: "operate", on: service },
@@ -307,12 +308,14 @@ export const OPERATION_RULES: { readonly [K in OperationName]: OperationRule<K> 
     on: ofAnyProject,
     check: (asked, args) => {
       const services = servicesAt(asked.view, args.name);
-      if (services.every(({ spec }) => sees(asked, spec.Name ?? ""))) return args;
-      throw noHostName(args.name);
+      const own = services.filter(({ spec }) => sees(asked, spec.Name ?? ""));
+      if (own.length === services.length) return args;
+      if (own.length === 0) throw noHostName(args.name);
+      return { ...args, serviceIds: own.map(({ id }) => id) };
     },
   },
-  "edge.retry": { role: "deploy", on: ofAnyProject, check: checkHost },
-  "edge.import": { role: "deploy", on: ofAnyProject, check: checkHost },
+  "edge.retry": { role: "deploy", on: ofAnyProject, check: checkRetry },
+  "edge.import": { role: "deploy", on: ofAnyProject, check: checkImport },
   "image.list": {
     role: ({ prune }) => (prune ? "admin" : "view"),
     on: (_asked, { prune }) => (prune ? [CLUSTER] : []),

@@ -6,8 +6,10 @@ import {
   isFullPage,
   type SeenRequest,
 } from "../../model/node/edge-requests.ts";
+import { HostRoutes, mostSpecific } from "../../model/service/host-routes.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { noHostName, servicesAt } from "../core/host-names.ts";
 import type { OperationArgs, OperationResult } from "../operations.ts";
@@ -26,7 +28,10 @@ export async function readEdgeRequests(
   const nodes = [...ctx.view.table("nodes").all()].filter(
     ({ status, description }) => status.state === "ready" && description?.edge !== undefined,
   );
-  const question = { kind: "edge-requests", host, afterMs: args.afterMs, count } as const;
+  const { afterMs, serviceIds } = args;
+  // Nodes do not know whose a request is, so they send all.
+  const asked = serviceIds === undefined ? count : EDGE_REQUESTS_MAX;
+  const question = { kind: "edge-requests", host, afterMs, count: asked } as const;
   const answers = await Promise.allSettled(
     nodes.map(({ id }) =>
       readPages(question, next => asker.ask(id, next, ANSWER_TIMEOUT_MS, ctx.signal)),
@@ -38,7 +43,22 @@ export async function readEdgeRequests(
     const hostname = hostnameOf(node);
     return answer.value.map(request => ({ ...request, hostname }));
   });
-  return requests.sort((a, b) => a.atMs - b.atMs).slice(-count || requests.length);
+  const shown =
+    serviceIds === undefined ? requests : requestsTo(ctx.view, host, serviceIds, requests);
+  return shown.sort((a, b) => a.atMs - b.atMs).slice(-count || shown.length);
+}
+
+/** The requests to the paths that these services have now. */
+function requestsTo(
+  view: StateView,
+  host: string,
+  serviceIds: readonly string[],
+  requests: readonly SeenRequest[],
+): SeenRequest[] {
+  const routes = [...new HostRoutes(view).owners()]
+    .filter(([key]) => `${key}/`.startsWith(`${host}/`))
+    .map(([key, { id }]) => ({ path: key.slice(host.length), id }));
+  return requests.filter(({ path }) => serviceIds.includes(mostSpecific(routes, path)?.id ?? ""));
 }
 
 /** Reads a node's requests from the newest page to the oldest. */

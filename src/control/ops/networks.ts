@@ -5,9 +5,10 @@ import { normalizeNetworkSpec, validateNetworkSpec } from "../../model/api/valid
 import { taskName } from "../../model/node/task-context.ts";
 import type { Change } from "../../model/state/change.ts";
 import { withoutPrefix } from "../../model/state/overlay.ts";
-import type { Node, Task } from "../../model/state/rows.ts";
+import { isEncrypted, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { OperationContext } from "../context.ts";
+import { checkEncryptionPorts } from "../core/cluster-ports.ts";
 import { rpcError } from "../core/errors.ts";
 import { findNetwork } from "../core/lookup.ts";
 import { createNetworkChanges } from "../core/network-plan.ts";
@@ -81,9 +82,10 @@ export async function createNetwork(
   const { id } = args;
   const submit = (changes: readonly Change[]): Promise<void> =>
     ctx.submit(changes).catch(inPlainWords);
-  await ctx.exclusive(["networks"], () =>
+  await ctx.exclusive(["networks", "ports"], () =>
     createOnce({ ...ctx, submit }, { table: "networks", id, name: spec.Name }, () => {
       if (spec.Ingress === true) checkOnlyIngress(ctx.view);
+      if (isEncrypted({ spec })) checkEncryptionPorts(ctx.view);
       return createNetworkChanges(ctx.view, clusterOf(ctx.view), { id, spec });
     }),
   );
@@ -122,7 +124,7 @@ export async function removeNetwork(
   args: OperationArgs<"network.remove">,
 ): Promise<OperationResult<"network.remove">> {
   const { id } = findNetwork(ctx.view, args.ref);
-  await ctx.exclusive([`network/${id}`], async () => {
+  await ctx.exclusive([`network/${id}`, "ports"], async () => {
     refuseNetworkInUse(ctx.view, findNetwork(ctx.view, id));
     await ctx.submit([{ op: "delete", table: "networks", id }]);
   });

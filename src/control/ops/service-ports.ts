@@ -6,6 +6,7 @@ import { publishedKey } from "../../model/service/service-port.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { OperationContext } from "../context.ts";
+import { checkNewPorts } from "../core/cluster-ports.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { checkHostNames } from "../core/host-names.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
@@ -40,6 +41,7 @@ export async function changePorts(
       const withPorts = withPortsOf(service.spec, wanted);
       const spec = args.withHostNames ? withHostNamesOf(withPorts, wanted) : withPorts;
       validateServiceSpec(spec, service.spec);
+      checkNewPorts(ctx.view, spec, service.spec);
       return { service, spec };
     });
     const next = new Map(changed.map(({ service, spec }) => [service.id, { ...service, spec }]));

@@ -18,6 +18,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { hopelessStatus } from "../../orchestrator/core/outlook.ts";
 import { readDueTimes } from "../../orchestrator/due-times.ts";
 import type { OperationContext } from "../context.ts";
+import { checkNewPorts } from "../core/cluster-ports.ts";
 import { checkCompanions, withMainService } from "../core/companions.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { serviceTest } from "../core/filters.ts";
@@ -123,6 +124,7 @@ function checkConflicts(
   checkHostAccess(view, spec, present);
   if (!deepEqual(spec.EndpointSpec, present?.EndpointSpec)) checkPorts(view, spec, id);
   checkHostNames(view, { id, spec }, present);
+  checkNewPorts(view, spec, present);
   checkReferences(view, spec);
   checkPayloads(view, spec, present);
   checkFixedAddresses(view, spec, id);

@@ -244,12 +244,13 @@ export class ClusterNode {
     const { identity, commands, probe, engine, engineInfo, requests, ownResources } = this.#deps;
     const { clock, rng, logger } = this.#deps;
     const { nodeId, clusterId } = identity.current();
-    const { dataDir, pluginSocket, apiAddr, dataPathSources } = config;
+    const { dataDir, pluginSocket, apiAddr, httpAddr, dataPathSources } = config;
     const addr = this.state.advertiseAddr;
     const dataPathAddr = dataPathAddrOf(this.state);
     this.#worker = await WorkerSide.open(
       {
-        ...{ dataDir, runDir, pluginSocket, apiAddr },
+        ...{ dataDir, runDir, pluginSocket, apiAddr, httpAddr },
+        listenAddr: this.state.listenAddr,
         ...{ nodeId, clusterId, addr, dataPathAddr, dataPathSources },
       },
       {

@@ -27,6 +27,15 @@ function kindOf({ DiscreteResourceSpec, NamedResourceSpec }: GenericResourceSpec
   return DiscreteResourceSpec?.Kind ?? NamedResourceSpec?.Kind ?? "";
 }
 
+/** Where the daemon listens, as HOST:PORT. */
+export interface OwnAddresses {
+  readonly listenAddr: string;
+  /** The API for people on other machines; empty for none. */
+  readonly apiAddr: string;
+  /** Metrics; empty for none. */
+  readonly httpAddr: string;
+}
+
 /**
  * Adds the daemon's settings to the node's description. Own resources replace those of the same kind
  * that the Engine reports.
@@ -34,7 +43,7 @@ function kindOf({ DiscreteResourceSpec, NamedResourceSpec }: GenericResourceSpec
 export function withSettings(
   agent: AgentPort,
   ownResources: () => readonly GenericResourceSpec[],
-  apiAddr: string,
+  { listenAddr, apiAddr, httpAddr }: OwnAddresses,
 ): AgentPort {
   return {
     describe: async () => {
@@ -43,7 +52,12 @@ export function withSettings(
       const kinds = new Set(own.map(kindOf));
       const others = resources.generic.filter(resource => !kinds.has(kindOf(resource)));
       const all = { ...rest, resources: { ...resources, generic: [...others, ...own] } };
-      return apiAddr === "" ? all : { ...all, apiAddr };
+      return {
+        ...all,
+        listenAddr,
+        ...(apiAddr !== "" && { apiAddr }),
+        ...(httpAddr !== "" && { httpAddr }),
+      };
     },
     applyAssignments: (changes, complete) => agent.applyAssignments(changes, complete),
     programmed: () => agent.programmed(),

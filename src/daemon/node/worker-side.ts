@@ -42,11 +42,11 @@ import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
 import type { RequestLog } from "../disk/request-log.ts";
 import { nodeAnswers } from "./node-answers.ts";
-import { withSettings } from "./own-resources.ts";
+import { type OwnAddresses, withSettings } from "./own-resources.ts";
 
 const MS_PER_S = 1_000;
 
-export interface WorkerSideOptions {
+export interface WorkerSideOptions extends OwnAddresses {
   readonly dataDir: string;
   /** Folder for secrets and configs of running tasks. */
   readonly runDir: string;
@@ -60,8 +60,6 @@ export interface WorkerSideOptions {
   readonly dataPathSources: readonly string[];
   /** Socket of the network plugin; empty without overlay networks. */
   readonly pluginSocket: string;
-  /** HOST:PORT of the API for people on other machines; empty for none. */
-  readonly apiAddr: string;
 }
 
 export interface WorkerSideDeps {
@@ -153,7 +151,7 @@ export class WorkerSide {
     this.#session = new SessionClient(
       { nodeId, addr: options.addr, process: new RngIdSource(rng).newId() },
       {
-        agent: withEdge(withSettings(this.#agent, deps.ownResources, options.apiAddr), this.#edge),
+        agent: withEdge(withSettings(this.#agent, deps.ownResources, options), this.#edge),
         outbox,
         answer: nodeAnswers({
           ...{ clock, engine, executor, dataPath, usage, images: deps.images.store },

@@ -5,7 +5,7 @@ import {
   type NodeTest,
   readConstraints,
 } from "../../model/service/constraint.ts";
-import { isTool } from "../../model/service/foreign-labels.ts";
+import { concernsTool } from "../../model/service/foreign-labels.ts";
 import { HostRoutes } from "../../model/service/host-routes.ts";
 import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -78,7 +78,7 @@ function concernsEdge(event: RowEvent): boolean {
 /** Whether the service has a name, or runs the tool that has priority for some names. */
 function mayConcern(service: Service): boolean {
   const { hostRoutes, traefikRoutes } = readService(service.spec);
-  return hostRoutes.length + traefikRoutes.length > 0 || isTool(service, "traefik");
+  return hostRoutes.length + traefikRoutes.length > 0 || concernsTool(service, "traefik");
 }
 
 function itemsOf(view: StateView, edge: Edge): Map<string, EdgeSettings | Site> {

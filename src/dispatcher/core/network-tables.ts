@@ -33,6 +33,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
@@ -263,6 +264,7 @@ export class NetworkTables {
         serviceId: service.id,
         name,
         aliases,
+        ...stackField(service),
         vip,
         ...(vip6 !== undefined && { vip6 }),
         ports: networkId === ingress ? ports : [],
@@ -277,7 +279,13 @@ function removedItems({ id, spec }: Service): OverlayService[] {
   return networks.map(({ Target: networkId, Aliases }) => ({
     ...{ id: overlayItemId(networkId, id), networkId, serviceId: id },
     ...{ name: "", aliases: [], formerNames: [name, ...Aliases], vip: "", ports: [] },
+    ...stackField({ spec }),
   }));
+}
+
+function stackField({ spec }: Pick<Service, "spec">): Pick<OverlayService, "stack"> {
+  const stack = stackOf(spec.Labels);
+  return stack === "" ? {} : { stack };
 }
 
 function kindOf(item: OverlayService | OverlayEndpoint): "service" | "endpoint" {

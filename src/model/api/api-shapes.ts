@@ -276,10 +276,10 @@ export const UPDATE_ORDER = oneOf("string", ["start-first", "stop-first"]);
 const UPDATE_CONFIG = struct("swarm.UpdateConfig", {
   Parallelism: shown(UINT64),
   Delay: DURATION,
-  FailureAction: FAILURE_ACTION,
+  FailureAction: usually("pause", FAILURE_ACTION),
   Monitor: DURATION,
   MaxFailureRatio: shown(FLOAT32),
-  Order: UPDATE_ORDER,
+  Order: usually("stop-first", UPDATE_ORDER),
 });
 
 export const PORT_PROTOCOL = oneOf("swarm.PortConfigProtocol", ["tcp", "udp", "sctp"]);

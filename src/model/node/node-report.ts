@@ -98,6 +98,8 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...(fields["takesImages"] === true && { takesImages: true }),
     ...(typeof fields["edge"] === "string" && { edge: textOf(fields["edge"]) }),
     ...(typeof fields["apiAddr"] === "string" && { apiAddr: textOf(fields["apiAddr"]) }),
+    ...(typeof fields["listenAddr"] === "string" && { listenAddr: textOf(fields["listenAddr"]) }),
+    ...(typeof fields["httpAddr"] === "string" && { httpAddr: textOf(fields["httpAddr"]) }),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
   };

@@ -11,7 +11,7 @@ export interface Claim {
 export type ClaimKind =
   /** Power over the hosts. */
   | "power"
-  /** A name at which the edge serves the service. */
+  /** A name at which the edge serves the service, with its path if it has one. */
   | "host name"
   /** An image that no registry has. */
   | "image"

@@ -1,6 +1,7 @@
 import { givenName, isClusterImage } from "./options/cluster-image.ts";
 import { HOST_LABEL } from "./options/host-names.ts";
 import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
+import { CANARY_LABEL } from "./options/update-canary.ts";
 import { readService } from "./read-service.ts";
 import type {
   ContainerSpec,
@@ -68,14 +69,17 @@ export function restarted(spec: ServiceSpec): ServiceSpec {
 
 /** `docker stack deploy` notes the image of the stack's file here. */
 const IMAGE_NOTE = "com.docker.stack.image";
+const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL];
 
 /**
  * Takes over what is changed to run a service, but not what it is: the version of its image, the number of
- * its replicas, and restarts.
+ * its replicas, restarts, and the trial of updates.
  */
 export function operatedAs(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
-  const { [IMAGE_NOTE]: _old, ...labels } = spec.Labels ?? {};
-  const note = next.Labels?.[IMAGE_NOTE];
+  const labels = [
+    ...Object.entries(spec.Labels ?? {}).filter(([key]) => !OPERATED_LABELS.includes(key)),
+    ...Object.entries(next.Labels ?? {}).filter(([key]) => OPERATED_LABELS.includes(key)),
+  ];
   const { ForceUpdate = 0, Placement, ContainerSpec } = next.TaskTemplate ?? {};
   const replicas = next.Mode?.Replicated?.Replicas;
   const isReplicated = spec.Mode?.Replicated !== undefined && replicas !== undefined;
@@ -86,7 +90,7 @@ export function operatedAs(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
   });
   return {
     ...(isReplicated ? withReplicas(operated, replicas) : operated),
-    Labels: note === undefined ? labels : { ...labels, [IMAGE_NOTE]: note },
+    Labels: Object.fromEntries(labels),
   };
 }
 

@@ -1,3 +1,4 @@
+import { isSharedNetwork } from "../access/projects.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import { readService } from "./read-service.ts";
@@ -15,17 +16,48 @@ export function understands(view: StateView, labels: ForeignLabels): boolean {
   return [...view.table("cluster").all()].some(row => row.foreignLabels?.includes(labels));
 }
 
-/** Whether the service is the tool itself. */
-export function isTool({ spec, pendingDelete }: Service, labels: ForeignLabels): boolean {
+/** A socket, or a folder that has Docker's or swarmd's. */
+const SOCKET = /\.sock$|^(?:\/var)?\/run(?:\/docker|\/swarmd)?\/?$/;
+
+function runsTool({ spec, pendingDelete }: Service, labels: ForeignLabels): boolean {
   const { replicas, image } = readService(spec);
   return !pendingDelete && replicas !== 0 && TOOLS[labels].test(image);
 }
 
+function mountsSocket({ spec }: Service): boolean {
+  return readService(spec).mounts.some(
+    ({ Type, Source = "" }) => Type === "bind" && SOCKET.test(Source),
+  );
+}
+
+/** Whether a change of the service may change the result of `toolIn`. */
+export function concernsTool(service: Service, labels: ForeignLabels): boolean {
+  return runsTool(service, labels) || mountsSocket(service);
+}
+
 /**
  * The service that runs the tool in this cluster. While it exists, swarmd ignores the labels of that
- * tool.
+ * tool. The image alone does not count, because every project can run it: the tool needs Docker's API.
  */
 export function toolIn(view: StateView, labels: ForeignLabels): Service | null {
-  for (const service of view.table("services").all()) if (isTool(service, labels)) return service;
+  for (const service of view.table("services").all()) {
+    if (!runsTool(service, labels)) continue;
+    if (mountsSocket(service) || reachesSocketProxy(view, service)) return service;
+  }
   return null;
+}
+
+/** Whether the service is on a private network with one that mounts the socket. */
+function reachesSocketProxy(view: StateView, { spec }: Service): boolean {
+  const isPrivate = (id: string): boolean => {
+    const { Name = "", Attachable = false } = view.table("networks").get(id)?.spec ?? {};
+    return !isSharedNetwork({ name: Name, attachable: Attachable });
+  };
+  const own = readService(spec)
+    .networks.map(({ Target }) => Target)
+    .filter(isPrivate);
+  const proxies = view.table("services").unordered().filter(mountsSocket);
+  return proxies.some(proxy =>
+    readService(proxy.spec).networks.some(({ Target }) => own.includes(Target)),
+  );
 }

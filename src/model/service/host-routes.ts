@@ -73,3 +73,12 @@ export function whyNoTraefik(view: StateView): string {
   if (tool !== null) return `left to service ${tool.spec.Name}, which runs Traefik`;
   return understands(view, "traefik") ? "" : "not in use: swarmd update --foreign-labels traefik";
 }
+
+/** The route that gets requests to a path: the one with the longest path above it. */
+export function mostSpecific<Route extends Pick<HostRoute, "path">>(
+  routes: readonly Route[],
+  path: string,
+): Route | undefined {
+  const above = routes.filter(route => `${path}/`.startsWith(`${route.path}/`));
+  return above.sort((a, b) => b.path.length - a.path.length)[0];
+}

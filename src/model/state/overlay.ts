@@ -134,6 +134,8 @@ export interface OverlayService {
   /** Empty if the service is being removed. */
   readonly name: string;
   readonly aliases: readonly string[];
+  /** Absent if it is in no stack. COMPAT(0.2): leaders of release 0.2 never send it. */
+  readonly stack?: string;
   /**
    * Name and aliases of a service that is being removed. They lead to its last tasks, unless another
    * service has taken them. In a field of their own, because older nodes would share them between

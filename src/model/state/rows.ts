@@ -86,6 +86,10 @@ export interface NodeDescription {
   readonly edge?: string;
   /** HOST:PORT of the API for people while this node is a manager. Absent: there is none. */
   readonly apiAddr?: string;
+  /** HOST:PORT where the node listens for other nodes. COMPAT(0.2): absent there, like `httpAddr`. */
+  readonly listenAddr?: string;
+  /** HOST:PORT of its metrics. Absent: there are none. */
+  readonly httpAddr?: string;
   /**
    * Sites that do not work on this node, by host name, with a path for the fault "port". Absent: none.
    */

@@ -87,6 +87,12 @@ export function parseHostIp(text: string): bigint | null {
   return match?.[1] === undefined ? null : parseIp(match[1]);
 }
 
+/** The port in "host:port" or "[host]:port". Null if there is none. */
+export function portOf(text: string): number | null {
+  const port = /:([0-9]+)$/.exec(text)?.[1];
+  return port === undefined ? null : Number(port);
+}
+
 /** A container has one address of each family on a network. */
 export type IpFamily = "ipv4" | "ipv6";
 

@@ -1,5 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { isTool } from "../../model/service/foreign-labels.ts";
+import { concernsTool } from "../../model/service/foreign-labels.ts";
 import type { Schedule } from "../../model/service/options/schedule.ts";
 import { type ReadDueTimes, scheduleIn } from "../../model/service/schedule.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
@@ -104,8 +104,9 @@ function keysOf({ table, id, before, after }: RowEvent, view: StateView): Iterab
     return deepEqual(before?.foreignLabels, after?.foreignLabels) ? [] : servicesIn(view);
   }
   if (table !== "services") return [];
-  const tool = (row: Service | null): boolean => row !== null && isTool(row, "cronjob");
-  return tool(before) === tool(after) ? [id] : servicesIn(view);
+  const isTool = [before, after].some(row => row !== null && concernsTool(row, "cronjob"));
+  const isSame = before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete;
+  return isTool && !isSame ? servicesIn(view) : [id];
 }
 
 function servicesIn(view: StateView): readonly string[] {

@@ -2,6 +2,7 @@ import {
   addressesOf,
   type OverlayEndpoint,
   type OverlayService,
+  overlayItemId,
 } from "../../model/state/overlay.ts";
 import { type Answer, type AnswerRecord, RCODE, reverseAddress, TYPE } from "./dns-message.ts";
 import { RowIndex } from "./row-index.ts";
@@ -11,10 +12,21 @@ import type { NetworkTable } from "./table.ts";
 const TTL_S = 1;
 const TASKS_PREFIX = "tasks.";
 
+/** What a name can mean. The earliest kind wins, in one network and among several. */
+const KINDS = ["own name", "own alias", "name", "alias", "removed", "hostname"] as const;
+
+interface Found {
+  readonly kind: (typeof KINDS)[number];
+  readonly addrs: readonly string[];
+}
+
 /**
  * The names of one network. A service name and its aliases lead to the virtual address, or without
  * one to the tasks. There are also `tasks.<service>`, containers, and host names of tasks. Each
  * name is also valid with the network's name appended.
+ *
+ * Stacks that share a network often have the same short names, so services of the asker's own stack
+ * come first.
  *
  * The tasks of a service are those that take connections. If none does, they are those that shut
  * down: the members of a clustered program tell each other that they leave.
@@ -23,8 +35,8 @@ export class NetworkNames {
   readonly #table: NetworkTable;
   readonly #services = new RowIndex(serviceKeys);
   readonly #endpoints = new RowIndex(endpointKeys);
-  /** The names that were asked for since the last change, with their addresses. */
-  readonly #asked = new Map<string, readonly string[]>();
+  /** The answers since the last change, by name and stack. */
+  readonly #asked = new Map<string, Found>();
 
   constructor(table: NetworkTable) {
     this.#table = table;
@@ -39,20 +51,30 @@ export class NetworkNames {
   }
 
   /**
-   * Expects lower case. Undefined if the name does not exist. Empty if it has no address at the
-   * moment.
+   * Expects lower case. Undefined if the name does not exist. Without addresses if it has none at the
+   * moment. `stack` is that of the asker.
    */
-  addressesOf(name: string): readonly string[] | undefined {
-    const known = this.#asked.get(name);
+  lookUp(name: string, stack: string): Found | undefined {
+    const key = `${stack}/${name}`;
+    const known = this.#asked.get(key);
     if (known !== undefined) return known;
     const suffix = `.${this.#table.network.name.toLowerCase()}`;
-    const plain = name.endsWith(suffix) ? name.slice(0, -suffix.length) : "";
-    const found = this.#find(name) ?? (plain === "" ? undefined : this.#find(plain));
-    if (found === undefined) return undefined;
+    const names = name.endsWith(suffix) ? [name, name.slice(0, -suffix.length)] : [name];
+    const all = names.flatMap(one => this.#meanings(one, stack));
+    const kind = best(all)?.kind;
+    if (kind === undefined) return undefined;
     // Services with the same alias share its answers, and tasks a host name.
-    const addrs = [...new Set(found)];
-    this.#asked.set(name, addrs);
-    return addrs;
+    const addrs = all.filter(one => one.kind === kind).flatMap(one => one.addrs);
+    const found = { kind, addrs: [...new Set(addrs)] };
+    this.#asked.set(key, found);
+    return found;
+  }
+
+  /** The stack of the task with this address; empty if it is unknown. */
+  stackAt(addr: string): string {
+    const serviceId = this.#endpoints.get(KEY.address + addr).at(-1)?.serviceId ?? "";
+    const service = this.#table.services.get(overlayItemId(this.#table.network.id, serviceId));
+    return service === undefined ? "" : stackOf(service);
   }
 
   nameOf(addr: string): string | undefined {
@@ -62,39 +84,47 @@ export class NetworkNames {
     return owner === undefined ? undefined : `${owner.name}.${this.#table.network.name}`;
   }
 
-  /** A service and a container win over a removed service, and all of them over a host name. */
-  #find(name: string): readonly string[] | undefined {
-    const found = [...this.#current(name), ...this.#former(name)];
-    return found.length > 0 ? found.flat() : this.#byHostname(name);
+  #meanings(name: string, stack: string): readonly Found[] {
+    const containers = this.#endpoints.get(KEY.name + name);
+    return [
+      ...containers.map((one): Found => ({ kind: "name", addrs: addressesOf(one) })),
+      ...this.#servicesNamed(name, stack, service => {
+        const vips = vipsOf(service);
+        return vips.length > 0 ? vips : this.#tasksOf(service);
+      }),
+      ...this.#servicesNamed(serviceIn(name), stack, service => this.#tasksOf(service)),
+      ...this.#removed(name),
+      ...this.#byHostname(name),
+    ];
   }
 
-  /** The addresses of each container and service with this name. */
-  #current(name: string): (readonly string[])[] {
-    const containers = this.#endpoints.get(KEY.name + name).map(addressesOf);
-    const services = this.#services.get(KEY.name + name).map(service => {
-      const vips = vipsOf(service);
-      return vips.length > 0 ? vips : this.#tasksOf(service);
+  #servicesNamed(
+    name: string,
+    stack: string,
+    addrsOf: (service: OverlayService) => readonly string[],
+  ): readonly Found[] {
+    return this.#services.get(KEY.name + name).map(service => {
+      const as = service.name.toLowerCase() === name ? "name" : "alias";
+      const kind = stack !== "" && stackOf(service) === stack ? (`own ${as}` as const) : as;
+      return { kind, addrs: addrsOf(service) };
     });
-    const tasks = this.#services.get(KEY.name + serviceIn(name)).map(one => this.#tasksOf(one));
-    return [...containers, ...services, ...tasks];
   }
 
-  /** The names of removed services, as long as they have tasks and nobody else has the name. */
-  #former(name: string): (readonly string[])[] {
-    const asked = [name, serviceIn(name)].filter(one => one !== "");
-    return asked.flatMap(one => {
-      const removed = this.#services.get(KEY.formerName + one);
-      if (removed.length === 0 || this.#current(one).length > 0) return [];
-      return removed.map(service => this.#tasksOf(service)).filter(addrs => addrs.length > 0);
-    });
+  /** The names of removed services, as long as they have tasks. */
+  #removed(name: string): readonly Found[] {
+    const services = [name, serviceIn(name)].flatMap(one =>
+      this.#services.get(KEY.formerName + one),
+    );
+    const addrs = services.flatMap(service => this.#tasksOf(service));
+    return addrs.length === 0 ? [] : [{ kind: "removed", addrs }];
   }
 
-  #byHostname(name: string): readonly string[] | undefined {
+  #byHostname(name: string): readonly Found[] {
     const all = this.#endpoints.get(KEY.hostname + name);
-    if (all.length === 0) return undefined;
+    if (all.length === 0) return [];
     // The successor of a task can have the same host name.
     const staying = all.filter(({ ending }) => ending !== true);
-    return (staying.length > 0 ? staying : all).flatMap(addressesOf);
+    return [{ kind: "hostname", addrs: (staying.length > 0 ? staying : all).flatMap(addressesOf) }];
   }
 
   #tasksOf({ serviceId }: OverlayService): readonly string[] {
@@ -150,21 +180,29 @@ function serviceIn(name: string): string {
   return name.startsWith(TASKS_PREFIX) ? name.slice(TASKS_PREFIX.length) : "";
 }
 
+/** A service outside a stack counts to the one that its name begins with, like `shop_db`. */
+function stackOf({ stack, name }: OverlayService): string {
+  return stack ?? name.split("_", 1)[0] ?? "";
+}
+
+/** The first of those with the earliest kind. */
+function best(all: readonly Found[]): Found | undefined {
+  return all.toSorted((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind))[0];
+}
+
 /**
- * Looks the name up in the networks of the container that asks, in their order. Null if no network
- * knows it.
+ * Looks the name up in the networks of the container that asks. If several know it equally well, the
+ * first one answers. Null if none knows it.
  */
 export function resolve(
   networks: readonly NetworkNames[],
   query: { readonly name: string; readonly type: number },
+  stack = "",
 ): Answer | null {
   if (query.type === TYPE.ptr) return resolveReverse(networks, query.name);
-  for (const names of networks) {
-    const addrs = names.addressesOf(query.name);
-    if (addrs === undefined) continue;
-    return { rcode: RCODE.ok, ttlS: TTL_S, records: addressRecords(addrs, query.type) };
-  }
-  return null;
+  const found = best(networks.flatMap(names => names.lookUp(query.name, stack) ?? []));
+  if (found === undefined) return null;
+  return { rcode: RCODE.ok, ttlS: TTL_S, records: addressRecords(found.addrs, query.type) };
 }
 
 function addressRecords(addrs: readonly string[], type: number): AnswerRecord[] {

@@ -65,11 +65,14 @@ export class Naming {
         : all.filter(one => one.sandbox === own.sandbox && one.id !== own.id);
     const ids = [networkId, ...others.map(one => one.networkId)];
     const networks = ids.flatMap(id => this.#namesOf(id) ?? []);
+    const places = [{ networkId, addr }, ...others];
+    const stacks = places.map(one => this.#namesOf(one.networkId)?.stackAt(one.addr) ?? "");
+    const stack = stacks.find(one => one !== "");
     const outside = ids.some(id => table.network(id)?.network.internal === false);
     const key = placeKey(networkId, addr);
     const servers = state.nameservers.get(key) ?? [HOST_SERVERS];
     return {
-      answer: query => resolve(networks, query),
+      answer: query => resolve(networks, query, stack),
       sandbox: state.leases.has(key) ? "" : (own?.sandbox ?? ""),
       nameservers: outside ? servers : [],
     };

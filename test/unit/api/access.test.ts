@@ -80,7 +80,11 @@ t.test("the networks of the Engine are not for people", async t => {
     return `${status} ${text}`;
   };
   const list = JSON.parse((await port.ask("deploy", { method: "GET", path: "/networks" })).text);
-  t.same(list.map((one: { Name: string }) => one.Name).sort(), ["shop_free", "shop_net"]);
+  t.same(list.map((one: { Name: string }) => one.Name).sort(), [
+    "ingress",
+    "shop_free",
+    "shop_net",
+  ]);
   t.match(await ask("GET", "/networks/bridge"), /^404/);
   t.match(await ask("DELETE", "/networks/bridge"), /^404/);
   const create = await ask("POST", "/networks/create", { Name: "shop_x", Driver: "bridge" });

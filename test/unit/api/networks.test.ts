@@ -5,7 +5,7 @@ import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
 t.test("the Engine's copy of a cluster network is shown as that network", async t => {
-  const { ask, engine, lifecycle } = await managerRig(t);
+  const { ask, engine, lifecycle } = await managerRig(t, { hasIngress: false });
   const json = { Name: "back", Driver: "overlay", Attachable: true };
   const { Id } = (await ask("POST", "/networks/create", { json })).body as { Id: string };
   const engineId = "e".repeat(64);
@@ -112,7 +112,7 @@ t.test("a container starts again although its network has left the Engine", asyn
 });
 
 t.test("a removed network is not shown while the Engine still has it", async t => {
-  const { ask, engine } = await managerRig(t);
+  const { ask, engine } = await managerRig(t, { hasIngress: false });
   const removed = { Name: "gone", Id: "e".repeat(64), Labels: { "swarmd.network.id": "gone-id" } };
   engine.json("GET /networks", [removed]);
   engine.json("GET /networks/gone", removed);
@@ -240,7 +240,7 @@ t.test("a task shows its networks as Docker's types have them", async t => {
 });
 
 t.test("clients that know networks without IPv4 see that the cluster's have it", async t => {
-  const { ask, engine } = await managerRig(t);
+  const { ask, engine } = await managerRig(t, { hasIngress: false });
   engine.on("GET /_ping", (_request, response) => {
     response.writeHead(200, { "Api-Version": "1.47" }).end("OK");
   });

@@ -235,7 +235,7 @@ t.test("a client that offers HTTP/2 gets an answer by HTTP/1.1", async t => {
 });
 
 t.test("requests about the cluster work without an Engine", async t => {
-  const rig = controlRig();
+  const rig = controlRig({ hasIngress: false });
   const api = await apiRig(rig, "/nonexistent/docker.sock");
   t.teardown(() => api.close());
   const down =

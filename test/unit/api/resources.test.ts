@@ -233,7 +233,7 @@ t.test("secrets and configs can be created, read, updated and removed", async t 
 });
 
 t.test("the list of networks contains those of the cluster and of the Engine", async t => {
-  const { ask, engine, lifecycle } = await managerRig(t);
+  const { ask, engine, lifecycle } = await managerRig(t, { hasIngress: false });
   const json = { Name: "back", Driver: "overlay", Labels: { a: "b" }, CheckDuplicate: true };
   const created = await ask("POST", "/networks/create", { json });
   t.match(created.body, { Warning: "" });

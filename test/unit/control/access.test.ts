@@ -1,11 +1,16 @@
 import t from "tap";
 import type { OperationArgs, OperationName } from "../../../src/control/operations.ts";
 import type { Right } from "../../../src/model/access/person.ts";
+import { serviceSpecDto } from "../../../src/model/api/spec-json.ts";
+import type { NodeQuestion } from "../../../src/model/node/node-question.ts";
+import { withNetworks } from "../../../src/model/service/edit-spec.ts";
+import { toolIn } from "../../../src/model/service/foreign-labels.ts";
 import type { Mount, ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { fillProjects } from "../../support/access-samples.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { aStatus, aTask } from "../../support/rows.ts";
+import { DESCRIPTION } from "../../support/sim-node.ts";
 
 /** What people may do to the cluster's objects. */
 
@@ -144,7 +149,10 @@ t.test("services with power over their hosts belong to admins", async t => {
   t.match(await refused(update(colleague, "shop_agent", changed)), power);
   t.match(await ask(colleague, "service.remove", { ref: "shop_agent" }), power);
   const look = { ref: "shop_agent.1" };
-  t.match(await ask(colleague, "task.container", { ...look, role: "deploy" }), /^403 container/);
+  t.match(
+    await ask(colleague, "task.container", { ...look, role: "deploy" }),
+    /^403 container .* \(mount of \/srv\):/,
+  );
   const found = await colleague.client.call("task.container", look, never);
   t.match(found, { containerId: "c0ffee", hidesValues: true });
   const companion = aSpec("shop_spy", { Labels: { "swarmd.with": "shop_agent" } });
@@ -172,6 +180,7 @@ t.test("a rollback brings back nothing that the person could not set", async t =
 t.test("a service cannot name what belongs to another project", async t => {
   const rig = controlRig();
   const colleague = as(rig, "deploy shop");
+  as(rig, "deploy blog");
   const networks = new Map<string, string>();
   for (const [Name, Attachable] of [
     ["blog_default", true],
@@ -199,14 +208,28 @@ t.test("a service cannot name what belongs to another project", async t => {
     [on("shop_a", "missing"), /network missing not found/],
     [on("shop_a", "edge", ["blog_web"]), /alias blog_web on network edge is outside/],
     [on("shop_a", "edge", ["tasks.BLOG_web.edge"]), /alias tasks.BLOG_web.edge on network/],
+    [on("shop_a", "edge", ["blog_later"]), /alias blog_later on network edge is outside/],
+    [on("shop_a", "edge", ["blog.example.com"]), /alias blog.example.com on network edge/],
+    [
+      aSpec("shop_a", {
+        TaskTemplate: {
+          ContainerSpec: { Image: "app:1", Hostname: "blog.example.com" },
+          Networks: [{ Target: "edge" }],
+        },
+      }),
+      /hostname blog.example.com on network edge is outside/,
+    ],
   ];
   for (const [spec, text] of refusals) t.match(await refused(create(colleague, spec)), text);
-  t.equal(await refused(create(colleague, on("shop_a", "edge", ["a"]))), "done");
+  t.equal(
+    await refused(create(colleague, on("shop_a", "edge", ["a", "blog", "shop.example.com"]))),
+    "done",
+  );
   t.equal(await refused(create(colleague, on("shop_b", "shop_default", ["blog_web"]))), "done");
   t.match(await ask(colleague, "network.remove", { ref: "edge" }), /^403 .* needs the role deploy/);
   t.match(await ask(colleague, "network.remove", { ref: "backend" }), /^404/);
   const list = await colleague.client.call("network.list", {}, never);
-  t.same(list.map(({ network }) => network.spec.Name).sort(), ["edge", "shop_default"]);
+  t.same(list.map(({ network }) => network.spec.Name).sort(), ["edge", "ingress", "shop_default"]);
   const edge = await colleague.client.call("network.get", { ref: "edge" }, never);
   t.same(edge.services, []);
 });
@@ -223,7 +246,10 @@ t.test("the files of a service with power are not mounted elsewhere", async t =>
   const colleague = as(rig, "deploy shop");
   for (const name of ["shop_plugins", "shop_state-1", "shop_{{.Node.ID}}"]) {
     const spec = withMount("shop_spy", name, "volume");
-    t.match(await refused(create(colleague, spec)), /^403 volume shop_/);
+    t.match(
+      await refused(create(colleague, spec)),
+      /^403 volume shop_.* is mounted by a service with power/,
+    );
   }
   t.equal(await refused(create(colleague, withMount("shop_db", "shop_data", "volume"))), "done");
 });
@@ -244,6 +270,143 @@ t.test("a project has the host names with its name as one part", async t => {
   const TaskTemplate = { ContainerSpec: { Image: "app:1", Env: ["A=1"] } };
   const kept = { ...withHost("shop_a", "www.example.com"), TaskTemplate };
   t.equal(await refused(update(colleague, "shop_a", kept)), "done", "what an admin set stays");
+});
+
+t.test("a name that suits two projects stays with the one that has it", async t => {
+  const rig = controlRig();
+  await rig.client.call("edge.on", {}, never);
+  const withHost = (name: string, host: string): ServiceSpec =>
+    aSpec(name, { Labels: { "swarmd.host": host } });
+  const [shop, api] = [as(rig, "deploy shop"), as(rig, "deploy api")];
+  const imports = (one: ControlRig, name: string): Promise<string> =>
+    ask(one, "edge.import", { name, certificatePem: "", keyPem: "" });
+  const [inUse, allowed] = [/^403 host name .* also belongs to another project/, /^400 /];
+  t.match(await imports(api, "api.shop.example.com"), inUse, "before anybody has it");
+  await create(shop, withHost("shop_web", "api.shop.example.com"));
+  t.match(await refused(create(api, withHost("api_a", "api.shop.example.com/v1"))), inUse);
+  t.match(await imports(api, "API.shop.example.com."), inUse);
+  t.match(await ask(api, "edge.retry", { name: "api.shop.example.com" }), inUse);
+  t.match(await imports(shop, "api.shop.example.com"), allowed);
+  t.match(await imports(shop, "*.shop.example.com"), allowed);
+  await create(api, withHost("api_b", "www.api.example.com"));
+  t.match(await imports(as(rig, "deploy example"), "*.api.example.com"), inUse);
+
+  await create(rig, withHost("api_site", "example.com"));
+  await create(rig, withHost("shop_cart", "example.com/shop"));
+  const adds = (path: string): Promise<string> =>
+    refused(
+      update(shop, "shop_cart", withHost("shop_cart", `example.com/shop,example.com${path}`)),
+    );
+  t.match(await adds("/cgi-bin"), /^403 host name example.com\/cgi-bin is outside/);
+  t.match(await adds("/shopping"), /^403/);
+  t.equal(await adds("/shop/admin"), "done", "an admin gave the name with a path");
+  t.match(
+    await ask(shop, "edge.retry", { name: "example.com" }),
+    /^404 .*no certificate was ordered/,
+  );
+  t.match(await imports(shop, "example.com"), /^403/);
+});
+
+t.test("projects that share a name read the log of their own paths", async t => {
+  const requests = ["/", "/shop", "/shop/cart", "/shopping", "/news"].map((path, atMs) => ({
+    path,
+    atMs,
+  }));
+  const asker = {
+    ask: async (_node: string, question: NodeQuestion) => ({
+      requests: requests.slice("count" in question ? -question.count : 0),
+    }),
+    progress: () => null,
+    expected: () => null,
+  };
+  const rig = controlRig({ asker });
+  const description = { ...DESCRIPTION, edge: "" };
+  rig.store.put({ op: "patch", table: "nodes", id: SELF_ID, fields: { description } });
+  await rig.client.call("edge.on", {}, never);
+  await create(rig, aSpec("blog_web", { Labels: { "swarmd.host": "example.com" } }));
+  await create(rig, aSpec("shop_web", { Labels: { "swarmd.host": "example.com/shop" } }));
+  const paths = async (one: ControlRig, count: number): Promise<readonly string[]> => {
+    const args = { name: "example.com", afterMs: 0, count };
+    return (await one.client.call("edge.requests", args, never)).map(({ path }) => path);
+  };
+  t.same(await paths(as(rig, "view shop"), 2), ["/shop", "/shop/cart"]);
+  t.same(await paths(as(rig, "view blog"), 9), ["/", "/shopping", "/news"]);
+  t.equal((await paths(rig, 9)).length, requests.length);
+});
+
+t.test("people inspect a shared network, and see their own tasks on it", async t => {
+  const asker = { ask: async () => ({}), progress: () => null, expected: () => null };
+  const rig = controlRig({ asker });
+  const spec = { Name: "edge", Driver: "overlay", Attachable: true };
+  const { id: networkId } = await rig.client.call("network.create", { id: anId(), spec }, never);
+  for (const serviceName of ["shop_web", "blog_web"]) {
+    const serviceId = await create(rig, aSpec(serviceName));
+    const networks = [{ networkId, addresses: ["10.0.0.5/24"], aliases: [] }];
+    const fields = {
+      serviceId,
+      serviceName,
+      nodeId: SELF_ID,
+      networks,
+      status: aStatus("running"),
+    };
+    rig.store.put({ op: "create", table: "tasks", row: aTask({ id: serviceName, ...fields }) });
+  }
+  const status = await as(rig, "view shop").client.call("network.status", { ref: "edge" }, never);
+  t.match(status, {
+    services: [{ name: "shop_web" }],
+    nodes: [{ endpoints: [{ taskId: "shop_web" }] }],
+  });
+  t.notMatch(JSON.stringify(status), /blog/);
+});
+
+t.test("a tool's image takes nothing over without Docker's socket", async t => {
+  const rig = controlRig();
+  for (const [Name, Attachable] of [
+    ["edge", true],
+    ["sockets", false],
+  ] as const) {
+    await rig.client.call(
+      "network.create",
+      { id: anId(), spec: { Name, Driver: "overlay", Attachable } },
+      never,
+    );
+  }
+  const on = (spec: ServiceSpec, ...names: readonly string[]): ServiceSpec =>
+    withNetworks(
+      spec,
+      names.map(Target => ({ Target })),
+    );
+  const running = (name: string, Image: string): ServiceSpec =>
+    aSpec(name, { TaskTemplate: { ContainerSpec: { Image } } });
+  const tool = (): string | undefined => toolIn(rig.store.view, "cronjob")?.spec.Name;
+  await create(rig, on(withMount("proxy", "/var/run/docker.sock"), "edge", "sockets"));
+  await create(as(rig, "deploy shop"), on(running("shop_cron", "swarm-cronjob:1"), "edge"));
+  t.equal(tool(), undefined);
+  await create(rig, on(running("ops_cron", "swarm-cronjob:1"), "sockets"));
+  t.equal(tool(), "ops_cron", "a proxy of the socket on a private network counts");
+  const Labels = { "swarm.cronjob.enable": "true", "swarm.cronjob.schedule": "* * * * *" };
+  await create(rig, aSpec("blog_job", { Labels }));
+  const jobs = await as(rig, "view blog").client.call("cron.list", { ref: "" }, never);
+  t.match(jobs, [{ note: /left to service \(hidden\)/ }]);
+});
+
+t.test("operate can send back what it reads, and set the trial of updates", async t => {
+  const rig = controlRig();
+  const spec = aSpec("shop_web", {
+    UpdateConfig: { Order: "start-first" },
+    RollbackConfig: { Parallelism: 2 },
+  });
+  await create(rig, spec);
+  const ci = as(rig, "operate shop");
+  const shown: ServiceSpec = serviceSpecDto(await service(ci, "shop_web"));
+  const Labels = { "swarmd.update.canary": "10m" };
+  t.equal(await refused(update(ci, "shop_web", { ...shown, Labels })), "done");
+  t.equal(await refused(update(ci, "shop_web", spec)), "done", "the stack's file again");
+  const UpdateConfig = { Order: "start-first", FailureAction: "continue" } as const;
+  t.match(
+    await refused(update(ci, "shop_web", { ...spec, UpdateConfig })),
+    /needs the role deploy/,
+  );
 });
 
 t.test("errors do not name the services of others", async t => {

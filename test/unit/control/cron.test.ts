@@ -194,7 +194,8 @@ t.test("labels of swarm-cronjob work if the cluster allows them", async t => {
   const later = await create(rig, idle("new", TOOL));
   t.match(serviceOf(rig, later)?.schedule, { suspended: false });
   t.match(await cronJob(rig, "new"), { expression: "0 3 * * *", timezone: "Asia/Tokyo" });
-  const tool = { TaskTemplate: { ContainerSpec: { Image: "docker.io/crazymax/swarm-cronjob:1" } } };
+  const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
+  const tool = { TaskTemplate: { ContainerSpec: { Image: "crazymax/swarm-cronjob:1", Mounts } } };
   await create(rig, aSpec("tool", tool));
   t.match(await understand("cronjob"), { note: /left to service tool/ });
   t.match(await cronJob(rig, "new"), { nextMs: null });

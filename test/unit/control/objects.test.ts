@@ -312,7 +312,7 @@ t.test("secrets and configs can be created, updated and removed", async t => {
 });
 
 t.test("a cluster has one ingress network, and network names are unique", async t => {
-  const rig = controlRig();
+  const rig = controlRig({ hasIngress: false });
   const make = (spec: object) => refusal(rig, "network.create", { id: anId(), spec });
   t.equal(await make({ Name: "ingress", Driver: "overlay", Ingress: true }), "done");
   t.equal(await make({ Name: "n1", Driver: "overlay" }), "done");
@@ -332,7 +332,7 @@ t.test("a cluster has one ingress network, and network names are unique", async 
 });
 
 t.test("each network gets its own subnet and id", async t => {
-  const rig = controlRig();
+  const rig = controlRig({ hasIngress: false });
   const make = async (spec: object) => {
     const { id } = await rig.client.call("network.create", { id: anId(), spec }, never);
     const { network } = await rig.client.call("network.get", { ref: id }, never);
@@ -368,7 +368,7 @@ t.test("each network gets its own subnet and id", async t => {
 });
 
 t.test("a VXLAN id is used again only after all others", async t => {
-  const rig = controlRig();
+  const rig = controlRig({ hasIngress: false });
   const given = new Set<number>();
   for (let i = 0; i < 20; i++) {
     const spec = { Name: "again", Ingress: i % 3 === 0 };

@@ -129,7 +129,8 @@ t.test("labels of Traefik give names when the cluster understands them", async t
   t.equal(twin?.problem, "not served: the name belongs to service shop");
   const own = aSpec("own", { Labels: { "swarmd.host": HOST } });
   t.match(await refused(create(rig, own)), /belongs to service shop/);
-  const TaskTemplate = { ContainerSpec: { Image: "traefik:3" } };
+  const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
+  const TaskTemplate = { ContainerSpec: { Image: "traefik:3", Mounts } };
   await create(rig, aSpec("proxy", { TaskTemplate }));
   t.same(await shown(), ["left to service proxy, which runs Traefik"]);
 });

@@ -130,7 +130,11 @@ t.test("the resources of the setting join those of the Engine", async t => {
   const fan = { DiscreteResourceSpec: { Kind: "fan", Value: 1 } };
   const old = { DiscreteResourceSpec: { Kind: "disk", Value: 9 } };
   const agent = { describe: async () => described([fan, old]) } as AgentPort;
-  t.same(await withSettings(agent, () => [disk], "").describe(), described([fan, disk]));
+  const addresses = { listenAddr: "0.0.0.0:2377", apiAddr: "", httpAddr: "" };
+  t.same(await withSettings(agent, () => [disk], addresses).describe(), {
+    ...described([fan, disk]),
+    listenAddr: addresses.listenAddr,
+  });
 });
 
 const INTERFACES = {

@@ -548,10 +548,59 @@ t.test("names of a network", async t => {
   t.equal(ask("elsewhere"), null);
   table.apply([service("net", "s1", "")], false);
   t.same(
-    new NetworkNames(rows).addressesOf("web"),
+    new NetworkNames(rows).lookUp("web", "")?.addrs,
     ["10.0.1.5"],
     "a service without a virtual address leads to its tasks",
   );
+});
+
+t.test("a name means the asker's own stack first, then a service, then an alias", async t => {
+  const named = (
+    networkId: string,
+    name: string,
+    vip: string,
+    aliases: readonly string[],
+    stack?: string,
+  ): OverlayChange => {
+    const ids = { id: `${networkId}/${name}`, networkId, serviceId: name };
+    const item = { ...ids, name, aliases, vip, ports: [], ...(stack !== undefined && { stack }) };
+    return { action: "update", kind: "service", item };
+  };
+  const table = new OverlayTable();
+  table.apply(
+    [
+      network("edge"),
+      network("own"),
+      named("edge", "my_blog_db", "10.0.1.2", ["db", "api", "cache"], "my_blog"),
+      named("edge", "api", "10.0.1.3", []),
+      named("edge", "db", "10.0.1.4", []),
+      named("edge", "my_shop_web", "10.0.1.5", ["web"], "my_shop"),
+      named("edge", "wiki_web", "10.0.1.6", ["web"]),
+      endpoint("edge", "t1", { serviceId: "my_shop_web", addr: "10.0.1.9", hostname: "mail" }),
+      endpoint("edge", "t2", { serviceId: "wiki_web", addr: "10.0.1.10" }),
+      named("own", "my_shop_db", "10.0.2.2", ["db"], "my_shop"),
+      named("own", "mail", "10.0.2.3", []),
+      endpoint("own", "t3", { serviceId: "my_shop_db", addr: "10.0.2.9" }),
+    ],
+    true,
+  );
+  const networks = ["edge", "own"]
+    .flatMap(id => table.network(id) ?? [])
+    .map(rows => new NetworkNames(rows));
+  const ask = (from: string, name: string): readonly string[] | undefined =>
+    resolve(networks, { name, type: TYPE.a }, networks[0]?.stackAt(from))?.records.map(record =>
+      "addr" in record ? record.addr : "",
+    );
+  const [shop, wiki, plain] = ["10.0.1.9", "10.0.1.10", "10.0.1.99"];
+  t.same(ask(shop, "db"), ["10.0.2.2"]);
+  t.same(ask(shop, "tasks.db"), ["10.0.2.9"]);
+  t.same(ask(shop, "db.edge"), ["10.0.1.4"], "the name of a network chooses that one");
+  t.same(ask(shop, "web"), ["10.0.1.5"], "also within one network");
+  t.same(ask(wiki, "web"), ["10.0.1.6"], "a name such as wiki_web stands for a stack");
+  t.same(ask(plain, "web")?.toSorted(), ["10.0.1.5", "10.0.1.6"], "others get all with the alias");
+  t.same(ask(shop, "api"), ["10.0.1.3"], "a service wins over an alias");
+  t.same(ask(shop, "mail"), ["10.0.2.3"], "and over a host name in an earlier network");
+  t.same(ask(shop, "cache"), ["10.0.1.2"]);
 });
 
 t.test("names of tasks that shut down", async t => {
@@ -570,7 +619,7 @@ t.test("names of tasks that shut down", async t => {
   );
   const ask = (name: string): readonly string[] | undefined => {
     const rows = table.network("net");
-    return rows === undefined ? undefined : new NetworkNames(rows).addressesOf(name);
+    return rows === undefined ? undefined : new NetworkNames(rows).lookUp(name, "")?.addrs;
   };
   t.same(ask("tasks.web"), ["10.0.1.5"], "`tasks.` lists only tasks that take connections");
   t.same(ask("web-2"), ["10.0.1.7"], "the host name leads to the newest task of the slot");
@@ -626,7 +675,11 @@ t.test("names follow each change as if all of them were made anew", async t => {
         kept.update();
         const made = new NetworkNames(rows);
         for (const asked of [...names, "web.net", "elsewhere"]) {
-          t.same(kept.addressesOf(asked)?.toSorted(), made.addressesOf(asked)?.toSorted(), asked);
+          t.same(
+            kept.lookUp(asked, "")?.addrs?.toSorted(),
+            made.lookUp(asked, "")?.addrs?.toSorted(),
+            asked,
+          );
         }
         t.equal(kept.nameOf("10.0.1.2"), made.nameOf("10.0.1.2"));
         t.equal(kept.nameOf("10.0.1.5"), made.nameOf("10.0.1.5"));

@@ -78,13 +78,13 @@ export function hostRoutesOf(labels: Labels): readonly HostRoute[] {
 /** The host names at which the edge serves the service. */
 export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
   ...NOTHING_ELSE,
-  claims: routes => routes.map(({ host }) => ({ kind: "host name", name: host })),
+  claims: routes => routes.map(route => ({ kind: "host name", name: routeKey(route) })),
   labels: [
     {
       key: HOST_LABEL,
       allowed:
-        "host names with commas between them, each as NAME, NAME:PORT or NAME:PORT/PATH, where PORT is " +
-        "the containers' port (default 80)",
+        `up to ${ROUTES_MAX} host names with commas between them, each as NAME, NAME:PORT or ` +
+        "NAME:PORT/PATH, where PORT is the containers' port (default 80)",
       effect:
         "The service answers at https://NAME on the cluster's hosts, with a certificate. " +
         "`swarmd edge on` must have run.",

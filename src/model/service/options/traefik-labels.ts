@@ -141,7 +141,7 @@ export const TRAEFIK_LABELS: ServiceOption<readonly TraefikRoute[]> = {
   claims: routes =>
     routes
       .filter(({ refusal }) => refusal === "")
-      .map(({ host }) => ({ kind: "host name", name: host })),
+      .map(route => ({ kind: "host name", name: routeKey(route) })),
   labels: [],
   read,
 };

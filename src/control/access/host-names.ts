@@ -1,0 +1,92 @@
+import type { Person, Role } from "../../model/access/person.ts";
+import { isAtLeast, roleOn } from "../../model/access/projects.ts";
+import { mostSpecific } from "../../model/service/host-routes.ts";
+import { type HostRoute, hostName, routeKey } from "../../model/service/options/host-names.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { visibleServices } from "../core/lookup.ts";
+import type { Asked } from "./powers.ts";
+import { hostInUse, hostOutside } from "./refusals.ts";
+
+/**
+ * Who may use a host name. A name such as `api.shop.example.com` suits two projects, so it stays with
+ * those whose services have it.
+ */
+
+interface UsedRoute extends HostRoute {
+  /** Whether the person has the role for the route's service. */
+  readonly isOwn: boolean;
+}
+
+function usedRoutes({ view, person }: Asked, least: Role): readonly UsedRoute[] {
+  return [...visibleServices(view)].flatMap(({ spec }) => {
+    const { name, hostRoutes, traefikRoutes } = readService(spec);
+    const isOwn = isAtLeast(roleOn(person, name), least);
+    const routes = [...hostRoutes, ...traefikRoutes.filter(({ refusal }) => refusal === "")];
+    return routes.map(route => ({ ...route, isOwn }));
+  });
+}
+
+/** A name suits the projects that are one of its parts, such as `shop` in `shop.example.com`. */
+function suits(project: string, host: string): boolean {
+  return project === "" || host.split(".").includes(project.toLowerCase());
+}
+
+function suitsPerson({ rights }: Person, host: string, least: Role): boolean {
+  return rights.some(({ role, project }) => isAtLeast(role, least) && suits(project, host));
+}
+
+/** The projects in which the person cannot deploy. */
+export function otherProjects(person: Person): readonly string[] {
+  return (person.projects ?? []).filter(project => !isAtLeast(roleOn(person, project), "deploy"));
+}
+
+/** Refuses new routes of a service, unless they take requests only from the person's own services. */
+export function checkRoutes(asked: Asked, keys: readonly string[], least: Role): void {
+  const used = keys.length === 0 ? [] : usedRoutes(asked, least);
+  for (const key of keys) {
+    const [host = ""] = key.split("/", 1);
+    const atHost = used.filter(route => route.host === host);
+    const present = mostSpecific(atHost, key.slice(host.length));
+    const rivals = atHost.filter(route => routeKey(route) === (present && routeKey(present)));
+    if (rivals.length > 0 && rivals.every(({ isOwn }) => isOwn)) continue;
+    if (!suitsPerson(asked.person, host, least)) throw hostOutside(asked.person, key);
+    if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(host);
+  }
+}
+
+/** A stored certificate serves all services of its names. The name may begin with `*.`. */
+export function checkImport<Args extends { readonly name: string }>(
+  asked: Asked,
+  args: Args,
+): Args {
+  const { person } = asked;
+  const name = args.name.toLowerCase().replace(/\.$/, "");
+  if (!suitsPerson(person, name, "deploy")) throw hostOutside(person, args.name);
+  const isCovered = ({ host }: HostRoute): boolean =>
+    name === host || name === host.replace(/^[^.]+/, "*");
+  const covered = usedRoutes(asked, "deploy").filter(isCovered);
+  const isContested = covered.length === 0 && otherProjects(person).some(one => suits(one, name));
+  if (isContested || covered.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
+  return args;
+}
+
+/** Whoever has a service at the name may order its certificate, but not end a stored one of others. */
+export function checkRetry<Args extends { readonly name: string }>(asked: Asked, args: Args): Args {
+  const host = hostName(args.name) ?? args.name;
+  const atHost = usedRoutes(asked, "deploy").filter(route => route.host === host);
+  if (!atHost.some(({ isOwn }) => isOwn)) return checkImport(asked, args);
+  const isStored = asked.view.table("certificates").get(host)?.imported === true;
+  if (isStored && atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
+  return args;
+}
+
+/** Whether the name is a site of others, or suits only their projects. */
+export function takesHostName(asked: Asked, name: string): boolean {
+  if (!name.includes(".")) return false;
+  const atHost = usedRoutes(asked, "deploy").filter(({ host }) => host === name);
+  if (atHost.length > 0) return atHost.some(({ isOwn }) => !isOwn);
+  const { person } = asked;
+  return (
+    !suitsPerson(person, name, "deploy") && otherProjects(person).some(one => suits(one, name))
+  );
+}
