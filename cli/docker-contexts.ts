@@ -122,6 +122,21 @@ function currentName(): string {
   return currentContext ?? "";
 }
 
+/** Whether the settings of `docker` show that it uses a cluster. Its variable comes before its context. */
+export function isDockerAtCluster(): boolean {
+  const host = process.env["DOCKER_HOST"];
+  if (host) return host.endsWith(OWN_SOCKET);
+  return ownContexts().some(({ name }) => name === currentName());
+}
+
+/** The contexts of Engines on this machine. */
+export function localContextNames(): string[] {
+  const local = allContexts().filter(
+    ({ host }) => host.startsWith("unix://") && !host.endsWith(OWN_SOCKET),
+  );
+  return ["default", ...local.map(({ name }) => name)];
+}
+
 export function findContext(name: string): DockerContext | null {
   return allContexts().find(context => context.name === name) ?? null;
 }

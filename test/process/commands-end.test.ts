@@ -55,6 +55,7 @@ const FAILURES: readonly (readonly [command: string, error: RegExp])[] = [
   ["host rm guest", /sudo is missing/],
   ["host rm away", /No route to host/],
   ["up --yes guest away", /no host can be used/],
+  ["image push app:2", /refused: POST \/images\/load/],
   ["cp - web.1:/tmp", /refused: PUT/],
   ["cp LARGE web.1:/tmp", /refused: PUT/],
   ["cp web.1:/tmp -", /refused: GET/],
@@ -82,7 +83,9 @@ t.test("commands end after a failure", { skip: WITHOUT_SSH }, async t => {
     rmSync(folder, { recursive: true });
   });
   const { NODE_OPTIONS: _, ...inherited } = process.env;
-  const env = { ...inherited, DOCKER_CONFIG: folder };
+  const docker = `#!/bin/sh\n[ "$1" != save ] || { trap '' TERM; exec cat /dev/zero; }\n`;
+  writeFileSync(join(folder, "docker"), docker, { mode: 0o755 });
+  const env = { ...inherited, DOCKER_CONFIG: folder, PATH: `${folder}:${inherited["PATH"]}` };
   const run = async (host: string, command: string): Promise<unknown> => {
     const words = command.split(" ").map(word => (word === "LARGE" ? large : word));
     const child = spawn(process.execPath, [program, "-H", host, ...words], {

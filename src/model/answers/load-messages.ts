@@ -1,0 +1,14 @@
+/** A line of the Engine's answer to `POST /images/load`. */
+export interface LoadMessage {
+  readonly stream?: string;
+  readonly errorDetail?: { readonly message?: string };
+}
+
+/** With containerd's store, an image that lacks a layer is loaded, and only this text tells it. */
+const NOT_UNPACKED = "Error unpacking image";
+
+/** The failure that a line reports; null if it reports none. The status of the answer is 200 anyway. */
+export function loadFailure({ stream = "", errorDetail }: LoadMessage): string | null {
+  if (errorDetail === undefined) return stream.startsWith(NOT_UNPACKED) ? stream.trim() : null;
+  return errorDetail.message ?? "the Docker Engine did not load the image";
+}
