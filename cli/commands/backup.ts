@@ -3,9 +3,10 @@ import { mkdtemp, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { syncDir } from "../../src/files/durable.ts";
+import type { ClusterImageView } from "../../src/model/answers/cluster-image-view.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
+import { CliError, faultText } from "../errors.ts";
 import { ensureDaemon } from "./swarm.ts";
 
 const OWNER_ONLY = 0o600;
@@ -68,6 +69,20 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
       : "It is encrypted; without the passphrase it is worth nothing.";
   const rest = "The data in volumes is not in it: back that up by itself.";
   context.out(`Backup written to ${file} (${size}). ${secrecy}\n${rest}\n`);
+  context.out(await imagesNote(context));
+}
+
+/** Names the images that would be lost with the managers. The backup is complete without this. */
+async function imagesNote(context: CliContext): Promise<string> {
+  const start = "Images without a registry are not in it either";
+  try {
+    const all = await context.client().get<readonly ClusterImageView[]>("/swarmd/v1/images");
+    const names = all.filter(({ services }) => services.length > 0).map(({ name }) => name);
+    if (names.length === 0) return "";
+    return `${start}. Save them on a manager:\n  docker save -o images.tar ${names.join(" ")}\n`;
+  } catch (error) {
+    return `${start}, and the cluster cannot list them now (${faultText(error)}).\n`;
+  }
 }
 
 async function restore(context: CliContext, file: string, flags: RestoreFlags): Promise<void> {
@@ -101,7 +116,7 @@ export function addBackupCommands(program: Command, context: CliContext): void {
   program
     .command("backup")
     .description(
-      "Write the cluster's state to a file, from any manager; data in volumes is not in it",
+      "Write the cluster's state to a file, from any manager; volumes and images are not in it",
     )
     .argument("<file>", "the file to write")
     .option("--passphrase-file <path>", "encrypt with the passphrase in this file's first line")

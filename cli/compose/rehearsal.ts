@@ -1,4 +1,5 @@
 import type { ServiceStep } from "../../src/model/answers/stack-report.ts";
+import { withoutContent } from "../../src/model/service/edit-spec.ts";
 import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { Query, StackApi } from "./api.ts";
 import type { ApiObject } from "./core/api-object.ts";
@@ -72,7 +73,7 @@ export class Rehearsal implements StackApi {
     if (path === "/swarmd/v1/services/ports") {
       for (const { ID, Spec } of body["Services"] as readonly ServiceObject[]) this.#put(ID, Spec);
     } else if (kind === "services" && ref === "create") {
-      const after = body as ServiceSpec;
+      const after = asShown(body as ServiceSpec);
       this.#steps.set(after.Name ?? "", { name: after.Name ?? "", before: null, after });
     } else if (kind === "services" && action === "update") {
       this.#put(ref, body as ServiceSpec);
@@ -100,6 +101,16 @@ export class Rehearsal implements StackApi {
     const name = after.Name ?? "";
     this.#specs.set(id, after);
     const before = this.#present.get(id);
-    this.#steps.set(name, { name, before: before ? this.#named(before) : null, after });
+    this.#steps.set(name, {
+      name,
+      before: before ? this.#named(before) : null,
+      after: asShown(after),
+    });
   }
+}
+
+/** The spec as the cluster would show it. */
+function asShown(spec: ServiceSpec): ServiceSpec {
+  const { TaskTemplate: task } = spec;
+  return task === undefined ? spec : { ...spec, TaskTemplate: withoutContent(task) };
 }

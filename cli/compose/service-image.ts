@@ -1,4 +1,4 @@
-import { withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
+import { platformsOf, withRawImage, withRawPlatforms } from "../../src/model/api/raw-spec.ts";
 import type { StackApi } from "./api.ts";
 import type { ApiObject } from "./core/api-object.ts";
 import { dictOf } from "./core/dict.ts";
@@ -6,17 +6,6 @@ import { hasDigest, taggedImage } from "./core/names.ts";
 
 export function authHeader(auth: string | null): Readonly<Record<string, string>> {
   return auth === null ? {} : { "X-Registry-Auth": auth };
-}
-
-/** "arm" stands for several kinds of processors, so it is no constraint. */
-function platformsOf(said: unknown): ApiObject[] {
-  return (Array.isArray(said) ? said : []).map(dictOf).map(platform => {
-    const architecture = String(platform["architecture"] ?? "");
-    return {
-      ...(["", "arm"].includes(architecture.toLowerCase()) ? {} : { Architecture: architecture }),
-      ...(typeof platform["os"] === "string" ? { OS: platform["os"] } : {}),
-    };
-  });
 }
 
 function noDigest(image: string): string {
@@ -49,10 +38,8 @@ export async function withDigest(
   const pinned = hasDigest(tagged) || digest === "" ? tagged : `${tagged}@${digest}`;
   const platforms = platformsOf(dictOf(found)["Platforms"]);
   const ready = withRawImage(spec, pinned);
-  if (platforms.length === 0) return { ready, warning: null };
-  const placement = dictOf(dictOf(ready["TaskTemplate"])["Placement"]);
   return {
-    ready: withRawTask(ready, { Placement: { ...placement, Platforms: platforms } }),
+    ready: platforms.length === 0 ? ready : withRawPlatforms(ready, platforms),
     warning: null,
   };
 }

@@ -1,4 +1,5 @@
 import { type ErrorCode, toSwarmError } from "../base/errors.ts";
+import { withoutPins } from "../model/service/options/cluster-image.ts";
 
 /** An error as the client gets it, with Docker's status and text. */
 export interface HttpError {
@@ -50,10 +51,11 @@ const RPC_STATUS: Readonly<Record<string, number>> = {
 export function toHttpError(thrown: unknown): HttpError {
   const error = toSwarmError(thrown);
   const { rpc, http } = error.details;
+  const text = withoutPins(error.message);
   if (typeof rpc === "string") {
-    const message = `rpc error: code = ${rpc} desc = ${error.message}`;
+    const message = `rpc error: code = ${rpc} desc = ${text}`;
     return { status: typeof http === "number" ? http : (RPC_STATUS[rpc] ?? 500), message };
   }
   const status = typeof http === "number" ? http : HTTP_STATUS[error.code];
-  return { status, message: error.message };
+  return { status, message: text };
 }

@@ -148,7 +148,7 @@ export interface NodeLifecycle {
   /** Connections to containers on any node; null unless this node is a working manager. */
   tunnels(): Tunnels | null;
   /** Images for the whole cluster; null unless this node is a working manager. */
-  images(): Pick<ImageOffers, "mayOffer" | "offer" | "noteCopies"> | null;
+  images(): Pick<ImageOffers, "mayOffer" | "offer" | "noteCopies" | "pushRefusal" | "load"> | null;
   /** All changes of the cluster; null unless this node is a working manager. */
   feed(): ClusterFeed | null;
   credentials(): ApiCredentialsSource;

@@ -1,6 +1,7 @@
 import http from "node:http";
 import net from "node:net";
 import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
 import { TaskGroup } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
@@ -137,8 +138,9 @@ export class ApiServer {
       },
       join: (socket: net.Socket, start: Buffer) => void this.#join(socket, start),
     };
-    const options = { headTimeoutMs: HEAD_TIMEOUT_MS, lingerMs: LINGER_MS };
     this.#server.on("connection", (socket: net.Socket) => {
+      const isPerson = socket instanceof TLSSocket;
+      const options = { headTimeoutMs: HEAD_TIMEOUT_MS, lingerMs: LINGER_MS, isPerson };
       this.#connections.set(socket, new Connection(socket, options, deps));
       socket.on("close", () => this.#connections.delete(socket));
     });

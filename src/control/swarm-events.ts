@@ -1,3 +1,4 @@
+import { withoutPins } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
 import type { Commit, RowEvent } from "../model/state/change.ts";
 import type { Config, Member, Network, Node, Secret, Service } from "../model/state/rows.ts";
@@ -155,8 +156,10 @@ function demoted(view: StateView, member: Member | null, timeMs: number): SwarmE
   return { type: "node", action: "update", id: node.id, attributes, timeMs };
 }
 
-function imageOf(service: Service): string {
-  return readService(service.spec).image;
+/** A new build with the same name is a change, too. */
+function imageChange(before: Service, after: Service): Attributes {
+  const [old, now] = [readService(before.spec).image, readService(after.spec).image];
+  return old === now ? {} : { "image.old": withoutPins(old), "image.new": withoutPins(now) };
 }
 
 function replicasText(service: Service): string {
@@ -177,7 +180,7 @@ const SERVICE: Described<Service> = {
   gone: service => service.pendingDelete,
   changes: (before, after) => {
     const told = {
-      ...difference("image", imageOf(before), imageOf(after)),
+      ...imageChange(before, after),
       ...difference("replicas", replicasText(before), replicasText(after)),
       ...(after.updateStatus === null
         ? {}

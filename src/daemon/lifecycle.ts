@@ -47,7 +47,7 @@ import { refuseEngineInSwarm } from "./membership/engine-swarm.ts";
 import { foundCluster, newFounding } from "./membership/founding.ts";
 import { networksOfHost } from "./membership/host-networks.ts";
 import { removalAdvice } from "./membership/leave-advice.ts";
-import { removeLeftContainers } from "./membership/left-containers.ts";
+import { freeImages, removeLeftContainers } from "./membership/left-containers.ts";
 import { isInterface, movedState } from "./membership/new-address.ts";
 import {
   backupOf,
@@ -515,6 +515,7 @@ export class Lifecycle implements NodeLifecycle {
     const state = running?.node.state ?? this.#locked;
     this.#locked = null;
     await this.#files.forget(state);
+    await freeImages(this.#localEngine().engine, this.#deps);
   }
 
   async #change<T>(what: MembershipChange, work: () => Promise<T>): Promise<T> {

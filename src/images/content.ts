@@ -11,6 +11,11 @@ export interface ImageAnswer {
   readonly Size: number;
   readonly RootFS: { readonly Layers?: readonly string[] | null };
   readonly Config: Readonly<Record<string, unknown>> | null;
+  /** With `manifests=1`, in containerd's store. */
+  readonly Manifests?: readonly {
+    readonly Available: boolean;
+    readonly ImageData?: { readonly Platform: object };
+  }[];
   readonly GraphDriver?: {
     readonly Name: string;
     readonly Data: Readonly<Record<string, string>> | null;
@@ -32,15 +37,46 @@ const CONFIG_FIELDS = [
   "WorkingDir",
 ] as const;
 
+/** Engines before 25 do not know `StartInterval`, and leave it out. */
+const HEALTHCHECK_FIELDS = ["Test", "Interval", "Timeout", "StartPeriod", "Retries"];
+
 /**
  * The digest of an image's layers and configuration. It is the same on every Engine, with either image
  * store, and after a new build with the same result.
  */
-export function contentDigest({ Architecture, Os, RootFS, Config }: ImageAnswer): string {
+export function contentDigest(image: ImageAnswer): string {
+  const { Healthcheck, ExposedPorts } = image.Config ?? {};
+  const check = Object.entries(Healthcheck ?? {}).filter(([key]) =>
+    HEALTHCHECK_FIELDS.includes(key),
+  );
+  // With overlay2, Engine 29 adds the protocol to ports that have none.
+  const ports = Object.keys(ExposedPorts ?? {}).map(port =>
+    port.includes("/") ? port : `${port}/tcp`,
+  );
+  const Config = {
+    ...image.Config,
+    Healthcheck: Object.fromEntries(check),
+    ExposedPorts: Object.fromEntries(ports.map(port => [port.toLowerCase(), {}])),
+  };
+  return literalDigest({ ...image, Config });
+}
+
+/**
+ * The digest of the configuration as this Engine shows it. For most images it equals `contentDigest`.
+ *
+ * COMPAT(0.2): its nodes know only this digest, and services have stored it.
+ */
+export function literalDigest({ Architecture, Os, RootFS, Config }: ImageAnswer): string {
   const config = Object.fromEntries(CONFIG_FIELDS.map(name => [name, Config?.[name]]));
   const content = [Os, Architecture, RootFS.Layers ?? [], normal(config)];
   const hex = createHash(CONTENT_ALGORITHM).update(JSON.stringify(content)).digest("hex");
   return `${CONTENT_ALGORITHM}:${hex}`;
+}
+
+/** Whether a digest of the image begins with these hexadecimal digits. */
+export function hasDigest(image: ImageAnswer, hex: string): boolean {
+  const start = `${CONTENT_ALGORITHM}:${hex}`;
+  return contentDigest(image).startsWith(start) || literalDigest(image).startsWith(start);
 }
 
 /** Engines differ in the order of keys, and in whether they leave out empty values. */

@@ -1,27 +1,34 @@
 import { newDeferred, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
-import { errorMessage } from "../base/errors.ts";
+import { deepEqual } from "../base/deep-equal.ts";
+import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { StateStore } from "../state/ports.ts";
 import { neededImages } from "./core/rights.ts";
+import { type ImageHolds, keyOf } from "./holds.ts";
+import type { ImageStore } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
-/** Pause before another attempt to get an image. */
-const RETRY_MS = 30_000;
+/** An attempt may have failed, or somebody may have removed an image or the container that keeps it. */
+export const RECHECK_MS = 30_000;
 
 export interface ManagerCopiesDeps {
   readonly store: Pick<StateStore, "view" | "onCommit" | "onRestore">;
-  readonly taker: Pick<ImageTaker, "take">;
+  readonly images: {
+    readonly store: Pick<ImageStore, "find">;
+    readonly holds: Pick<ImageHolds, "keepOnly" | "hold">;
+    readonly taker: Pick<ImageTaker, "take">;
+  };
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Gives this manager a copy of each image that services need. So the host that has built an image may
- * fail.
+ * Gives this manager a copy of each image that services need, and keeps it from being pruned. So the
+ * host that has built an image may fail.
  */
 export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): Promise<void> {
-  const { store, taker, clock, logger } = deps;
+  const { store, clock } = deps;
   let changed = newDeferred<void>();
   const stops = [
     store.onRestore(() => changed.resolve()),
@@ -29,25 +36,73 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
       if (events.some(({ table }) => table === "services")) changed.resolve();
     }),
   ];
+  const copies = new Copies(deps);
+  let checked: readonly string[] | null = null;
+  let dueMs = Number.POSITIVE_INFINITY;
   try {
     for (;;) {
       changed = newDeferred<void>();
-      let isComplete = true;
-      for (const image of neededImages(store.view)) {
-        try {
-          await taker.take(image, signal);
-        } catch (error) {
-          signal.throwIfAborted();
-          isComplete = false;
-          logger.warn("no copy of an image on this manager", { image, error: errorMessage(error) });
-        }
+      const needed = [...neededImages(store.view)].sort();
+      if (!deepEqual(needed, checked) || copies.lacksAny || clock.monoMs() >= dueMs) {
+        const isDone = await copies.complete(needed, signal);
+        checked = needed;
+        dueMs =
+          isDone && needed.length === 0 ? Number.POSITIVE_INFINITY : clock.monoMs() + RECHECK_MS;
       }
-      const retry = isComplete
-        ? null
-        : clock.setTimer("image-copies", RETRY_MS, () => changed.resolve());
-      await withSignal(changed.promise, signal).finally(() => retry?.cancel());
+      const timer = Number.isFinite(dueMs)
+        ? clock.setTimer("image-copies", dueMs - clock.monoMs(), () => changed.resolve())
+        : null;
+      await withSignal(changed.promise, signal).finally(() => timer?.cancel());
     }
   } finally {
     for (const stop of stops) stop();
+  }
+}
+
+class Copies {
+  readonly #deps: ManagerCopiesDeps;
+  /** Why images are missing here, so that each reason is logged once. */
+  #failures = new Map<string, unknown>();
+
+  constructor(deps: ManagerCopiesDeps) {
+    this.#deps = deps;
+  }
+
+  get lacksAny(): boolean {
+    return this.#failures.size > 0;
+  }
+
+  /** Returns false if the Engine cannot be asked. */
+  async complete(needed: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const { images, logger } = this.#deps;
+    let heldIds: ReadonlyMap<string, string>;
+    try {
+      heldIds = await images.holds.keepOnly(needed, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      logger.debug("cannot check the copies of images", { error: errorMessage(error) });
+      return false;
+    }
+    const failures = new Map<string, unknown>();
+    const held = new Set<string>();
+    for (const image of needed) {
+      const before = this.#failures.get(image);
+      try {
+        // The same archive would have the same wrong content.
+        if (!isSwarmError(before, "data_loss")) await images.taker.take(image, signal);
+        const found = await images.store.find(image, signal);
+        if (found === null) throw before ?? new Error("it was removed at once");
+        const isHeld = held.has(keyOf(image)) || heldIds.get(image) === found.Id;
+        if (!isHeld) await images.holds.hold(image, found, signal);
+        held.add(keyOf(image));
+      } catch (error) {
+        signal.throwIfAborted();
+        failures.set(image, error);
+        if (before !== undefined && errorMessage(before) === errorMessage(error)) continue;
+        logger.warn("no copy of an image on this manager", { image, error: errorMessage(error) });
+      }
+    }
+    this.#failures = failures;
+    return true;
   }
 }

@@ -84,7 +84,7 @@ export class ImageGiver {
     if (request.method === "HEAD") {
       const blobs = await store.blobsOf(found, signal);
       const facts = {
-        [SIZE_HEADER]: found.Size,
+        [SIZE_HEADER]: await store.sizeOf(found, signal),
         [LAYERS_HEADER]: layers.join(" "),
         [BLOBS_HEADER]: blobs.join(" "),
       };

@@ -1,8 +1,13 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import type { EngineBody } from "../engine/docker-engine.ts";
+import type { Person } from "../model/access/person.ts";
+import type { LoadMessage } from "../model/answers/load-messages.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
 import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
-import { canAllTake } from "./core/rights.ts";
+import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
+import { pushRefusal } from "./core/push-rights.ts";
+import { canAllTake, chooseDigest } from "./core/rights.ts";
 import type { ImageStore, OfferedImage } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
@@ -10,10 +15,12 @@ const POLL_MS = 200;
 /** Programs that change services wait for an answer about this long. */
 const COPY_WAIT_MS = 30_000;
 
+export const IN_REGISTRY = "a registry has an image with this name: choose another name";
+
 export interface ImageOffersDeps {
   readonly nodeId: string;
   readonly view: StateView;
-  readonly store: Pick<ImageStore, "mayOffer" | "offer">;
+  readonly store: Pick<ImageStore, "mayOffer" | "offer" | "isPulled" | "loadAny">;
   readonly taker: Pick<ImageTaker, "holders">;
   readonly clock: Clock;
 }
@@ -36,9 +43,24 @@ export class ImageOffers {
   /** Null if this manager has no such image, if it is in a registry, or if a node is too old. */
   async offer(name: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const { store, view } = this.#deps;
-    const offered = canAllTake(view) ? await store.offer(name, signal) : null;
+    const digestOf = (found: ImageAnswer): string =>
+      chooseDigest(view, name, contentDigest(found), literalDigest(found));
+    const offered = canAllTake(view) ? await store.offer(name, digestOf, signal) : null;
     if (offered !== null) this.#fresh.add(offered.image);
     return offered;
+  }
+
+  /** Why a person who is not an admin may not load an image with this name; null if they may. */
+  async pushRefusal(person: Person, name: string, signal: AbortSignal): Promise<string | null> {
+    const { store, view } = this.#deps;
+    return (
+      pushRefusal(view, person, name) ?? ((await store.isPulled(name, signal)) ? IN_REGISTRY : null)
+    );
+  }
+
+  /** Loads the images of an archive into this manager's Engine. */
+  load(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
+    return this.#deps.store.loadAny(archive, signal);
   }
 
   /**

@@ -1,13 +1,15 @@
 import { statfs } from "node:fs/promises";
 import { connect } from "node:net";
+import { dirname } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
+import { type LoadMessage, loadFailure } from "../model/answers/load-messages.ts";
 import type { ImagesQuestion } from "../model/node/node-question.ts";
 import {
-  contentDigestOf,
+  contentHexOf,
   givenName,
   nameOnNode,
   shortDigestOf,
@@ -17,8 +19,9 @@ import { ArchiveFlow } from "./archive-flow.ts";
 import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
 import { filesOfBlobs, layerBlobs, repositoriesOf } from "./blob-files.ts";
-import { contentDigest, type ImageAnswer } from "./content.ts";
+import { hasDigest, type ImageAnswer } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
+import { ImageHolds } from "./holds.ts";
 import { filesOfImage } from "./layer-files.ts";
 
 /** An Engine with a slow disk may need this long to begin with a large image. */
@@ -28,12 +31,14 @@ const SPACE_FACTOR = 2;
 /** Left for containers and everything else on the disk. */
 const SPACE_RESERVE_BYTES = 256 * 1024 * 1024;
 const MB = 1_000_000;
+/** The `driver-type` of an Engine with containerd's store. */
+const SNAPSHOTTER = "io.containerd.snapshotter.v1";
 const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
-/** Begins the message of an Engine with containerd's store that lacks a layer of the archive. */
-const NOT_UNPACKED = "Error unpacking image";
 
 /** The fields of `GET /info` that are read. */
 interface EngineInfo {
+  readonly DockerRootDir: string;
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
   readonly Containerd?: {
     readonly Address?: string;
     readonly Namespaces?: { readonly Containers?: string };
@@ -85,11 +90,16 @@ export class ImageStore {
    * in a registry: who may have it is then the registry's decision.
    *
    * @param name - with a tag.
+   * @param digestOf - chooses the digest that services get.
    */
-  async offer(name: string, signal: AbortSignal): Promise<OfferedImage | null> {
+  async offer(
+    name: string,
+    digestOf: (found: ImageAnswer) => string,
+    signal: AbortSignal,
+  ): Promise<OfferedImage | null> {
     const found = await this.#inspect(name, signal);
     if (found === null) return null;
-    const digest = contentDigest(found);
+    const digest = digestOf(found);
     const image = `${name}@${digest}`;
     const isOffered = (await this.#inspect(nameOnNode(image), signal))?.Id === found.Id;
     if (!isOffered && (await this.#isInRegistry(found, name, signal))) return null;
@@ -98,32 +108,91 @@ export class ImageStore {
     return { image, digest, sizeBytes, architecture, os };
   }
 
-  /**
-   * This node's copy of an image of the cluster; null if there is none. An image that got the name in
-   * another way counts too, if its content is the same.
-   */
-  async find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
-    const own = nameOnNode(image);
-    const digest = contentDigestOf(image);
-    const held = await this.#inspect(own, signal);
-    if (held !== null && contentDigest(held) === digest) return held;
-    const named = await this.#inspect(givenName(image), signal);
-    if (named === null || contentDigest(named) !== digest) return null;
-    await this.#tag(named.Id, own, signal);
-    return named;
+  /** Whether this node has an image of that name from its registry. */
+  async isPulled(name: string, signal: AbortSignal): Promise<boolean> {
+    const found = await this.#inspect(name, signal);
+    return found !== null && this.#isInRegistry(found, name, signal);
   }
 
-  /** Throws `resource_exhausted` if the Engine's disk has no room for an image of this size. */
+  /**
+   * This node's copy of an image of the cluster; null if there is none. An image that got the name in
+   * another way counts too, if its content is the same. So does one whose tag was pruned.
+   */
+  async find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    const [own, hex] = [nameOnNode(image), contentHexOf(image)];
+    const tagged = await this.#withDigest(own, hex, signal);
+    if (tagged !== null) return tagged;
+    const keptId = await new ImageHolds(this.#engine).imageIdOf(image, signal);
+    for (const name of keptId === null ? [givenName(image)] : [keptId, givenName(image)]) {
+      const found = await this.#withDigest(name, hex, signal);
+      if (found === null) continue;
+      await this.#tag(found.Id, own, signal);
+      return found;
+    }
+    return null;
+  }
+
+  /**
+   * The image if its digest begins with `hex`. Of an image for several platforms, the Engine shows that of
+   * this host, and the digest may be of another one.
+   */
+  async #withDigest(name: string, hex: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    const found = await this.#inspect(name, signal);
+    if (found === null || hasDigest(found, hex)) return found;
+    if (!hasContainerdStore(found)) return null;
+    const { Manifests = [] } = (await this.#inspect(name, signal, { manifests: "1" })) ?? {};
+    for (const { Available, ImageData } of Manifests) {
+      if (!Available || ImageData === undefined) continue;
+      const other = await this.#inspect(name, signal, {
+        platform: JSON.stringify(ImageData.Platform),
+      });
+      if (other !== null && hasDigest(other, hex)) return { ...other, Id: found.Id };
+    }
+    return null;
+  }
+
+  /** The size of an image with its layers unpacked. containerd's store may report the packed size. */
+  async sizeOf(found: ImageAnswer, signal: AbortSignal): Promise<number> {
+    if (!hasContainerdStore(found)) return found.Size;
+    const call = { method: "GET", path: `/images/${found.Id}/history` } as const;
+    try {
+      const steps = await this.#engine.call<readonly { readonly Size: number }[]>(call, signal);
+      return Math.max(
+        found.Size,
+        steps.reduce((sum, { Size }) => sum + Size, 0),
+      );
+    } catch (error) {
+      // An image for another platform is not unpacked.
+      if (!isSwarmError(error) || error.details["status"] === undefined) throw error;
+      return found.Size;
+    }
+  }
+
+  /** Throws `resource_exhausted` if the disk with the images has no room for one of this size. */
   async checkSpace(image: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
-    const call = { method: "GET", path: "/info" } as const;
-    const { DockerRootDir } = await this.#engine.call<{ DockerRootDir: string }>(call, signal);
-    const { bavail, bsize } = await statfs(DockerRootDir);
+    const folder = await this.#imageFolder(signal);
+    const { bavail, bsize } = await statfs(folder);
     const needed = sizeBytes * SPACE_FACTOR + SPACE_RESERVE_BYTES;
     if (bavail * bsize >= needed) return;
     const [needs, has] = [needed, bavail * bsize].map(bytes => `${Math.round(bytes / MB)} MB`);
-    const room = `it needs ${needs} in ${DockerRootDir}, ${has} are free`;
+    const room = `it needs ${needs} in ${folder}, ${has} are free`;
     const text = `no room for the image ${givenName(image)}: ${room}`;
     throw new SwarmError("resource_exhausted", text);
+  }
+
+  /** containerd has a folder of its own, which may be on another disk than the Engine's. */
+  async #imageFolder(signal: AbortSignal): Promise<string> {
+    const info = await this.#info(signal);
+    if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;
+    try {
+      // The folder of blobs does not exist before the first image.
+      return dirname(await this.#containerd(info).folder());
+    } catch (error) {
+      this.#deps.logger.info("cannot tell where containerd keeps images", {
+        error: errorMessage(error),
+      });
+      return info.DockerRootDir;
+    }
   }
 
   /**
@@ -173,9 +242,8 @@ export class ImageStore {
     const names = (await this.#list(signal)).flatMap(({ RepoTags }) => RepoTags ?? []);
     const held: string[] = [];
     for (const name of names) {
-      const digest = shortDigestOf(name);
-      const found = digest === "" ? null : await this.#inspect(name, signal);
-      if (found !== null && contentDigest(found).includes(`:${digest}`)) held.push(name);
+      const hex = shortDigestOf(name);
+      if (hex !== "" && (await this.#withDigest(name, hex, signal)) !== null) held.push(name);
     }
     return held;
   }
@@ -255,21 +323,27 @@ export class ImageStore {
 
   /** Loads an image of the cluster. Throws `data_loss` if the archive has another one. */
   async load(image: string, archive: EngineBody, signal: AbortSignal): Promise<void> {
-    const query = { quiet: "1" };
-    const call = { method: "POST", path: "/images/load", query, archive } as const;
-    for await (const message of await this.#engine.messages(call, signal)) {
-      const { errorDetail, stream = "" } = message as LoadMessage;
-      if (stream.startsWith(NOT_UNPACKED)) {
-        await this.release(nameOnNode(image), signal);
-        throw new SwarmError("unavailable", stream.trim());
-      }
-      if (errorDetail !== undefined) {
-        const text = errorDetail.message ?? "the Docker Engine did not load the image";
-        throw new SwarmError("failed_precondition", text);
-      }
+    for (const message of await this.loadAny(archive, signal)) {
+      const failure = loadFailure(message);
+      if (failure === null) continue;
+      if (message.errorDetail !== undefined) throw new SwarmError("failed_precondition", failure);
+      // The Engine has kept an image that lacks a layer.
+      await this.release(nameOnNode(image), signal);
+      throw new SwarmError("unavailable", failure);
     }
     if ((await this.find(image, signal)) !== null) return;
-    throw new SwarmError("data_loss", `a manager sent another image than ${image}`);
+    await this.release(nameOnNode(image), signal);
+    throw new SwarmError("data_loss", `a manager sent another image than ${givenName(image)}`);
+  }
+
+  /** Loads the images of an archive with the names that it has, and returns what the Engine says. */
+  async loadAny(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
+    const call = { method: "POST", path: "/images/load", query: { quiet: "1" }, archive } as const;
+    const messages: LoadMessage[] = [];
+    for await (const message of await this.#engine.messages(call, signal)) {
+      messages.push(message as LoadMessage);
+    }
+    return messages;
   }
 
   /** Whether the image was pulled from the registry of its name, or pushed there. */
@@ -288,25 +362,36 @@ export class ImageStore {
   /** containerd's store, if the Engine has this image there. */
   async #contentOf(found: ImageAnswer, signal: AbortSignal): Promise<ContainerdContent | null> {
     if (!hasContainerdStore(found)) return null;
-    if (this.#content === null) {
-      const call = { method: "GET", path: "/info" } as const;
-      const { Containerd } = await this.#engine.call<EngineInfo>(call, signal);
-      // Engines before 27 do not say it.
-      const { Address: address = CONTAINERD_SOCKET, Namespaces } = Containerd ?? {};
-      const namespace = Namespaces?.Containers ?? "moby";
-      this.#content ??= new ContainerdContent({ address, namespace }, this.#deps);
-    }
+    return this.#content ?? this.#containerd(await this.#info(signal));
+  }
+
+  #containerd({ Containerd }: EngineInfo): ContainerdContent {
+    // Engines before 27 do not say it.
+    const { Address: address = CONTAINERD_SOCKET, Namespaces } = Containerd ?? {};
+    const namespace = Namespaces?.Containers ?? "moby";
+    this.#content ??= new ContainerdContent({ address, namespace }, this.#deps);
     return this.#content;
+  }
+
+  #info(signal: AbortSignal): Promise<EngineInfo> {
+    return this.#engine.call({ method: "GET", path: "/info" }, signal);
   }
 
   #list(signal: AbortSignal): Promise<readonly Pick<ImageAnswer, "Id" | "RepoTags">[]> {
     return this.#engine.call({ method: "GET", path: "/images/json" }, signal);
   }
 
-  async #inspect(name: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+  async #inspect(
+    name: string,
+    signal: AbortSignal,
+    query?: Readonly<Record<string, string>>,
+  ): Promise<ImageAnswer | null> {
     const path = `/images/${encodeURI(name)}/json`;
     try {
-      return await this.#engine.call<ImageAnswer>({ method: "GET", path }, signal);
+      return await this.#engine.call<ImageAnswer>(
+        { method: "GET", path, ...(query && { query }) },
+        signal,
+      );
     } catch (error) {
       if (isSwarmError(error, "not_found")) return null;
       throw error;
@@ -319,11 +404,6 @@ export class ImageStore {
     const path = `/images/${encodeURIComponent(id)}/tag`;
     await this.#engine.call({ method: "POST", path, query }, signal);
   }
-}
-
-interface LoadMessage {
-  readonly stream?: string;
-  readonly errorDetail?: { readonly message?: string };
 }
 
 /** containerd's store gives each image with a name a digest as in a registry, which is also its id. */

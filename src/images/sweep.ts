@@ -1,12 +1,15 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ImageHolds } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
 
 const SWEEP_MS = 10 * 60_000;
 
 export interface ImageSweepDeps {
   readonly store: Pick<ImageStore, "held" | "release">;
+  readonly holds: Pick<ImageHolds, "keepOnly">;
+  readonly isManager: () => boolean;
   /** Which of these images of this node the cluster's services need. */
   readonly needed: (names: readonly string[], signal: AbortSignal) => Promise<readonly string[]>;
   readonly clock: Clock;
@@ -23,6 +26,8 @@ export async function sweepImages(deps: ImageSweepDeps, signal: AbortSignal): Pr
   for (;;) {
     await sleep(clock, SWEEP_MS, signal);
     try {
+      // It may have been a manager before.
+      if (!deps.isManager()) await deps.holds.keepOnly([], signal);
       const held = await store.held(signal);
       const needed = held.length === 0 ? [] : await deps.needed(held, signal);
       const unneeded = held.filter(name => !needed.includes(name));

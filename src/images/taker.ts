@@ -9,6 +9,7 @@ import type { OnRead } from "../base/on-read.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import { BLOBS_HEADER, IMAGE_PATH, LAYERS_HEADER, NEEDED_PATH, SIZE_HEADER } from "./giver.ts";
+import type { ImageHolds } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
 
 /** The first pause before the managers are asked again. Each further one is twice as long. */
@@ -33,6 +34,7 @@ const HEADERS_MAX_BYTES = 64 * 1024;
 /** The images of a node, and its way to get others. */
 export interface NodeImages {
   readonly store: ImageStore;
+  readonly holds: ImageHolds;
   readonly taker: ImageTaker;
 }
 

@@ -41,6 +41,7 @@ const ABILITIES = {
   checks: true,
   companions: true,
   takesImages: true,
+  contentDigests: true,
 } as const;
 
 export interface AgentOptions {

@@ -466,7 +466,6 @@ export class TaskRunner implements Partner {
       if (isSwarmError(error) && error.details["isRequired"] === true) throw error;
       // The image may be on this node. If it is not, `create` fails.
       this.#pullError = errorMessage(error);
-      this.#deps.logger.warn("no image from the registry", { error: this.#pullError });
     }
   }
 

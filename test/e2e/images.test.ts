@@ -1,6 +1,13 @@
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import t from "tap";
+import { silentLogger } from "../../src/base/logger.ts";
+import { DockerEngine } from "../../src/engine/docker-engine.ts";
+import { contentDigest } from "../../src/images/content.ts";
+import { ImageStore } from "../../src/images/store.ts";
+import { realClock } from "../../src/system/real.ts";
 import { isPrepared, NEWEST_RELEASE } from "../lab/engines.ts";
+import { findBusybox } from "../lab/images.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
 import { importProgram } from "../lab/programs.ts";
 import {
@@ -14,6 +21,8 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { type ImageVariant, imageArchive } from "../support/image-archive.ts";
+import { arrive, PEOPLE_PORT } from "../support/laptop.ts";
 
 /**
  * Tests images that only one manager has. Where the newest Engine is prepared, some hosts keep their
@@ -31,6 +40,18 @@ async function build(host: LabHost, image: string, text: string): Promise<void> 
   const { code, stderr } = await host.tryExec(command, { input, env });
   if (code !== 0) throw new Error(stderr);
 }
+
+async function load(
+  host: LabHost,
+  image: string,
+  ...variants: readonly ImageVariant[]
+): Promise<void> {
+  const file = join(host.paths.dir, "image.tar");
+  await writeFile(file, await imageArchive(image, ...variants));
+  await host.docker(["load", "-i", file]);
+}
+
+const [OWN, OTHER] = process.arch === "x64" ? ["amd64", "arm64"] : ["arm64", "amd64"];
 
 /** Moves the files of an Engine to a disk that has 50 MB left. */
 const SMALL_DISK = `
@@ -59,7 +80,8 @@ async function textsOf(
 t.test("an image that one manager has built", { skip }, async t => {
   const engine = `${NEWEST_RELEASE}:29`;
   const engines = isPrepared(NEWEST_RELEASE) ? { m2: engine, w1: engine } : {};
-  const lab = await startLab(t, "images", { managers: 3, workers: 2, engines });
+  const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
+  const lab = await startLab(t, "images", { managers: 3, workers: 2, engines, daemonArgs });
   const builder = lab.host("m1");
   const everywhere = (text: string): Record<string, string> =>
     Object.fromEntries(lab.hosts().map(({ name }) => [name, text]));
@@ -120,6 +142,135 @@ t.test("an image that one manager has built", { skip }, async t => {
       return !(await must(builder, "image", "ls")).includes("tool:1");
     });
     t.match(await must(builder, "image", "ls"), /^app:2\.swarmd-[0-9a-f]{12} +web +m1, /m);
+  });
+
+  await t.test(
+    "without a container, it survives `image prune -a` on all hosts at once",
+    async t => {
+      const managers = ["m1", "m2", "m3"].map(name => lab.host(name));
+      // Engines before 25 do not show StartInterval.
+      const config = {
+        Labels: { idle: "yes" },
+        Volumes: { "/data": {} },
+        ExposedPorts: { "80": {} },
+        Healthcheck: { Test: ["NONE"], StartInterval: 1e9 },
+      };
+      await load(lab.host("m2"), "idle:1", { architecture: OWN, config });
+      const create = ["service", "create", "--name", "idle", "--stop-grace-period", "0s"];
+      await must(lab.host("m2"), ...create, "--replicas", "0", "idle:1");
+      const keepers = (host: LabHost): Promise<string> =>
+        host.docker(["ps", "-aq", "--filter", "label=idle"]);
+      for (const host of managers) {
+        await until(`${host.name} keeps the image`, async () => (await keepers(host)) !== "");
+        const id = await host.docker(["inspect", "-f", "{{.Image}}", (await keepers(host)).trim()]);
+        // Of an image in use, the Engine prunes all tags but the last one.
+        await host.docker(["tag", id.trim(), "last:1"]);
+        t.equal(await host.docker(["volume", "ls", "-q"]), "");
+      }
+      const prune = ["image", "prune", "-af", "--filter", "label=idle"];
+      await Promise.all(lab.hosts().map(host => host.docker(prune)));
+      await must(
+        builder,
+        "service",
+        "update",
+        "--replicas",
+        "2",
+        "--constraint-add",
+        "node.role==worker",
+        "idle",
+      );
+      await must(builder, "service", "rm", "idle");
+      for (const host of managers) {
+        await until(`${host.name} lets it go`, async () => (await keepers(host)) === "");
+      }
+    },
+  );
+
+  await t.test("for another platform, it is refused before a task stops", async t => {
+    const before = await census(lab.hosts());
+    for (const host of [builder, lab.host("m2")]) {
+      await load(host, "mac:1", { architecture: OTHER });
+      const update = [
+        "-H",
+        `unix://${host.socketPath}`,
+        "service",
+        "update",
+        "--image",
+        "mac:1",
+        "web",
+      ];
+      for (const program of ["swarmd", "docker"]) {
+        const stderr = `image mac:1 is for linux/${OTHER}, which no node of this service can run`;
+        t.match(await host.tryExec([program, ...update]), { code: 1, stderr });
+      }
+    }
+    t.same(await disturbances(lab, before), []);
+  });
+
+  await t.test("containerd's store", { skip: !isPrepared(NEWEST_RELEASE) }, async t => {
+    const host = lab.host("m2");
+    await load(host, "both:1", { architecture: OWN }, { architecture: OTHER });
+    const deps = { clock: realClock, logger: silentLogger };
+    const store = new ImageStore(
+      new DockerEngine({ socketPath: host.dockerSocketPath }, deps),
+      deps,
+    );
+    const { signal } = new AbortController();
+    const [own] = JSON.parse(await host.docker(["image", "inspect", "both:1"]));
+    const other = `both:1@${contentDigest({ ...own, Architecture: OTHER })}`;
+    t.match(
+      await store.find(other, signal),
+      { Architecture: OTHER },
+      "it has the digest of each platform",
+    );
+    await t.rejects(store.checkSpace(other, 1e15, signal), { message: /MB in \S+containerd/ });
+    const unpacked = (await readFile(await findBusybox())).length;
+    t.ok(
+      (await store.sizeOf(own, signal)) >= unpacked,
+      `the size is not the packed one, ${own.Size}`,
+    );
+  });
+
+  await t.test("`deploy` pushes images of its project, and no others", async t => {
+    const { home } = await arrive(lab, builder, "ann", ["deploy", "--project", "shop"]);
+    for (const [laptop, manager] of [
+      [lab.host("w1"), builder],
+      [lab.host("w2"), lab.host("m2")],
+    ] as const) {
+      const env = { ...laptop.loginEnv(), DOCKER_HOST: `unix://${laptop.dockerSocketPath}` };
+      const withKey = {
+        ...env,
+        DOCKER_TLS_VERIFY: "1",
+        DOCKER_CERT_PATH: join(home, "tls/docker"),
+      };
+      const port = ["-H", `tcp://${manager.addr}:${PEOPLE_PORT}`];
+      const image = `shop_web:${laptop.name}`;
+      await build(laptop, image, laptop.name);
+      await laptop.docker(["tag", image, "blog_web:1"]);
+      const file = join(laptop.paths.dir, "both.tar");
+      await laptop.docker(["save", "-o", file, image, "blog_web:1"]);
+      t.match(await laptop.tryExec(["docker", ...port, "load", "-i", file], { env: withKey }), {
+        code: 1,
+        stderr: /ann may not push blog_web:1: use a name in your project/,
+      });
+      t.equal(await manager.docker(["images", "-q", "blog_web"]), "");
+      // As people.md sets it up, docker's current context is the cluster.
+      const own = { ...laptop.loginEnv(), DOCKER_HOST: "", DOCKER_CONFIG: home };
+      await laptop.exec(
+        ["docker", "context", "create", laptop.name, "--docker", `host=${env.DOCKER_HOST}`],
+        { env: own },
+      );
+      const push = ["swarmd", ...port, "image", "push"];
+      const asAnn = {
+        env: { ...withKey, DOCKER_HOST: "", DOCKER_CONFIG: home, DOCKER_CONTEXT: "ann" },
+      };
+      t.match(await laptop.tryExec([...push, "blog_web:1"], asAnn), {
+        code: 1,
+        stderr: /may not push/,
+      });
+      t.match(await laptop.tryExec([...push, image], asAnn), { code: 0, stderr: /^$/ });
+      t.equal(await manager.docker(["run", "--rm", image, "cat", "/text"]), `${laptop.name}\n`);
+    }
   });
 
   await t.test("an image of a registry that does not answer goes to no other host", async t => {

@@ -42,6 +42,7 @@ function newExecutor(engine: PrivateEngine): DockerExecutor {
       files: new TaskFileStore({ dir: join(dir, "files") }),
       networks: new NoNetworks("this test has none"),
       clock: realClock,
+      logger: silentLogger,
       takeImage: () => Promise.reject(new Error("there are no managers")),
     },
   );

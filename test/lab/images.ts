@@ -128,7 +128,7 @@ async function rootFiles(): Promise<TarEntry[]> {
 }
 
 /** A busybox linked to shared libraries would not start in an empty root. */
-async function findBusybox(): Promise<string> {
+export async function findBusybox(): Promise<string> {
   for (const path of BUSYBOX_PLACES) {
     const program = await readFile(path).catch(() => null);
     if (program !== null && !needsInterpreter(program)) return path;

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
+import { silentLogger } from "../../src/base/logger.ts";
 import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import type { ContainerSpec } from "../../src/model/service/service-spec.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -54,6 +55,7 @@ t.test("executor conformance", async t => {
       files: new TaskFileStore({ dir: join(dir, "files") }),
       networks: new NoNetworks("this test has none"),
       clock: realClock,
+      logger: silentLogger,
       takeImage: () => Promise.reject(new Error("there are no managers")),
     },
   );

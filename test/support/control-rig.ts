@@ -19,7 +19,6 @@ import type {
 import { ControlService } from "../../src/control/service.ts";
 import { SwarmEventLog } from "../../src/control/swarm-events.ts";
 import { OwnApiCredentials } from "../../src/daemon/node/api-credentials.ts";
-import type { ImageOffers } from "../../src/images/offers.ts";
 import type { RequestLine } from "../../src/model/access/request-log.ts";
 import type { AttachedNetwork } from "../../src/model/node/name-resolution.ts";
 import { newAccessRoot, signPerson } from "../../src/pki/access.ts";
@@ -129,7 +128,7 @@ class ScriptedLifecycle implements NodeLifecycle {
     this.ready = state === "manager";
   }
   ready = true;
-  offers: Pick<ImageOffers, "mayOffer" | "offer" | "noteCopies"> | null = null;
+  offers: ReturnType<NodeLifecycle["images"]> = null;
 
   async init(...args: unknown[]): Promise<string> {
     this.asked.push(["init", args[0]]);

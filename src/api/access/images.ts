@@ -1,12 +1,16 @@
 import { SwarmError } from "../../base/errors.ts";
+import { IN_REGISTRY } from "../../images/offers.ts";
+import type { Person } from "../../model/access/person.ts";
 import { isAtLeast, roleAnywhere } from "../../model/access/projects.ts";
 import { normalizeServiceSpec } from "../../model/api/validate-service.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { parseImageReference } from "../../model/text/reference.ts";
-import { askRegistry } from "../engine/distribution.ts";
+import { repositoryOf } from "../../model/text/reference.ts";
+import { askOnlyRegistry, askRegistry } from "../engine/distribution.ts";
 import type { Exchange } from "../exchange.ts";
+import { noManager } from "../node-state.ts";
+import type { NodeLifecycle } from "../ports.ts";
 
 /**
  * A node runs the copy of an image that it has, also if the registry refuses it. So another project's private
@@ -33,7 +37,20 @@ export async function checkImages(exchange: Exchange, sent: object, ref = ""): P
   }
 }
 
-function repositoryOf(image: string): string {
-  const { domain, path } = parseImageReference(image);
-  return `${domain}/${path}`;
+/**
+ * Throws permission_denied unless the person may give an image of this manager that name. Tasks on it
+ * would run an image that has the name of a public one, if the registry does not answer them.
+ */
+export async function checkPush(exchange: Exchange, person: Person, image: string): Promise<void> {
+  const reason =
+    (await offersOf(exchange).pushRefusal(person, image, exchange.signal)) ??
+    ((await askOnlyRegistry(exchange, image)).status === 200 ? IN_REGISTRY : null);
+  if (reason === null) return;
+  throw new SwarmError("permission_denied", `${person.name} may not push ${image}: ${reason}`);
+}
+
+export function offersOf({ deps }: Exchange): NonNullable<ReturnType<NodeLifecycle["images"]>> {
+  const offers = deps.lifecycle.images();
+  if (offers === null) throw noManager(deps.lifecycle.state());
+  return offers;
 }

@@ -102,6 +102,7 @@ export const ROUTE_RULES: { readonly [K in RouteName]: RequestRule } = {
   "GET /swarmd/v1/watch": "view",
 
   "GET /distribution/{name...}/json": "operate",
+  "POST /images/load": "deploy",
   "GET /swarmd/v1/images": "operations",
   "POST /swarmd/v1/images/prune": "operations",
 

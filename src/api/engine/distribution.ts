@@ -1,7 +1,10 @@
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { EngineAnswer } from "../../engine/engine-client.ts";
 import { mayUseImage } from "../../model/access/projects.ts";
+import { platformsOf } from "../../model/api/raw-spec.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
+import type { PlatformSpec } from "../../model/service/service-spec.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { parseJson } from "../http/json-body.ts";
@@ -14,7 +17,24 @@ const REGISTRY_TIMEOUT_MS = 30_000;
  * does not have it, or does not answer, this node's image counts, and the nodes get it from managers.
  */
 export async function askRegistry(exchange: Exchange, image: string): Promise<EngineAnswer> {
-  const { engine, lifecycle } = exchange.deps;
+  const answer = await askOnlyRegistry(exchange, image);
+  const name = answer.status === 200 ? null : nameWithTag(image);
+  if (name === null || !mayOffer(exchange, name)) return answer;
+  const offered = await exchange.deps.lifecycle.images()?.offer(name, exchange.signal);
+  if (!offered) return answer;
+  const { digest, sizeBytes: size, architecture, os } = offered;
+  const mediaType = "application/vnd.oci.image.manifest.v1+json";
+  // Hosts with amd64 run 32-bit programs, too.
+  const architectures = architecture === "386" ? ["386", "amd64"] : [architecture];
+  const Platforms = architectures.map(one => ({ architecture: one, os }));
+  const found = { Descriptor: { mediaType, digest, size }, Platforms };
+  const headers = { "content-type": "application/json" };
+  return { status: 200, headers, body: Buffer.from(`${JSON.stringify(found)}\n`) };
+}
+
+/** The Engine's own answer to `GET /distribution/NAME/json`. */
+export async function askOnlyRegistry(exchange: Exchange, image: string): Promise<EngineAnswer> {
+  const { engine } = exchange.deps;
   const auth = exchange.request.headers["x-registry-auth"];
   const path = await engine.versioned(`/distribution/${encodeURI(image)}/json`);
   const options = {
@@ -22,20 +42,11 @@ export async function askRegistry(exchange: Exchange, image: string): Promise<En
     timeoutMs: REGISTRY_TIMEOUT_MS,
     ...(typeof auth === "string" ? { headers: { "X-Registry-Auth": auth } } : {}),
   };
-  const answer = await engine.request("GET", path, options).catch((error: unknown) => {
+  return engine.request("GET", path, options).catch((error: unknown) => {
     // The Engine waits for a registry that accepted the connection and says nothing.
     if (!isSwarmError(error, "unavailable")) throw error;
     return unavailable(errorMessage(error));
   });
-  const name = answer.status === 200 ? null : nameWithTag(image);
-  if (name === null || !mayOffer(exchange, name)) return answer;
-  const offered = await lifecycle.images()?.offer(name, exchange.signal);
-  if (!offered) return answer;
-  const { digest, sizeBytes: size, architecture, os } = offered;
-  const mediaType = "application/vnd.oci.image.manifest.v1+json";
-  const found = { Descriptor: { mediaType, digest, size }, Platforms: [{ architecture, os }] };
-  const headers = { "content-type": "application/json" };
-  return { status: 200, headers, body: Buffer.from(`${JSON.stringify(found)}\n`) };
 }
 
 /** An image of this manager may belong to a project of others. */
@@ -48,24 +59,36 @@ function unavailable(message: string): EngineAnswer {
   return { status: 503, headers: { "content-type": "application/json" }, body };
 }
 
-/**
- * The image pinned to its content if only this manager has it, else unchanged. The registry is not asked
- * about images that this manager lacks.
- */
-export async function ownImage(exchange: Exchange, image: string): Promise<string> {
+/** An image with the digest and the platforms that the registry, or this manager, has for it. */
+export interface PinnedImage {
+  readonly image: string;
+  readonly platforms: readonly PlatformSpec[];
+}
+
+/** Null if the image has no tag to look up, or if nobody has it. */
+export async function pinned(exchange: Exchange, image: string): Promise<PinnedImage | null> {
+  const name = nameWithTag(image);
+  if (name === null) return null;
+  const { status, body } = await askRegistry(exchange, image);
+  if (status !== 200) return null;
+  const { Descriptor, Platforms } = fieldsOf(parseJson(body.toString("utf8")));
+  const { digest } = fieldsOf(Descriptor);
+  if (typeof digest !== "string") return null;
+  return { image: `${name}@${digest}`, platforms: platformsOf(Platforms) };
+}
+
+/** Null unless only this manager has the image. The registry is not asked about images that it lacks. */
+export async function ownImage(exchange: Exchange, image: string): Promise<PinnedImage | null> {
   const name = nameWithTag(image);
   const offers = exchange.deps.lifecycle.images();
-  if (name === null || !mayOffer(exchange, name)) return image;
-  if (!(await offers?.mayOffer(name, exchange.signal))) return image;
-  const { status, body } = await askRegistry(exchange, image);
-  if (status !== 200) return image;
-  const { Descriptor } = parseJson(body.toString("utf8")) as { Descriptor?: { digest?: unknown } };
-  const pinned = `${name}@${Descriptor?.digest}`;
-  return isClusterImage(pinned) ? pinned : image;
+  if (name === null || !mayOffer(exchange, name)) return null;
+  if (!(await offers?.mayOffer(name, exchange.signal))) return null;
+  const found = await pinned(exchange, image);
+  return found !== null && isClusterImage(found.image) ? found : null;
 }
 
 /** Null if the image has a digest, or no valid name: then it cannot be found by its tag. */
-function nameWithTag(image: string): string | null {
+export function nameWithTag(image: string): string | null {
   try {
     const { tag, digest } = parseImageReference(image);
     if (digest !== "") return null;

@@ -1,11 +1,9 @@
-import { isSwarmError } from "../../base/errors.ts";
-import { rawImage, withRawImage } from "../../model/api/raw-spec.ts";
+import { rawImage, withRawImage, withRawPlatforms } from "../../model/api/raw-spec.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { atLeast } from "../../model/api/version.ts";
-import { type ImageReference, parseImageReference } from "../../model/text/reference.ts";
+import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
 import type { Exchange } from "../exchange.ts";
-import { parseJson } from "../http/json-body.ts";
-import { askRegistry, ownImage } from "./distribution.ts";
+import { nameWithTag, ownImage, pinned } from "./distribution.ts";
 
 /** Since this version of the API, clients look up the digest themselves. */
 const CLIENTS_ASK_SINCE = 30;
@@ -22,36 +20,29 @@ export interface PinnedSpec {
  * keeps the tag and adds a warning.
  *
  * With `ownImage=true`, which swarmd's own commands send, this only concerns images that no registry
- * has.
+ * has. These also get their platform.
+ *
+ * @param present - the image that the service has before an update.
  */
-export async function pinImage(exchange: Exchange, spec: object): Promise<PinnedSpec> {
+export async function pinImage(
+  exchange: Exchange,
+  spec: object,
+  present = "",
+): Promise<PinnedSpec> {
   const given = fieldsOf(spec);
   const image = rawImage(given);
   const asksItself = atLeast(exchange.version, CLIENTS_ASK_SINCE);
   const isOwnWanted = exchange.query.get("ownImage") === "true";
-  if ((asksItself && !isOwnWanted) || image === "") return { spec, warnings: [] };
-  const pinned = await (asksItself ? ownImage(exchange, image) : withDigest(exchange, image));
-  if (pinned === null) return { spec, warnings: [warningFor(image)] };
-  return { spec: withRawImage(given, pinned), warnings: [] };
-}
-
-/** Returns null if the registry does not answer. An image with a digest is not looked up. */
-async function withDigest(exchange: Exchange, image: string): Promise<string | null> {
-  let reference: ImageReference;
-  try {
-    reference = parseImageReference(image);
-  } catch (error) {
-    // The cluster refuses the image a moment later, with Docker's text.
-    if (isSwarmError(error, "invalid_argument")) return image;
-    throw error;
-  }
-  if (reference.digest !== "") return image;
-  const answer = await askRegistry(exchange, image);
-  if (answer.status !== 200) return null;
-  const { Descriptor } = fieldsOf(parseJson(answer.body.toString("utf8")));
-  const { digest } = fieldsOf(Descriptor);
-  if (typeof digest !== "string") return null;
-  return `${reference.tag === "" ? `${image}:latest` : image}@${digest}`;
+  // The cluster refuses an invalid name a moment later, with Docker's text.
+  if ((asksItself && !isOwnWanted) || nameWithTag(image) === null) return { spec, warnings: [] };
+  const found = await (asksItself ? ownImage : pinned)(exchange, image);
+  if (found === null) return { spec, warnings: asksItself ? [] : [warningFor(image)] };
+  const withDigest = withRawImage(given, found.image);
+  if (!isClusterImage(found.image)) return { spec: withDigest, warnings: [] };
+  // By its bare name, an unchanged image keeps the platforms that are stored for it, so nothing restarts.
+  if (found.image === present)
+    return { spec: withRawImage(given, givenName(present)), warnings: [] };
+  return { spec: withRawPlatforms(withDigest, found.platforms), warnings: [] };
 }
 
 function warningFor(image: string): string {

@@ -18,12 +18,14 @@ const JOINED = [
   /^GET containers\/[^/]+\/attach\/ws$/,
   /^POST exec\/[^/]+\/start$/,
   /^POST (?:session|grpc)$/,
-  /^POST (?:images\/load|build)$/,
+  /^POST build$/,
   /^PUT containers\/[^/]+\/archive$/,
   /^GET images\/(?:.+\/)?get$/,
   /^GET containers\/[^/]+\/(?:export|archive)$/,
   /^POST swarmd\/v1\/tasks\/[^/]+\/ports\/\d+$/,
 ];
+/** The same on a socket. On the port for people, a route checks the names in the archive. */
+const JOINED_UNCHECKED = [...JOINED, /^POST images\/load$/];
 /** Method and path without version and query. */
 const REQUEST_LINE = /^([A-Z]+) \/(?:v\d+\.\d+\/)?([^ ?]*)[^ ]* HTTP\/1\.[01]$/;
 /** The beginning of HTTP/2 without an upgrade (RFC 9113, 3.4). Only BuildKit's clients send it. */
@@ -48,6 +50,8 @@ export interface ConnectionOptions {
    * the client's last request: it may wait for the answer, or be gone.
    */
   readonly lingerMs: number;
+  /** Whether the client is a person, whose rights may be limited. */
+  readonly isPerson?: boolean;
 }
 
 export interface ConnectionDeps {
@@ -113,7 +117,7 @@ export class Connection {
       return;
     }
     this.#seen = this.#seen.length === 0 ? chunk : Buffer.concat([this.#seen, chunk]);
-    const verdict = judge(this.#seen);
+    const verdict = judge(this.#seen, this.#options.isPerson ? JOINED : JOINED_UNCHECKED);
     if (verdict === "wait") {
       this.#timer ??= this.#startTimer();
       return;
@@ -238,7 +242,7 @@ const TOO_SLOW = [
 ].join(LINE_END);
 
 /** Data that is not HTTP goes to the server, which refuses it. */
-function judge(seen: Buffer): "http" | "http2" | "join" | "wait" {
+function judge(seen: Buffer, joined: readonly RegExp[]): "http" | "http2" | "join" | "wait" {
   const text = seen.toString("latin1");
   const method = text.slice(0, MAX_METHOD_CHARS);
   if (!/^[A-Z]*(?: |$)/.test(method) || seen.length > MAX_HEAD_BYTES) return "http";
@@ -248,7 +252,7 @@ function judge(seen: Buffer): "http" | "http2" | "join" | "wait" {
   const line = REQUEST_LINE.exec(text.slice(0, lineEnd));
   if (line === null) return "http";
   if (!text.includes(HEAD_END)) return "wait";
-  return JOINED.some(pattern => pattern.test(`${line[1]} ${line[2]}`)) ? "join" : "http";
+  return joined.some(pattern => pattern.test(`${line[1]} ${line[2]}`)) ? "join" : "http";
 }
 
 /** Data that is not HTTP has no end before that of the connection. */

@@ -1,4 +1,6 @@
+import { CheckedArchive } from "../../images/checked-archive.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
+import { checkPush, offersOf } from "../access/images.ts";
 import { askRegistry } from "../engine/distribution.ts";
 import type { ApiRoute, Exchange } from "../exchange.ts";
 
@@ -14,12 +16,28 @@ async function distribution(exchange: Exchange): Promise<void> {
   exchange.response.end(body);
 }
 
+/**
+ * `docker load`. People may load only images of their projects. `swarmd image push` names its image in
+ * the query, so that a refusal does not wait for the whole archive.
+ */
+async function load(exchange: Exchange): Promise<void> {
+  const { limited, request, response, query, signal } = exchange;
+  if (limited === null) return exchange.passToEngine();
+  const check = (name: string): Promise<void> => checkPush(exchange, limited, name);
+  const announced = query.get("image");
+  if (announced !== null) await check(announced);
+  const messages = await offersOf(exchange).load(new CheckedArchive(request, check), signal);
+  response.writeHead(200, { "Content-Type": "application/json" });
+  response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
+}
+
 async function list(exchange: Exchange, prune: boolean): Promise<void> {
   exchange.reply(200, await exchange.control().call("image.list", { prune }, exchange.signal));
 }
 
 export const IMAGE_ROUTES = [
   { method: "GET", pattern: "/distribution/{name...}/json", handler: distribution },
+  { method: "POST", pattern: "/images/load", handler: load },
   {
     method: "GET",
     pattern: "/swarmd/v1/images",

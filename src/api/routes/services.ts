@@ -106,11 +106,11 @@ async function update(exchange: Exchange): Promise<void> {
   const sent = await readServiceSpec(exchange);
   const version = versionParam(query, badVersion("service"));
   const control = exchange.control();
-  const { spec, warnings } = await pinImage(exchange, sent);
   const ref = exchange.param("ref");
+  const present = await control.call("service.get", { ref }, exchange.signal);
+  const { spec, warnings } = await pinImage(exchange, sent, readService(present.spec).image);
   await checkImages(exchange, spec, ref);
   const told = [...warnings, ...warningsOf(sent)];
-  const present = await control.call("service.get", { ref }, exchange.signal);
   const args = {
     ref,
     spec,

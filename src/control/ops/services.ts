@@ -25,6 +25,7 @@ import { serviceTest } from "../core/filters.ts";
 import { checkFixedAddresses } from "../core/fixed-addresses.ts";
 import { checkHostAccess } from "../core/host-access.ts";
 import { checkHostNames } from "../core/host-names.ts";
+import { checkImagePlatform } from "../core/image-platform.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
 import { checkPayloads } from "../core/payloads.ts";
 import { checkReferences, resolveNetworks } from "../core/references.ts";
@@ -122,6 +123,7 @@ function checkConflicts(
   present?: ServiceSpec,
 ): void {
   checkHostAccess(view, spec, present);
+  checkImagePlatform(view, spec, present);
   if (!deepEqual(spec.EndpointSpec, present?.EndpointSpec)) checkPorts(view, spec, id);
   checkHostNames(view, { id, spec }, present);
   checkNewPorts(view, spec, present);

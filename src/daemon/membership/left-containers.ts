@@ -1,8 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
-import { withDeadline } from "../../base/deadline.ts";
+import { timeoutSignal, withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { DockerEngine } from "../../engine/docker-engine.ts";
+import { ImageHolds } from "../../images/holds.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 
 const NODE_LABEL = "com.docker.swarm.node.id";
@@ -38,5 +39,18 @@ export async function removeLeftContainers(
     });
   } catch (error) {
     logger.warn("containers of the left cluster remain", { error: errorMessage(error) });
+  }
+}
+
+/** Removes the containers with which this node, as a manager, has kept the cluster's images. */
+export async function freeImages(
+  engine: DockerEngine,
+  deps: { readonly clock: Clock; readonly logger: Logger },
+): Promise<void> {
+  const signal = timeoutSignal(deps.clock, "removing containers", REMOVE_TIMEOUT_MS);
+  try {
+    await new ImageHolds(engine).keepOnly([], signal);
+  } catch (error) {
+    deps.logger.warn("containers that keep images remain", { error: errorMessage(error) });
   }
 }

@@ -10,6 +10,7 @@ import type { OnRead } from "../../base/on-read.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { ImageHolds } from "../../images/holds.ts";
 import { ImageStore } from "../../images/store.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
 import { ImageTaker, type NodeImages } from "../../images/taker.ts";
@@ -107,7 +108,8 @@ export class ClusterNode {
     const managers = (): readonly string[] => this.#managersForImages();
     const dial = (addr: string, onread?: OnRead): Promise<Duplex> =>
       this.#clients.http(addr, onread);
-    this.#images = { store, taker: new ImageTaker({ store, managers, dial, clock, logger }) };
+    const taker = new ImageTaker({ store, managers, dial, clock, logger });
+    this.#images = { store, holds: new ImageHolds(deps.engine), taker };
     const managerAddrs = (): readonly string[] => this.state.managers;
     const renew = renewThroughManagers({
       ...{ clients: this.#clients, managerAddrs, clock, rng },
@@ -189,10 +191,11 @@ export class ClusterNode {
     const group = new TaskGroup(signal);
     group.start("worker", inner => this.#runWorker(inner));
     group.start("images", inner => {
-      const { store, taker } = this.#images;
+      const { store, holds, taker } = this.#images;
       const needed: ImageSweepDeps["needed"] = async (names, asking) =>
         this.manager?.neededImages(names) ?? taker.needed(names, asking);
-      return sweepImages({ ...this.#deps, store, needed }, inner);
+      const isManager = (): boolean => this.#deps.identity.current().role === "manager";
+      return sweepImages({ ...this.#deps, store, holds, needed, isManager }, inner);
     });
     group.start("renewer", inner => this.#renewer.run(inner));
     group.start("manager", inner => this.#managerSide.run(inner, start));

@@ -285,8 +285,7 @@ export class Manager {
     );
     group.start("keys", inner => guard.run(inner));
     const { store } = this;
-    const { taker } = this.#deps.images;
-    group.start("images", inner => keepCopies({ ...this.#deps, store, taker }, inner));
+    group.start("images", inner => keepCopies({ ...this.#deps, store }, inner));
     try {
       await Promise.race([group.done, aborted(signal)]);
     } finally {

@@ -111,7 +111,12 @@ export class WorkerSide {
     const executor = new DockerExecutor(
       { clusterId },
       {
-        ...{ engine, info: deps.engineInfo, files, networks: dataPath, clock },
+        engine,
+        info: deps.engineInfo,
+        files,
+        networks: dataPath,
+        clock,
+        logger,
         takeImage: (image, signal) => deps.images.taker.take(image, signal),
         describeNow: () => this.#session.describeNow(),
       },

@@ -1,3 +1,4 @@
+import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { completePort } from "../../model/service/service-port.ts";
@@ -161,7 +162,7 @@ export function feedService(service: Service): FeedService | null {
     ...(main === null ? {} : { main }),
     mode,
     replicas: mode === "replicated-job" ? completions : fixedReplicas(service),
-    image,
+    image: withoutPins(image),
     ports: service.endpoint.ports.map(completePort).map(port => ({
       published: port.PublishedPort,
       target: port.TargetPort,

@@ -38,3 +38,24 @@ export function canAllTake(view: StateView): boolean {
     ({ status, description }) => status.state === "down" || description?.takesImages === true,
   );
 }
+
+/**
+ * Chooses among the two digests of an image (content.ts). One that a service has already stays, so that
+ * an unchanged image restarts nothing.
+ *
+ * COMPAT(0.2): its services have the literal digest, and its nodes refuse the other.
+ */
+export function chooseDigest(
+  view: StateView,
+  name: string,
+  content: string,
+  literal: string,
+): string {
+  if (content === literal) return content;
+  const needed = neededImages(view);
+  const stored = [content, literal].find(digest => needed.has(`${name}@${digest}`));
+  const isKnown = [...view.table("nodes").all()].every(
+    ({ status, description }) => status.state === "down" || description?.contentDigests === true,
+  );
+  return stored ?? (isKnown ? content : literal);
+}

@@ -42,11 +42,15 @@ function greatest(roles: readonly Role[]): Role | null {
  * the project `shop`. Images that belong to no project are for everybody.
  */
 export function mayUseImage(person: Person, image: string): boolean {
-  const [first = ""] = parseImageReference(image)
-    .path.replace(/^library\//, "")
-    .split("/", 1);
+  const first = ownerNameOf(image);
   const isOfProject = (person.projects ?? []).some(project => owns(project, first));
   return !isOfProject || isAtLeast(roleOn(person, first), "operate");
+}
+
+/** The part of an image's name that says to which project it belongs. */
+export function ownerNameOf(image: string): string {
+  const { path } = parseImageReference(image);
+  return path.replace(/^library\//, "").split("/", 1)[0] ?? "";
 }
 
 /** As in "port 80 is already in use by service 'web'". */

@@ -1,3 +1,4 @@
+import type { PlatformSpec } from "../service/service-spec.ts";
 import { type Fields, fieldsOf } from "./untrusted.ts";
 
 /** Reads and changes the image in a spec that nobody has checked yet. */
@@ -19,4 +20,22 @@ export function withRawTask(spec: Fields, fields: Fields): Fields {
 export function withRawImage(spec: Fields, image: string): Fields {
   const container = fieldsOf(taskOf(spec)["ContainerSpec"]);
   return withRawTask(spec, { ContainerSpec: { ...container, Image: image } });
+}
+
+export function withRawPlatforms(spec: Fields, platforms: readonly PlatformSpec[]): Fields {
+  const placement = fieldsOf(taskOf(spec)["Placement"]);
+  return withRawTask(spec, { Placement: { ...placement, Platforms: platforms } });
+}
+
+/**
+ * The `Platforms` of `GET /distribution/NAME/json` as those of a placement. "arm" stands for several
+ * kinds of processors, so it is no constraint.
+ */
+export function platformsOf(said: unknown): PlatformSpec[] {
+  return (Array.isArray(said) ? said : []).map(fieldsOf).map(({ architecture = "", os }) => ({
+    ...(!["", "arm"].includes(String(architecture).toLowerCase()) && {
+      Architecture: String(architecture),
+    }),
+    ...(typeof os === "string" && { OS: os }),
+  }));
 }

@@ -96,6 +96,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     }),
     ...(fields["companions"] === true && { companions: true }),
     ...(fields["takesImages"] === true && { takesImages: true }),
+    ...(fields["contentDigests"] === true && { contentDigests: true }),
     ...(typeof fields["edge"] === "string" && { edge: textOf(fields["edge"]) }),
     ...(typeof fields["apiAddr"] === "string" && { apiAddr: textOf(fields["apiAddr"]) }),
     ...(typeof fields["listenAddr"] === "string" && { listenAddr: textOf(fields["listenAddr"]) }),

@@ -80,6 +80,8 @@ export interface NodeDescription {
   readonly companions?: true;
   /** Whether the node gets images without a registry from managers. Absent: its release cannot. */
   readonly takesImages?: true;
+  /** Whether the node knows digests of images that are equal on all Engines. Absent: its release does not. */
+  readonly contentDigests?: true;
   /**
    * Why the node cannot serve host names of services; empty if it can. Absent: its release cannot.
    */

@@ -63,6 +63,17 @@ export function parseImageReference(text: string): ImageReference {
   return { domain, path, tag: tag ?? "", digest: digest ?? "" };
 }
 
+/** The registry and the path, without a tag or digest. */
+export function repositoryOf(image: string): string {
+  const { domain, path } = parseImageReference(image);
+  return `${domain}/${path}`;
+}
+
+/** Whether the name has the host of another registry than the default one. */
+export function isOfRegistry(image: string): boolean {
+  return parseImageReference(image).domain !== DEFAULT_DOMAIN;
+}
+
 /** Whether `text` names an image. */
 export function isImageReference(text: string): boolean {
   try {

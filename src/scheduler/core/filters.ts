@@ -145,7 +145,10 @@ export function hasPlugin(description: NodeDescription | null, wanted: PluginDem
   return ofType.some(({ name }) => name === wanted.name || name === `${wanted.name}:latest`);
 }
 
-function fitsAny(description: NodeDescription | null, platforms: ReadonlySet<string>): boolean {
+export function fitsAny(
+  description: NodeDescription | null,
+  platforms: ReadonlySet<string>,
+): boolean {
   if (platforms.size === 0) return true;
   if (description === null) return false;
   const { os: OS, architecture: Architecture } = description;

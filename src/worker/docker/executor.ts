@@ -1,11 +1,13 @@
 import type { Clock } from "../../base/clock.ts";
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
 import type { RequirementsQuestion } from "../../model/node/node-question.ts";
 import { taskName } from "../../model/node/task-context.ts";
 import { engineFeatures, hasFeature, lackOfFeature } from "../../model/service/engine-features.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import type { CheckTarget } from "../../model/service/options/checks.ts";
+import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
@@ -87,6 +89,7 @@ export interface DockerExecutorDeps {
   readonly files: TaskFileStore;
   readonly networks: TaskNetworks;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly takeImage: ImagePullerDeps["takeImage"];
   /** Sends the node's description to the managers. Absent: there are none. */
   readonly describeNow?: () => Promise<void>;
@@ -177,7 +180,10 @@ export class DockerExecutor implements Executor {
     const service = readService(work.assigned.spec);
     const { registryAuth } = work;
     if (registryAuth === null) {
-      throw new SwarmError("unavailable", `the credentials for ${service.image} have not come yet`);
+      throw new SwarmError(
+        "unavailable",
+        `the credentials for ${withoutPins(service.image)} have not come yet`,
+      );
     }
     const images = new Set(imagesOf(service));
     await Promise.all([...images].map(one => this.#images.pull(one, registryAuth, signal)));

@@ -1,6 +1,7 @@
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { isPinned, pullQuery, registryOf } from "./image-ref.ts";
@@ -9,10 +10,13 @@ import { isPinned, pullQuery, registryOf } from "./image-ref.ts";
 export const REGISTRY_PATIENCE_MS = 10_000;
 /** After a time-out, use local images for this long without asking the registry. */
 export const REGISTRY_REST_MS = 60_000;
+/** Each task pulls. The failures for one image are logged once in this time. */
+export const WARNING_REST_MS = 60_000;
 
 export interface ImagePullerDeps {
   readonly engine: DockerEngine;
   readonly clock: Clock;
+  readonly logger: Logger;
   /** Gets an image that no registry has. */
   readonly takeImage: (image: string, signal: AbortSignal) => Promise<void>;
 }
@@ -38,6 +42,9 @@ export class ImagePuller {
   /** Registries that did not answer, and the time until which they are not asked. */
   readonly #silent = new Map<string, number>();
 
+  /** Images whose failed pull was logged, and the time until which no other one is. */
+  readonly #warned = new Map<string, number>();
+
   constructor(deps: ImagePullerDeps) {
     this.#deps = deps;
   }
@@ -51,15 +58,34 @@ export class ImagePuller {
     let running = this.#running.get(key);
     if (running === undefined) {
       // The pull continues even if its first task is gone, because other tasks may wait for it.
-      running = this.#refresh(image, registryAuth).finally(() => this.#running.delete(key));
+      running = this.#get(image, registryAuth).finally(() => this.#running.delete(key));
       this.#running.set(key, running);
     }
     await withSignal(running, signal);
   }
 
-  async #refresh(image: string, registryAuth: string): Promise<void> {
+  async #get(image: string, registryAuth: string): Promise<void> {
     const own = new AbortController().signal;
     if (isClusterImage(image)) return this.#take(image, own);
+    try {
+      await this.#refresh(image, registryAuth, own);
+    } catch (error) {
+      // An Engine that is down is reported elsewhere.
+      if (!isSwarmError(error, "unavailable")) this.#warn(image, errorMessage(error));
+      throw error;
+    }
+  }
+
+  #warn(image: string, error: string): void {
+    const { clock, logger } = this.#deps;
+    const nowMs = clock.monoMs();
+    for (const [known, untilMs] of this.#warned) if (untilMs <= nowMs) this.#warned.delete(known);
+    if (this.#warned.has(image)) return;
+    this.#warned.set(image, nowMs + WARNING_REST_MS);
+    logger.warn("no image from the registry", { image, error });
+  }
+
+  async #refresh(image: string, registryAuth: string, own: AbortSignal): Promise<void> {
     const known = await this.#find(image, own);
     if (known === null) return this.#download(image, registryAuth, own);
     const { clock, engine } = this.#deps;

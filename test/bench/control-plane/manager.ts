@@ -13,6 +13,7 @@ import { foundingRows } from "../../../src/daemon/membership/founding.ts";
 import { nodeRow } from "../../../src/daemon/node/ca-backend.ts";
 import { Manager } from "../../../src/daemon/node/manager.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
+import { ImageHolds } from "../../../src/images/holds.ts";
 import { ImageStore } from "../../../src/images/store.ts";
 import { ImageTaker, type NodeImages } from "../../../src/images/taker.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
@@ -56,9 +57,10 @@ const probe = new Probe();
 /** This benchmark has no images, and no Engine. */
 function noImages(socketPath: string): NodeImages {
   const deps = { clock: realClock, logger: silentLogger };
-  const store = new ImageStore(new DockerEngine({ socketPath }, deps), deps);
+  const engine = new DockerEngine({ socketPath }, deps);
+  const [store, holds] = [new ImageStore(engine, deps), new ImageHolds(engine)];
   const dial = (): Promise<never> => Promise.reject(new Error("there are no other managers"));
-  return { store, taker: new ImageTaker({ ...deps, store, managers: () => [], dial }) };
+  return { store, holds, taker: new ImageTaker({ ...deps, store, managers: () => [], dial }) };
 }
 
 async function start(order: Extract<ManagerOrder, { do: "start" }>): Promise<void> {

@@ -19,6 +19,14 @@ const COLUMNS = [
   ["cluster", "view", "", "shop"],
 ] as const;
 
+const NO_IMAGES = {
+  mayOffer: async () => false,
+  offer: async () => null,
+  noteCopies: async () => "",
+  pushRefusal: async () => null,
+  load: async () => [],
+};
+
 const FORBIDDEN = 403;
 const UNKNOWN = 404;
 
@@ -36,6 +44,7 @@ t.test("every request with every role", async t => {
     const statusOf = async (who: string | null, project: string): Promise<number> => {
       const rig = port.freshRig();
       fillProjects(rig);
+      rig.lifecycle.offers = NO_IMAGES;
       return (await port.ask(who, sampleRequest(name, project, rig.store.view))).status;
     };
     const usual = await statusOf(null, "shop");

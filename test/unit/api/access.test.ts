@@ -126,6 +126,8 @@ t.test("a private image of others does not start without credentials", async t =
 
   const offered: string[] = [];
   rig.lifecycle.offers = {
+    pushRefusal: async () => null,
+    load: async () => [],
     mayOffer: async () => true,
     noteCopies: async () => "",
     offer: async name => {

@@ -418,6 +418,8 @@ t.test("an image that only this manager has gets the digest of its content", asy
     },
     mayOffer: async name => name.startsWith("team/"),
     noteCopies: async image => `m2 has ${image}`,
+    pushRefusal: async () => null,
+    load: async () => [],
   };
   for (const name of ["team/app", "gone:1"]) {
     engine.json(`GET /distribution/${name}/json`, { message: "no route" }, 500);
@@ -454,6 +456,22 @@ t.test("an image that only this manager has gets the digest of its content", asy
     await ask("POST", "/services/create?ownImage=true", { json: spec });
     t.equal(storedImage(store, Name), wanted);
   }
+  const taskOf = (name: string): unknown => store.view.serviceByName(name)?.spec.TaskTemplate;
+  t.match(taskOf("own"), { Placement: { Platforms: [{ Architecture: "amd64", OS: "linux" }] } });
+  const before = taskOf("web");
+  const again = { Name: "web", TaskTemplate: { ContainerSpec: { Image: "team/app" } } };
+  const path = `/services/web/update?ownImage=true&version=${store.view.serviceByName("web")?.version}`;
+  t.match(await ask("POST", path, { json: again }), { status: 200 });
+  t.same(taskOf("web"), before, "an unchanged image without a platform gets none");
+
+  const forMac = {
+    ContainerSpec: { Image: `mac:1@${digest}` },
+    Placement: { Platforms: [{ Architecture: "arm64", OS: "linux" }] },
+  };
+  t.match(await ask("POST", "/services/create", { json: { Name: "mac", TaskTemplate: forMac } }), {
+    status: 400,
+    body: { message: /^image mac:1 is for linux\/arm64, .* --platform linux\/amd64$/ },
+  });
 });
 
 function storedImage(store: MemoryStore, name: string): string {

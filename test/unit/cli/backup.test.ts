@@ -4,14 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { addBackupCommands } from "../../../cli/commands/backup.ts";
-import { runProgram } from "../../support/cli-rig.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 
 t.test("two backups to one file do not disturb each other", async t => {
   const dir = mkdtempSync(join(tmpdir(), "backup-"));
   const socket = join(dir, "s");
   const answers: ServerResponse[] = [];
-  const server = createServer((_request, response) => {
+  const server = createServer(({ url }, response) => {
+    if (url === "/swarmd/v1/images") return void response.end("[]");
     response.write("begin ");
     answers.push(response);
   });
@@ -34,4 +35,21 @@ t.test("two backups to one file do not disturb each other", async t => {
   t.equal((await second).error, null);
   t.equal(readFileSync(file, "utf8"), "begin end too");
   t.equal(partial(), 0);
+});
+
+t.test("a backup names the images that it lacks", async t => {
+  const images = [
+    { name: "app:2.swarmd-3f9c21ab77de", services: ["web"], nodes: [] },
+    { name: "app:1.swarmd-0123456789ab", services: [], nodes: ["m1"] },
+  ];
+  const { socket } = await fakeDaemon(t, {
+    "GET /swarmd/v1/backup": "state",
+    "GET /swarmd/v1/images": images,
+  });
+  const { out } = await runProgram(
+    socket,
+    ["backup", join(t.testdir(), "file")],
+    addBackupCommands,
+  );
+  t.match(out, /not in it either.*\n {2}docker save -o images.tar app:2.swarmd-3f9c21ab77de\n$/);
 });

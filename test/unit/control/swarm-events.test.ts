@@ -1,8 +1,9 @@
 import t from "tap";
 import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { SwarmEventLog } from "../../../src/control/swarm-events.ts";
+import { snapshotOf } from "../../../src/feed/core/changes.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { aNode } from "../../support/rows.ts";
+import { aNode, aService, createService } from "../../support/rows.ts";
 
 t.test("readers of events stay while the node is demoted and promoted", async t => {
   const [first, second] = [new MemoryStore(), new MemoryStore()];
@@ -33,4 +34,21 @@ t.test("readers of events stay while the node is demoted and promoted", async t 
   stop();
   join(second, "n5");
   t.equal(got.length, 2);
+});
+
+t.test("events and the feed show an image without a registry by its name", async t => {
+  const store = new MemoryStore();
+  const log = new SwarmEventLog(store);
+  const specOf = (digit: string) => ({
+    Name: "web",
+    TaskTemplate: { ContainerSpec: { Image: `app:2@sha384:${digit.repeat(96)}` } },
+  });
+  store.put(...createService(aService({ id: "s", spec: specOf("a") })));
+  store.put({ op: "patch", table: "services", id: "s", fields: { spec: specOf("b") } });
+  t.same(log.recent().at(-1)?.attributes, {
+    name: "web",
+    "image.old": "app:2",
+    "image.new": "app:2",
+  });
+  t.match(JSON.stringify([...snapshotOf(store.view)]), '"image":"app:2"');
 });

@@ -1,5 +1,10 @@
 import t from "tap";
-import { contentDigest, type ImageAnswer } from "../../../src/images/content.ts";
+import {
+  contentDigest,
+  hasDigest,
+  type ImageAnswer,
+  literalDigest,
+} from "../../../src/images/content.ts";
 
 /** The same image as an Engine 20.10 and one with containerd's store describe it. */
 const OLD: ImageAnswer = {
@@ -45,4 +50,25 @@ t.test("whatever containers notice changes the digest", async t => {
     { ...NEW, Config: { ...Config, Labels: { x: "1" } } },
   ];
   t.equal(new Set([NEW, ...others].map(contentDigest)).size, others.length + 1);
+});
+
+/** What only some Engines show as the image has it. */
+const ODD: ImageAnswer = {
+  ...NEW,
+  Config: {
+    ...NEW.Config,
+    ExposedPorts: { "443/TCP": {}, "80": {} },
+    Healthcheck: { Interval: 5_000_000_000, Test: ["CMD-SHELL", "true"], StartInterval: 1e9 },
+  },
+};
+
+t.test("the digest is the same if an Engine leaves out a field, or completes a port", async t => {
+  t.equal(contentDigest(ODD), contentDigest(OLD));
+});
+
+t.test("the digests that 0.2.0 has stored stay valid", async t => {
+  t.match(contentDigest(NEW), /^sha384:fd014d9843a0a65c446309df/);
+  t.match(literalDigest(ODD), /^sha384:e81bd0626f274d4a19b2f8e4/);
+  t.ok(hasDigest(ODD, "e81bd0626f274d4a19b2f8e4"));
+  t.notOk(hasDigest({ ...ODD, Architecture: "arm64" }, "e81bd0626f274d4a19b2f8e4"));
 });

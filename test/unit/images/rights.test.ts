@@ -1,10 +1,12 @@
 import t from "tap";
-import { canAllTake, mayTake } from "../../../src/images/core/rights.ts";
+import { pushRefusal } from "../../../src/images/core/push-rights.ts";
+import { canAllTake, chooseDigest, mayTake } from "../../../src/images/core/rights.ts";
+import type { ContainerSpec } from "../../../src/model/service/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { type Node, specRowId } from "../../../src/model/state/rows.ts";
 import { STATE_FEATURES } from "../../../src/model/state/state-features.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { aNode, aTask } from "../../support/rows.ts";
+import { aNode, aService, aTask, createService } from "../../support/rows.ts";
 
 const IMAGE = `app:2@sha384:${"a".repeat(96)}`;
 const OTHER = `app:2@sha384:${"b".repeat(96)}`;
@@ -66,4 +68,54 @@ t.test("such images wait until every node can get them", async t => {
     can(...manager("m1", stateFeatures), node("w1", false, { status })),
     "a node that is down does not count",
   );
+});
+
+function service(Name: string, ContainerSpec: ContainerSpec): Change[] {
+  return createService(aService({ id: Name, spec: { Name, TaskTemplate: { ContainerSpec } } }));
+}
+
+t.test(
+  "an image keeps the digest that a service has, and gets one that all nodes know",
+  async t => {
+    const [content = "", literal = ""] = [IMAGE, OTHER].map(image => image.split("@")[1]);
+    const store = new MemoryStore();
+    const chosen = (): string => chooseDigest(store.view, "app:2", content, literal);
+    t.equal(chosen(), content);
+    store.put(node("old", true));
+    t.equal(chosen(), literal, "an earlier release would refuse the other one");
+    store.put({ op: "delete", table: "nodes", id: "old" }, ...service("web", { Image: OTHER }));
+    t.equal(chosen(), literal, "another digest would restart the service");
+  },
+);
+
+t.test("`deploy` pushes only images that are of its project, and of nobody else", async t => {
+  const store = new MemoryStore();
+  store.put(
+    ...service("shop_web", { Image: "shop_web:1" }),
+    ...service("blog_web", { Image: "shop/lent:1" }),
+    ...service("shop_agent", {
+      Image: "shop_agent:1",
+      Mounts: [{ Type: "bind", Source: "/", Target: "/host" }],
+    }),
+  );
+  const rights = [
+    { role: "operate", project: "blog" },
+    { role: "deploy", project: "shop" },
+  ] as const;
+  const refusal = (image: string): string | null =>
+    pushRefusal(store.view, { name: "ann", rights }, image);
+  for (const image of ["shop:2", "shop_web:2", "shop/web:2", "docker.io/library/shop_web:2"]) {
+    t.equal(refusal(image), null, image);
+  }
+  for (const [image, reason] of Object.entries({
+    "blog_web:2": /such as shop_web:2/,
+    "nginx:latest": /such as shop_web:2/,
+    "shopping:1": /such as shop_web:2/,
+    "registry.example.com/shop/web:2": /that of a registry/,
+    "shop_web:1.swarmd-0123456789ab": /a tag of your own/,
+    "shop/lent:2": /another project/,
+    "shop_agent:2": /power over hosts/,
+  })) {
+    t.match(refusal(image), reason, image);
+  }
 });

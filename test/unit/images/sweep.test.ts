@@ -16,7 +16,18 @@ t.test("a node drops an image after a whole interval without need", async t => {
   };
   const stop = new AbortController();
   const asked = async (): Promise<readonly string[]> => needed;
-  const swept = sweepImages({ store, needed: asked, clock, logger: silentLogger }, stop.signal);
+  let isManager = true;
+  const freed: unknown[] = [];
+  const holds = {
+    keepOnly: async (images: readonly string[]) => {
+      freed.push(images);
+      return new Map<string, string>();
+    },
+  };
+  const swept = sweepImages(
+    { store, holds, isManager: () => isManager, needed: asked, clock, logger: silentLogger },
+    stop.signal,
+  );
   const interval = async (): Promise<void> => {
     clock.advance(INTERVAL_MS);
     await nextTurn();
@@ -31,6 +42,10 @@ t.test("a node drops an image after a whole interval without need", async t => {
   );
   await interval();
   t.same([...held], ["app:2-b"]);
+  t.same(freed, []);
+  isManager = false;
+  await interval();
+  t.same(freed, [[]], "a demoted manager keeps no images from being pruned");
   stop.abort();
   await t.rejects(swept);
 });

@@ -85,6 +85,9 @@ class FakeStore {
     await flow.ask(async onread => connect({ path, onread }), "/images/app/get");
     return flow;
   }
+  async sizeOf({ Size }: ImageAnswer): Promise<number> {
+    return Size;
+  }
   async blobsOf(): Promise<readonly string[]> {
     return [];
   }

@@ -1,8 +1,9 @@
 import t from "tap";
 import {
-  contentDigestOf,
+  contentHexOf,
   givenName,
   nameOnNode,
+  withoutPins,
 } from "../../../src/model/service/options/cluster-image.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { parseImageReference } from "../../../src/model/text/reference.ts";
@@ -29,8 +30,9 @@ t.test(
 t.test("the parts of such a name", async t => {
   const image = `app:2@${DIGEST}`;
   t.equal(givenName(image), "app:2");
-  t.equal(contentDigestOf(image), DIGEST);
-  t.equal(contentDigestOf("app:2"), "");
+  t.equal(`sha384:${contentHexOf(image)}`, DIGEST);
+  t.equal(withoutPins(`image ${image} is missing`), "image app:2 is missing");
+  t.equal(contentHexOf("app:2"), "");
   t.equal(readService({ TaskTemplate: { ContainerSpec: { Image: image } } }).isClusterImage, true);
   t.equal(
     readService({ TaskTemplate: { ContainerSpec: { Image: "app:2" } } }).isClusterImage,

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
 import { readBytes } from "../../../src/base/read-bytes.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import type { Mount } from "../../../src/model/service/service-spec.ts";
@@ -84,6 +85,7 @@ async function anExecutor(
       files: new TaskFileStore({ dir }),
       networks,
       clock,
+      logger: silentLogger,
       takeImage: () => Promise.reject(new Error("there are no managers")),
     },
   );

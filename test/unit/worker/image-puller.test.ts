@@ -1,10 +1,12 @@
 import t from "tap";
 import { errorMessage, SwarmError } from "../../../src/base/errors.ts";
+import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import {
   ImagePuller,
   REGISTRY_PATIENCE_MS,
   REGISTRY_REST_MS,
+  WARNING_REST_MS,
 } from "../../../src/worker/docker/image-puller.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
@@ -18,6 +20,7 @@ interface Rig {
   readonly engine: FakeEngine;
   readonly clock: VirtualClock;
   readonly puller: ImagePuller;
+  readonly warnings: readonly unknown[];
   /** Returns the result of a pull: "done" or the error. */
   pull(image: string): Promise<string>;
   /** Returns the new requests, without the one for the Engine's version. */
@@ -34,12 +37,18 @@ async function rig(test: { teardown(done: () => Promise<void>): void }): Promise
     engine.requests.push(`take ${image}`);
     if (image.startsWith("full:")) throw new SwarmError("resource_exhausted", "no room");
   };
-  const puller = new ImagePuller({ engine: docker, clock, takeImage });
+  const warnings: unknown[] = [];
+  const logger: Logger = {
+    ...silentLogger,
+    warn: (_message, fields) => void warnings.push(fields),
+  };
+  const puller = new ImagePuller({ engine: docker, clock, logger, takeImage });
   const { signal } = new AbortController();
   return {
     engine,
     clock,
     puller,
+    warnings,
     pull: image => puller.pull(image, "", signal).then(() => "done", errorMessage),
     asked: () => engine.requests.splice(0).filter(request => request !== "GET /version"),
   };
@@ -143,4 +152,15 @@ t.test("a node's own image replaces that of a registry, but not one of the clust
   const own = puller.pull(`full:2@sha384:${"a".repeat(96)}`, "", signal);
   await t.rejects(own, { message: "no room", details: { isRequired: true } });
   await t.rejects(puller.pull("web:1", "", signal), { message: "denied", details: {} });
+});
+
+t.test("a failed pull is logged once for all tasks", async t => {
+  const { engine, clock, pull, warnings } = await rig(t);
+  answerPull(engine, { errorDetail: { message: "denied" } });
+  await Promise.all([pull("app:1"), pull("app:1")]);
+  t.equal(await pull("app:1"), "denied");
+  t.same(warnings, [{ image: "app:1", error: "denied" }]);
+  clock.advance(WARNING_REST_MS);
+  await pull("app:1");
+  t.equal(warnings.length, 2);
 });

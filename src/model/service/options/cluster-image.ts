@@ -18,10 +18,14 @@ export function isClusterImage(image: string): boolean {
   return CLUSTER_IMAGE.test(image);
 }
 
-/** `sha384:…`; empty for other images. */
-export function contentDigestOf(image: string): string {
-  const hex = CLUSTER_IMAGE.exec(image)?.[2];
-  return hex === undefined ? "" : `${CONTENT_ALGORITHM}:${hex}`;
+/** The hexadecimal digits of the digest; empty for other images. */
+export function contentHexOf(image: string): string {
+  return CLUSTER_IMAGE.exec(image)?.[2] ?? "";
+}
+
+/** A text for clients, without the digests of such images: they mean nothing outside the cluster. */
+export function withoutPins(text: string): string {
+  return text.replace(/@sha384:[0-9a-f]{96}/g, "");
 }
 
 /** The name without the digest, which users gave the image. */

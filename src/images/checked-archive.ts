@@ -1,0 +1,141 @@
+import { EventEmitter } from "node:events";
+import { posix } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { extract, type Headers, type Pack, pack } from "tar-stream";
+import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import type { EngineBody } from "../engine/docker-engine.ts";
+import { fieldsOf } from "../model/api/untrusted.ts";
+import { parseImageReference } from "../model/text/reference.ts";
+
+const MANIFEST = "manifest.json";
+const MANIFEST_MAX_BYTES = 1024 * 1024;
+/** An image has up to 127 layers, and old Engines save three files for each. */
+const FILES_MAX = 10_000;
+const NAME_MAX_CHARS = 1_024;
+/** Each name is looked up in its registry. */
+const TAGS_MAX = 100;
+/** tar-stream keeps the description of a file in memory, whatever its size. */
+const UNREAD_MAX_BYTES = 4 * 1024 * 1024;
+
+/** An image in `manifest.json`. */
+interface ManifestItem {
+  readonly Config: string;
+  readonly RepoTags: readonly string[];
+  readonly Layers: readonly string[];
+}
+
+/**
+ * Rewrites an archive of `docker save`, so that an Engine gives its images only names that `checkName`
+ * has accepted. It emits an error if that rejects, or if the archive is not valid.
+ *
+ * Engines take names from `manifest.json`, `index.json` or `repositories`, also through links, and read
+ * tar and JSON more liberally than a check would. So the Engine gets no name or header of the original:
+ * files have numbers, and the last one is a new `manifest.json`.
+ */
+export class CheckedArchive extends EventEmitter implements EngineBody {
+  readonly #source: Readable;
+  readonly #checkName: (name: string) => Promise<void>;
+
+  constructor(source: Readable, checkName: (name: string) => Promise<void>) {
+    super();
+    this.#source = source;
+    this.#checkName = checkName;
+  }
+
+  pipe(request: Writable): void {
+    const target = pack();
+    // tar-stream also ends if a file breaks off.
+    target.pipe(request, { end: false });
+    rewrite(this.#source, target, this.#checkName).then(
+      () => target.once("end", () => request.end()).finalize(),
+      (error: unknown) =>
+        this.emit("error", isSwarmError(error) ? error : invalid(errorMessage(error))),
+    );
+  }
+}
+
+async function rewrite(
+  source: Readable,
+  target: Pack,
+  checkName: (name: string) => Promise<void>,
+): Promise<void> {
+  const numbers = new Map<string, string>();
+  const links = new Map<string, string>();
+  let manifest = "";
+  let count = 0;
+  await eachEntry(source, async ({ name: given, type, size = 0, linkname }, content) => {
+    count += 1;
+    if (count > FILES_MAX) throw invalid(`it has more than ${FILES_MAX} files`);
+    if (given.length + (linkname?.length ?? 0) > NAME_MAX_CHARS)
+      throw invalid("a name is too long");
+    const name = posix.normalize(given);
+    // Old Engines save a layer that occurs twice as a link.
+    if (type === "symlink") links.set(name, posix.join(posix.dirname(name), linkname ?? ""));
+    if (type !== "file") content.resume();
+    else if (name !== MANIFEST) {
+      numbers.set(name, String(count));
+      await pipeline(content, target.entry({ name: String(count), size }));
+    } else if (size <= MANIFEST_MAX_BYTES) manifest = await text(content);
+    else throw invalid(`its ${MANIFEST} has more than ${MANIFEST_MAX_BYTES} bytes`);
+  });
+  const numberOf = (path: unknown): string => {
+    const name = posix.normalize(String(path));
+    const number = numbers.get(links.get(name) ?? name);
+    if (number === undefined) throw invalid(`it lacks the file ${name}`);
+    return number;
+  };
+  const items = readManifest(manifest, numberOf);
+  const names = new Set(items.flatMap(({ RepoTags }) => RepoTags));
+  if (names.size > TAGS_MAX) throw invalid(`it has more than ${TAGS_MAX} tags`);
+  for (const name of names) await checkName(name);
+  target.entry({ name: MANIFEST }, JSON.stringify(items));
+}
+
+function readManifest(json: string, numberOf: (path: unknown) => string): ManifestItem[] {
+  const items: unknown = json === "" ? [] : JSON.parse(json);
+  if (!Array.isArray(items) || items.length === 0) throw invalid(`no ${MANIFEST} lists an image`);
+  return items.map(fieldsOf).map(({ Config, RepoTags, Layers }) => {
+    const tags = Array.isArray(RepoTags) ? RepoTags.map(String) : [];
+    if (tags.length === 0 || tags.some(tag => parseImageReference(tag).tag === "")) {
+      throw invalid("an image has no tag");
+    }
+    const layers = Array.isArray(Layers) ? Layers.map(numberOf) : [];
+    return { Config: numberOf(Config), RepoTags: tags, Layers: layers };
+  });
+}
+
+/** The source stays open after a failure, so that its sender can get the reason. */
+function eachEntry(
+  source: Readable,
+  take: (header: Headers, content: Readable) => Promise<void>,
+): Promise<void> {
+  const entries = extract();
+  let unreadBytes = 0;
+  const onRead = (): void => {
+    unreadBytes = 0;
+  };
+  return new Promise((resolve, reject) => {
+    const fail = (error: unknown): void => {
+      source.unpipe(entries);
+      reject(error);
+    };
+    entries.on("error", fail).on("finish", resolve);
+    entries.on("entry", (header, content, next) => {
+      take(header, content).then(next, fail);
+      onRead();
+      content.on("data", onRead);
+    });
+    source.on("error", fail).pipe(entries);
+    source.on("data", (chunk: Buffer) => {
+      unreadBytes += chunk.length;
+      if (unreadBytes > UNREAD_MAX_BYTES) fail(invalid("the header of a file is too long"));
+    });
+  });
+}
+
+function invalid(reason: string): SwarmError {
+  const advice = "send the uncompressed output of `docker save NAME:TAG`";
+  return new SwarmError("invalid_argument", `the archive is not valid (${reason}): ${advice}`);
+}

@@ -1,0 +1,38 @@
+import type { Person } from "../../model/access/person.ts";
+import { isAtLeast, ownerNameOf, roleOn } from "../../model/access/projects.ts";
+import { powersOf } from "../../model/service/claims.ts";
+import { imagesOf } from "../../model/service/images.ts";
+import { shortDigestOf } from "../../model/service/options/cluster-image.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { ServiceSpec } from "../../model/service/service-spec.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { isOfRegistry, parseImageReference, repositoryOf } from "../../model/text/reference.ts";
+
+/** Why a person who is not an admin may not load an image with this name; null if they may. */
+export function pushRefusal(view: StateView, person: Person, image: string): string | null {
+  if (isOfRegistry(image)) return "its name is that of a registry: push it there";
+  if (parseImageReference(image).digest !== "" || shortDigestOf(image) !== "") {
+    return "it needs a tag of your own";
+  }
+  const mayDeploy = (name: string): boolean => isAtLeast(roleOn(person, name), "deploy");
+  if (!mayDeploy(ownerNameOf(image))) {
+    const { project = "PROJECT" } = person.rights.find(({ role }) => role === "deploy") ?? {};
+    return `use a name in your project, such as ${project}_web:2 or ${project}/web:2`;
+  }
+  // `operate` may start any version of a service's image, also if the service has power over hosts.
+  const repository = repositoryOf(image);
+  const uses = (spec: ServiceSpec): boolean =>
+    imagesOf(readService(spec)).some(one => repositoryOf(one) === repository);
+  const isForeign = (spec: ServiceSpec): boolean => {
+    const { name, main } = readService(spec);
+    const shared = main === null ? undefined : view.serviceByName(main)?.spec;
+    return !mayDeploy(name) || [spec, shared ?? spec].some(one => powersOf(one).length > 0);
+  };
+  const specs = view
+    .table("services")
+    .unordered()
+    .flatMap(({ spec, previousSpec }) => [spec, previousSpec ?? spec]);
+  return specs.some(spec => uses(spec) && isForeign(spec))
+    ? "a service of another project, or one with power over hosts, uses it: ask an admin"
+    : null;
+}

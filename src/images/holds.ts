@@ -1,0 +1,83 @@
+import { isSwarmError } from "../base/errors.ts";
+import type { DockerEngine } from "../engine/docker-engine.ts";
+import { contentHexOf, nameOnNode } from "../model/service/options/cluster-image.ts";
+import type { ImageAnswer } from "./content.ts";
+
+const LABEL = "swarmd.keeps-image";
+const NAME_DIGITS = 24;
+
+interface Hold {
+  readonly Id: string;
+  readonly ImageID: string;
+  readonly Labels: Readonly<Record<string, string>>;
+}
+
+/**
+ * Containers that never start, and only keep images from being pruned. `docker image prune -a` removes
+ * all others, such as the image of a schedule or of a rollback.
+ */
+export class ImageHolds {
+  readonly #engine: Pick<DockerEngine, "call">;
+
+  constructor(engine: Pick<DockerEngine, "call">) {
+    this.#engine = engine;
+  }
+
+  /** The id of the Engine's image that is kept for this one. It may have lost its tags. */
+  async imageIdOf(image: string, signal: AbortSignal): Promise<string | null> {
+    const [hold] = await this.#list(`${LABEL}=${keyOf(image)}`, signal);
+    return hold?.ImageID ?? null;
+  }
+
+  /** Removes the containers of all other images. Returns what `imageIdOf` would for those that stay. */
+  async keepOnly(
+    images: readonly string[],
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<string, string>> {
+    const holds = new Map((await this.#list(LABEL, signal)).map(one => [one.Labels[LABEL], one]));
+    const wanted = new Set(images.map(keyOf));
+    for (const [key = "", { Id }] of holds) if (!wanted.has(key)) await this.#remove(Id, signal);
+    return new Map(images.map(image => [image, holds.get(keyOf(image))?.ImageID ?? ""]));
+  }
+
+  /** Keeps `found`, this node's copy of the image, in place of any other. */
+  async hold(image: string, { Config }: ImageAnswer, signal: AbortSignal): Promise<void> {
+    const name = `swarmd-keeps-image-${keyOf(image)}`;
+    const emptied = (field: string): Record<string, string> =>
+      Object.fromEntries(Object.keys(Config?.[field] ?? {}).map(key => [key, ""]));
+    const body = {
+      Image: nameOnNode(image),
+      Entrypoint: ["/never-started"],
+      // Other tools would take the container for theirs by the labels of its image.
+      Labels: { ...emptied("Labels"), [LABEL]: keyOf(image) },
+      // The Engine would make a volume for each VOLUME of the image, and fill it.
+      HostConfig: { NetworkMode: "none", Tmpfs: emptied("Volumes") },
+    };
+    await this.#remove(name, signal);
+    await this.#engine.call(
+      { method: "POST", path: "/containers/create", query: { name }, body },
+      signal,
+    );
+  }
+
+  #list(label: string, signal: AbortSignal): Promise<readonly Hold[]> {
+    const query = { all: "1", filters: JSON.stringify({ label: [label] }) };
+    return this.#engine.call({ method: "GET", path: "/containers/json", query }, signal);
+  }
+
+  async #remove(ref: string, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#engine.call(
+        { method: "DELETE", path: `/containers/${ref}`, query: { v: "1" } },
+        signal,
+      );
+    } catch (error) {
+      if (!isSwarmError(error, "not_found")) throw error;
+    }
+  }
+}
+
+/** Images with the same content share a container. */
+export function keyOf(image: string): string {
+  return contentHexOf(image).slice(0, NAME_DIGITS);
+}

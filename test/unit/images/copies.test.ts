@@ -1,0 +1,68 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t from "tap";
+import { SwarmError } from "../../../src/base/errors.ts";
+import { type Logger, silentLogger } from "../../../src/base/logger.ts";
+import type { ImageAnswer } from "../../../src/images/content.ts";
+import { keepCopies, type ManagerCopiesDeps, RECHECK_MS } from "../../../src/images/copies.ts";
+import { MemoryStore } from "../../support/memory-store.ts";
+import { aService, createService } from "../../support/rows.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+const [GOOD = "", WRONG = ""] = ["a", "b"].map(digit => `app:2@sha384:${digit.repeat(96)}`);
+const FOUND: ImageAnswer = {
+  Id: "sha256:1",
+  Architecture: "amd64",
+  Os: "linux",
+  Size: 1,
+  RootFS: {},
+  Config: {},
+};
+
+t.test(
+  "a manager keeps the images of services, and gets them again when they are gone",
+  async t => {
+    const [store, clock, stop] = [new MemoryStore(), new VirtualClock(), new AbortController()];
+    const [present, held] = [new Set<string>(), new Map<string, string>()];
+    const [loads, warnings]: [string[], string[]] = [[], []];
+    const images: ManagerCopiesDeps["images"] = {
+      store: { find: async image => (present.has(image) ? FOUND : null) },
+      taker: {
+        take: async image => {
+          if (!present.has(image)) loads.push(image);
+          if (image === WRONG) throw new SwarmError("data_loss", "another image");
+          present.add(image);
+        },
+      },
+      holds: {
+        hold: async (image, { Id }) => void held.set(image, Id),
+        keepOnly: async kept => {
+          for (const image of held.keys()) if (!kept.includes(image)) held.delete(image);
+          return held;
+        },
+      },
+    };
+    const logger: Logger = { ...silentLogger, warn: message => void warnings.push(message) };
+    const running = keepCopies({ store, images, clock, logger }, stop.signal);
+    for (const [id, Image] of Object.entries({ good: GOOD, wrong: WRONG })) {
+      const spec = { Name: id, TaskTemplate: { ContainerSpec: { Image } } };
+      store.put(...createService(aService({ id, spec })));
+    }
+    await nextTurn();
+    t.same([...held.keys()], [GOOD]);
+
+    // As after `docker system prune -a`.
+    present.clear();
+    held.clear();
+    clock.advance(RECHECK_MS);
+    await nextTurn();
+    t.same([...held.keys()], [GOOD]);
+    t.same(loads, [GOOD, WRONG, GOOD], "an image with the wrong content is not loaded again");
+    t.equal(warnings.length, 1);
+
+    store.put({ op: "delete", table: "services", id: "good" });
+    await nextTurn();
+    t.equal(held.size, 0);
+    stop.abort();
+    await t.rejects(running);
+  },
+);
