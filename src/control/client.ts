@@ -12,7 +12,7 @@ import {
   type OperationName,
   type OperationResult,
 } from "./operations.ts";
-import type { ControlClient, LeaderTransport, LogRequest, RequestOrigin } from "./ports.ts";
+import type { ControlClient, LeaderTransport, LogRequest, RequestOrigin, Warn } from "./ports.ts";
 import type { ControlService } from "./service.ts";
 
 /** Requests wait this long for a new leader. Then they fail. */
@@ -77,16 +77,17 @@ export class ForwardingClient implements ControlClient {
     op: K,
     args: OperationArgs<K>,
     signal: AbortSignal,
+    warn?: Warn,
   ): Promise<OperationResult<K>> {
     const { kind, timeoutMs: ownMs } = OPERATION_TRAITS[op];
     const { service, clock } = this.#deps;
-    if (kind === "local") return service.run(op, args, this.#from(signal));
+    if (kind === "local") return service.run(op, args, this.#from(signal, warn));
     const timeoutMs = ownMs ?? (kind === "write" ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS);
     const deadline = startDeadline(clock, `control ${op}`, timeoutMs, signal);
     try {
-      if (kind !== "read") return await this.#atLeader(op, args, deadline);
+      if (kind !== "read") return await this.#atLeader(op, args, deadline, warn);
       await this.#barrier(deadline);
-      return await service.run(op, args, this.#from(deadline.signal));
+      return await service.run(op, args, this.#from(deadline.signal, warn));
     } catch (error) {
       const isSlow = deadline.expired && ownMs !== undefined && this.#leader() !== null;
       if (isSlow && isSwarmError(error, "deadline_exceeded")) throw error;
@@ -105,8 +106,8 @@ export class ForwardingClient implements ControlClient {
     return this.#ended.signal.aborted;
   }
 
-  #from(signal: AbortSignal): RequestOrigin {
-    return { key: this.#key, nodeId: this.#nodeId, signal };
+  #from(signal: AbortSignal, warn?: Warn): RequestOrigin {
+    return { key: this.#key, nodeId: this.#nodeId, signal, warn };
   }
 
   /** Throws failed_precondition if the leader would carry out a person's request without a check. */
@@ -201,6 +202,7 @@ export class ForwardingClient implements ControlClient {
     op: K,
     args: OperationArgs<K>,
     deadline: Deadline,
+    warn: Warn | undefined,
   ): Promise<OperationResult<K>> {
     const { clock, logger } = this.#deps;
     const { kind, repeatable } = OPERATION_TRAITS[op];
@@ -217,7 +219,7 @@ export class ForwardingClient implements ControlClient {
         const leader = await this.#waitForLeader(deadline, giveUpAtMs);
         askedAtMs = clock.monoMs();
         sent = kind === "write";
-        return await this.#send(leader, op, args, deadline.signal);
+        return await this.#send(leader, op, args, this.#from(deadline.signal, warn));
       } catch (error) {
         const unknown = isSwarmError(error, "unknown_outcome");
         uncertain ||= sent && (unknown || deadline.expired);
@@ -241,13 +243,18 @@ export class ForwardingClient implements ControlClient {
     leader: PeerInfo | "self",
     op: K,
     args: OperationArgs<K>,
-    signal: AbortSignal,
+    from: RequestOrigin,
   ): Promise<OperationResult<K>> {
-    if (leader === "self") return this.#deps.service.run(op, args, this.#from(signal));
+    if (leader === "self") return this.#deps.service.run(op, args, from);
+    const { nodeId: caller, key, signal, warn } = from;
     this.#mustAskWho(leader);
     const { timeoutMs, repeatable } = OPERATION_TRAITS[op];
     const request = {
-      ...{ op, argsJson: JSON.stringify(args), caller: this.#nodeId, key: this.#key },
+      op,
+      argsJson: JSON.stringify(args),
+      caller,
+      key,
+      ...(warn && { warn }),
       ...(timeoutMs !== undefined && { timeoutMs }),
     };
     const ask = (until: AbortSignal): Promise<string> =>

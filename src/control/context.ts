@@ -1,9 +1,13 @@
 import { SwarmError } from "../base/errors.ts";
 import type { Person } from "../model/access/person.ts";
+import { type AllAnswers, askAll } from "../model/node/ask.ts";
+import type { Question, QuestionName } from "../model/node/questions.ts";
 import type { Change } from "../model/state/change.ts";
+import type { Node } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
+import { hostOf } from "./core/lookup.ts";
 import type { RaftView } from "./operations.ts";
-import type { AccountOpener, MembershipPort, NodeAsker, TokenSource } from "./ports.ts";
+import type { AccountOpener, MembershipPort, NodeAsker, TokenSource, Warn } from "./ports.ts";
 
 /** What operations can use. `view` is the live state, read synchronously. */
 export interface OperationContext {
@@ -16,6 +20,7 @@ export interface OperationContext {
   readonly members: MembershipPort;
   readonly tokens: TokenSource;
   readonly openAccount: AccountOpener;
+  readonly warn: Warn;
   readonly signal: AbortSignal;
   /** Null while this manager does not lead. */
   readonly asker: NodeAsker | null;
@@ -32,4 +37,22 @@ export interface OperationContext {
 export function askerOf(ctx: OperationContext): NodeAsker {
   if (ctx.asker !== null) return ctx.asker;
   throw new SwarmError("unavailable", "the leader has no sessions with nodes yet; try again");
+}
+
+/** Silent nodes that are named one by one. */
+const NAMED_MAX = 10;
+
+/** Asks nodes, and warns of those that do not answer. */
+export async function askNodes<K extends QuestionName>(
+  ctx: OperationContext,
+  nodes: Iterable<Node>,
+  question: Question<K>,
+): Promise<AllAnswers<K>["answers"]> {
+  const ids = [...nodes].map(({ id }) => id);
+  const { answers, silent } = await askAll<K>(askerOf(ctx), ids, question, ctx.signal);
+  for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
+    ctx.warn(`no answer from node ${hostOf(ctx.view, id)}: ${why}`);
+  }
+  if (silent.size > NAMED_MAX) ctx.warn(`no answer from ${silent.size - NAMED_MAX} more nodes`);
+  return answers;
 }

@@ -13,6 +13,7 @@ import type { EdgeView, StartedEdge } from "../model/answers/edge-view.ts";
 import type { ServicePlan, TasksPlan } from "../model/answers/service-plan.ts";
 import type { SlotTie, VolumeView } from "../model/answers/slot-views.ts";
 import type { SeenRequest } from "../model/node/edge-requests.ts";
+import { QUESTIONS } from "../model/node/questions.ts";
 import type { ConnectQuestion } from "../model/node/tunnel.ts";
 import type { ClusterUsage } from "../model/node/usage.ts";
 import type { PrivilegedSetting } from "../model/service/privileged.ts";
@@ -360,10 +361,6 @@ export interface OperationTraits {
 
 /** Three phases on all hosts, with time for a node that does not answer. */
 const DOCTOR_TIMEOUT_MS = 25_000;
-/** The node connects to the manager and to a port in the container. */
-export const CONNECT_TIMEOUT_MS = 10_000;
-/** The node waits until containers of ended tasks are removed. */
-export const REMOVE_VOLUME_TIMEOUT_MS = 15_000;
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
 const PLAN_TIMEOUT_MS = 60_000;
@@ -395,7 +392,7 @@ export const OPERATION_TRAITS: { readonly [K in OperationName]: OperationTraits 
   "task.get": READ,
   "task.container": { kind: "local", repeatable: true },
   "manager.list": { kind: "leader", repeatable: true },
-  "node.connect": { kind: "leader", repeatable: true, timeoutMs: CONNECT_TIMEOUT_MS },
+  "node.connect": { kind: "leader", repeatable: true, timeoutMs: QUESTIONS.connect.timeoutMs },
   "node.list": READ,
   "node.plan": { kind: "leader", repeatable: true, timeoutMs: PLAN_TIMEOUT_MS },
   "node.get": READ,
@@ -432,7 +429,11 @@ export const OPERATION_TRAITS: { readonly [K in OperationName]: OperationTraits 
   "edge.requests": { kind: "leader", repeatable: true },
   "edge.import": { kind: "write", repeatable: true },
   "volume.list": READ,
-  "volume.remove": { kind: "write", repeatable: true, timeoutMs: REMOVE_VOLUME_TIMEOUT_MS },
+  "volume.remove": {
+    kind: "write",
+    repeatable: true,
+    timeoutMs: QUESTIONS["remove-volume"].timeoutMs,
+  },
   "slot.get": READ,
   "slot.release": WRITE,
   "privileged.get": READ,

@@ -1,6 +1,6 @@
+import type { QuestionCarrier } from "../model/node/ask.ts";
 import type { LogMessage, LogSubscription } from "../model/node/assignment.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
-import type { NodeQuestion } from "../model/node/node-question.ts";
 import type { AccountRequest } from "../model/state/edge.ts";
 import type { Cluster, NextRoot, NodeRole } from "../model/state/rows.ts";
 import type { PeerInfo } from "../raft/ports.ts";
@@ -13,7 +13,11 @@ export interface RequestOrigin {
   /** The manager that received it. */
   readonly nodeId: string;
   readonly signal: AbortSignal;
+  readonly warn?: Warn | undefined;
 }
+
+/** Tells the user what is missing in a result, such as the answer of a node. */
+export type Warn = (text: string) => void;
 
 /** Which logs to read. If both lists are empty, there are none. */
 export interface LogRequest {
@@ -36,19 +40,13 @@ export interface ControlClient {
     op: K,
     args: OperationArgs<K>,
     signal: AbortSignal,
+    warn?: Warn,
   ): Promise<OperationResult<K>>;
   logs(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage>;
 }
 
 /** Lets the leader ask nodes over their sessions. */
-export interface NodeAsker {
-  /** The unchecked answer. Throws `unavailable`, `deadline_exceeded` or `failed_precondition`. */
-  ask(
-    nodeId: string,
-    question: NodeQuestion,
-    timeoutMs: number,
-    signal: AbortSignal,
-  ): Promise<unknown>;
+export interface NodeAsker extends QuestionCarrier {
   /**
    * The assignments that were sent to the node and that its kernel has applied; null without a
    * session.
@@ -123,6 +121,8 @@ export interface LeaderRequest {
   readonly key: string | null;
   /** Set if the usual time-out is too short. */
   readonly timeoutMs?: number;
+  /** Gets the leader's warnings. */
+  readonly warn?: Warn | undefined;
 }
 
 /** Calls the leader on another manager (implemented with gRPC). */

@@ -37,8 +37,10 @@ export function controlHandlers(
     call: async (request, { signal }) => {
       const op = forwardedOp(request);
       deps.logger.debug("forwarded operation", { op, caller: request.caller });
-      const result = await service.run(op, JSON.parse(request.argsJson), callerOf(request, signal));
-      return { resultJson: JSON.stringify(result) };
+      const warnings: string[] = [];
+      const from = { ...callerOf(request, signal), warn: (text: string) => warnings.push(text) };
+      const result = await service.run(op, JSON.parse(request.argsJson), from);
+      return { resultJson: JSON.stringify(result), warnings };
     },
     async *callStream(request, { signal }) {
       if (request.op !== LOGS_OP) throw new SwarmError("unimplemented", "no such stream");
@@ -79,7 +81,7 @@ export class RpcLeaderTransport implements LeaderTransport {
 
   async call(peer: PeerInfo, request: LeaderRequest, signal: AbortSignal): Promise<string> {
     try {
-      const { resultJson } = await this.#clients.unary(
+      const { resultJson, warnings } = await this.#clients.unary(
         ControlDefinition.call,
         peer.addr,
         {
@@ -94,6 +96,7 @@ export class RpcLeaderTransport implements LeaderTransport {
           ...(request.timeoutMs !== undefined && { timeoutMs: request.timeoutMs }),
         },
       );
+      for (const text of warnings) request.warn?.(text);
       return resultJson;
     } catch (error) {
       throw asFate(error);

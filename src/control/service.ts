@@ -4,7 +4,6 @@ import { personOf } from "../model/access/entries.ts";
 import type { Person } from "../model/access/person.ts";
 import type { LogMessage } from "../model/node/assignment.ts";
 import type { Change } from "../model/state/change.ts";
-import { hostnameOf } from "../model/state/rows.ts";
 import { ACCESS_FEATURE, knowsFeature } from "../model/state/state-features.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { RaftNode } from "../raft/ports.ts";
@@ -12,6 +11,7 @@ import type { StateStore } from "../state/ports.ts";
 import { checkLogs, checkOperation, showError, showResult } from "./access/rules.ts";
 import type { OperationContext } from "./context.ts";
 import { outOfSequence, rpcError } from "./core/errors.ts";
+import { hostOf } from "./core/lookup.ts";
 import { KeyedLocks } from "./locks.ts";
 import { MembershipView } from "./membership.ts";
 import {
@@ -130,7 +130,7 @@ export class ControlService {
     );
   }
 
-  #context({ key, nodeId, signal }: RequestOrigin): OperationContext {
+  #context({ key, nodeId, signal, warn }: RequestOrigin): OperationContext {
     const { store, tokens, openAccount, clock } = this.#deps;
     const nowMs = clock.nowMs();
     const person = this.#person(key, nowMs);
@@ -144,6 +144,7 @@ export class ControlService {
       tokens,
       openAccount,
       signal,
+      warn: text => warn?.(text),
       asker: this.#deps.asker(),
       pause: pauseOf(clock, signal),
       status: () => this.status(),
@@ -176,8 +177,7 @@ function pauseOf(clock: Clock, signal: AbortSignal): () => Promise<void> {
 
 /** Users of a socket have no name, but only users of that host reach it. */
 function socketUser(view: StateView, nodeId: string): string {
-  const node = view.table("nodes").get(nodeId);
-  return `a user of ${(node && hostnameOf(node)) || nodeId}'s socket`;
+  return `a user of ${hostOf(view, nodeId)}'s socket`;
 }
 
 function notLeader(): SwarmError {

@@ -6,7 +6,7 @@ import type { Logger } from "../base/logger.ts";
 import type { TaskStatusUpdate } from "../model/node/assignment.ts";
 import { nodeCopied } from "../model/node/copied-node.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
-import type { NodeQuestion } from "../model/node/node-question.ts";
+import type { NodeQuestion } from "../model/node/questions.ts";
 import { nodeRemoved } from "../model/node/removed-node.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { Cluster, Node, Task } from "../model/state/rows.ts";
@@ -80,7 +80,7 @@ export class Dispatcher {
     const witnesses = new Witnesses({
       ...{ self: options.nodeId, sessions, clock },
       addrOf: nodeId => store.view.table("nodes").get(nodeId)?.status.addr ?? "",
-      ask: (nodeId, question, timeoutMs) => this.ask(nodeId, question, timeoutMs, signal),
+      carrier: this,
     });
     this.#presence = new NodePresence({
       ...{ store, clock, logger, signal, witnesses },

@@ -2,7 +2,7 @@ import { type Deferred, newDeferred, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
-import type { NodeQuestion } from "../model/node/node-question.ts";
+import type { NodeQuestion } from "../model/node/questions.ts";
 import type { Answer } from "../rpc/gen/swarmd/v1/dispatcher.ts";
 import { decodeAnswer } from "./messages.ts";
 import type { NodeSession } from "./node-session.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../base/clock.ts";
-import { fieldsOf } from "../model/api/untrusted.ts";
-import type { NodeQuestion, ReachReport } from "../model/node/node-question.ts";
+import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import type { ReachReport } from "../model/node/questions.ts";
 
 /** Nodes to ask about a silent one. */
 const WITNESSES = 3;
@@ -28,8 +28,7 @@ export interface WitnessesDeps {
   readonly sessions: ReadonlyMap<string, Session>;
   /** The cluster address of a node. */
   readonly addrOf: (nodeId: string) => string;
-  /** Rejects if the node does not answer in time or cannot answer. */
-  readonly ask: (nodeId: string, question: NodeQuestion, timeoutMs: number) => Promise<unknown>;
+  readonly carrier: QuestionCarrier;
 }
 
 /**
@@ -68,8 +67,8 @@ export class Witnesses {
     this.#isRecruiting = true;
     const answers = await this.#ask(asked, session.nodeId, timeoutMs);
     this.#isRecruiting = false;
-    const found = asked.map((other, i) => {
-      return [other, { reached: answers[i]?.reached === true, atMs }] as const;
+    const found = asked.map(other => {
+      return [other, { reached: answers.get(other.nodeId)?.reached === true, atMs }] as const;
     });
     this.#tried.set(session, new Map([...known, ...found]));
   }
@@ -83,11 +82,11 @@ export class Witnesses {
       session === undefined
         ? [...sessions.values()].filter(other => other.nodeId !== self).slice(0, WITNESSES)
         : witnessesIn(this.#triedFor(session));
-    const answers = await this.#ask(asked, nodeId, timeoutMs);
+    const answers = [...(await this.#ask(asked, nodeId, timeoutMs)).values()];
     const misses = answers.filter(
-      answer => answer?.reached === false && (session !== undefined || answer.wasServed === true),
+      answer => !answer.reached && (session !== undefined || answer.wasServed === true),
     );
-    const isReached = answers.some(answer => answer?.reached === true);
+    const isReached = answers.some(answer => answer.reached);
     return !isReached && misses.length * 2 > asked.length;
   }
 
@@ -98,36 +97,22 @@ export class Witnesses {
     return new Map(tried.filter(([other]) => sessions.get(other.nodeId) === other));
   }
 
-  /** Null stands for no answer, for example from an older release that does not know the question. */
-  #ask(
+  /** A witness that fails, or is too old for the question, says nothing about the silent node. */
+  async #ask(
     asked: readonly Session[],
     nodeId: string,
     timeoutMs: number,
-  ): Promise<readonly (ReachReport | null)[]> {
-    const addr = this.#deps.addrOf(nodeId);
-    const question = {
-      kind: "reach",
-      addr,
-      timeoutMs: Math.floor(timeoutMs * CONNECT_SHARE),
-    } as const;
-    return Promise.all(
-      asked.map(async other => {
-        try {
-          return reportOf(await this.#deps.ask(other.nodeId, question, timeoutMs));
-        } catch {
-          // A witness that fails says nothing about the silent node.
-          return null;
-        }
-      }),
-    );
+  ): Promise<ReadonlyMap<string, ReachReport>> {
+    const { carrier, addrOf } = this.#deps;
+    const connectMs = Math.floor(timeoutMs * CONNECT_SHARE);
+    const question = { kind: "reach", addr: addrOf(nodeId), timeoutMs: connectMs } as const;
+    const ids = asked.map(other => other.nodeId);
+    // The end of the term ends all questions.
+    const { signal } = new AbortController();
+    return (await askAll(carrier, ids, question, signal, timeoutMs)).answers;
   }
 }
 
 function witnessesIn(tried: ReadonlyMap<Session, Trial>): readonly Session[] {
   return [...tried].filter(([, { reached }]) => reached).map(([session]) => session);
-}
-
-function reportOf(answer: unknown): ReachReport | null {
-  const { reached, wasServed } = fieldsOf(answer);
-  return typeof reached === "boolean" ? { reached, wasServed: wasServed === true } : null;
 }

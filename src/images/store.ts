@@ -7,7 +7,7 @@ import type { Logger } from "../base/logger.ts";
 import { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import { type LoadMessage, loadFailure } from "../model/answers/load-messages.ts";
-import type { ImagesQuestion } from "../model/node/node-question.ts";
+import { type AnswerTo, IMAGES_PAGE, type Question } from "../model/node/questions.ts";
 import {
   contentHexOf,
   givenName,
@@ -250,16 +250,18 @@ export class ImageStore {
 
   /** Lists or removes images for a manager. */
   async answer(
-    { keep }: ImagesQuestion,
+    { keep, after = "" }: Question<"images">,
     signal: AbortSignal,
-  ): Promise<{ readonly images: readonly string[] }> {
-    const held = await this.held(signal);
-    if (keep === undefined) return { images: held };
+  ): Promise<AnswerTo<"images">> {
+    const rest = (await this.held(signal)).filter(name => name > after).sort();
+    const held = rest.slice(0, IMAGES_PAGE);
+    const more = rest.length > held.length && { last: held.at(-1) ?? "" };
+    if (keep === undefined) return { images: held, ...more };
     const removed: string[] = [];
     for (const name of held) {
       if (!keep.includes(name) && (await this.release(name, signal))) removed.push(name);
     }
-    return { images: removed };
+    return { images: removed, ...more };
   }
 
   /**

@@ -1,6 +1,6 @@
 import { SwarmError } from "../base/errors.ts";
-import type { DataPathQuestion } from "../model/node/data-path.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
+import type { Answerers } from "../model/node/questions.ts";
 import type { OverlayNetwork } from "../model/state/overlay.ts";
 import { NoNetworks, type TaskNetworks } from "../worker/networks.ts";
 import type { LeaseSource } from "./leases.ts";
@@ -46,8 +46,10 @@ export interface DataPath extends TaskNetworks {
   /** The network can be removed then, unless a container is on it. */
   releaseNetwork(networkId: string): Promise<void>;
   /** Answers managers' questions about this node's networks. */
-  answer(question: DataPathQuestion, signal: AbortSignal): Promise<object>;
+  readonly answers: DataPathAnswers;
 }
+
+export type DataPathAnswers = Answerers<"network" | "probe-open" | "probe-run" | "probe-close">;
 
 /** For nodes without overlay networks. */
 export class NoDataPath extends NoNetworks implements DataPath {
@@ -89,9 +91,16 @@ export class NoDataPath extends NoNetworks implements DataPath {
     // The node has no network.
   }
 
-  async answer(): Promise<object> {
-    throw isOff();
-  }
+  readonly answers: DataPathAnswers = {
+    network: refuse,
+    "probe-open": refuse,
+    "probe-run": refuse,
+    "probe-close": refuse,
+  };
+}
+
+async function refuse(): Promise<never> {
+  throw isOff();
 }
 
 function isOff(): SwarmError {

@@ -6,7 +6,6 @@ import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
-import type { DataPathQuestion } from "../model/node/data-path.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { OverlayNetwork } from "../model/state/overlay.ts";
 import type { AskedAddress, OverlayCapability } from "../model/state/rows.ts";
@@ -22,7 +21,7 @@ import {
 } from "./core/plan.ts";
 import { OverlayTable } from "./core/table.ts";
 import { type GuardRules, planGuard } from "./core/tunnel-guard.ts";
-import type { DataPath, DataPathCounts, ManagerLink } from "./data-path.ts";
+import type { DataPath, DataPathAnswers, DataPathCounts, ManagerLink } from "./data-path.ts";
 import type { HostProbe } from "./host-probe.ts";
 import { ChangeMonitors } from "./kernel/change-monitors.ts";
 import { NamespaceCommandPool } from "./kernel/command-pool.ts";
@@ -476,8 +475,8 @@ export class Overlay implements DataPath {
     return this.#attachments.quiesce(assigned, signal);
   }
 
-  answer(question: DataPathQuestion, signal: AbortSignal): Promise<object> {
-    return this.#reports.answer(question, signal);
+  get answers(): DataPathAnswers {
+    return this.#reports.answers;
   }
 
   #facts(): PlanFacts {

@@ -1,4 +1,4 @@
-import type { FoundVolume } from "../../src/model/node/node-question.ts";
+import type { FoundVolume } from "../../src/model/node/questions.ts";
 import { volumesOfSlot } from "../../src/model/state/slot-volumes.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";
 

@@ -3,7 +3,7 @@ import type { Clock } from "../../src/base/clock.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
-import type { NodeQuestion } from "../../src/model/node/node-question.ts";
+import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import type { DispatcherClient } from "../../src/rpc/gen/swarmd/v1/dispatcher.ts";
 import { Agent } from "../../src/worker/agent.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";

@@ -8,7 +8,7 @@ import type {
   ProgramSummary,
   TableSummary,
 } from "../../src/model/node/data-path.ts";
-import type { NodeQuestion } from "../../src/model/node/node-question.ts";
+import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import type { NodeUsage } from "../../src/model/node/usage.ts";
 
 /** The answers of the nodes of a simulated cluster. */

@@ -135,3 +135,9 @@ export function findVolume(
 export function* visibleServices(view: StateView): Iterable<Service> {
   for (const service of view.table("services").all()) if (!service.pendingDelete) yield service;
 }
+
+/** The host name of a node, or its id if that is not known. */
+export function hostOf(view: StateView, nodeId: string): string {
+  const node = view.table("nodes").get(nodeId);
+  return (node === undefined ? "" : hostnameOf(node)) || nodeId;
+}

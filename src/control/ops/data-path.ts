@@ -1,6 +1,8 @@
-import { errorMessage } from "../../base/errors.ts";
+import { assert } from "../../base/errors.ts";
 import type { DoctorFinding, NodeOnNetwork } from "../../model/answers/data-path-status.ts";
-import type { NodeQuestion } from "../../model/node/node-question.ts";
+import { askAll } from "../../model/node/ask.ts";
+import type { NetworkReport } from "../../model/node/data-path.ts";
+import type { Question } from "../../model/node/questions.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import { meshOf } from "../../model/state/mesh.ts";
 import { hostnameOf, isEncrypted, type Network, type Node } from "../../model/state/rows.ts";
@@ -15,17 +17,9 @@ import {
 import { findNetwork } from "../core/lookup.ts";
 import { meshLaggards } from "../core/mesh-rotation.ts";
 import { endpointsOn, nodesOn, problemsOf, servicesOn } from "../core/network-status.ts";
-import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "../core/node-answers.ts";
 import { isIngress } from "../core/references.ts";
 import type { OperationArgs, OperationResult } from "../operations.ts";
-import type { NodeAsker } from "../ports.ts";
 import { clusterOf } from "./swarm.ts";
-
-const REPORT_TIMEOUT_MS = 3_000;
-/** Time-outs of the phases of a probe. Together they stay below that of the operation. */
-const OPEN_TIMEOUT_MS = 8_000;
-const RUN_TIMEOUT_MS = 10_000;
-const CLOSE_TIMEOUT_MS = 4_000;
 
 /** A change of keys that takes longer than this is reported. */
 const SLOW_ROTATION_MS = 60_000;
@@ -35,8 +29,16 @@ export async function networkStatus(
   args: OperationArgs<"network.status">,
 ): Promise<OperationResult<"network.status">> {
   const network = findNetwork(ctx.view, args.ref);
-  const nodes = await Promise.all(
-    nodesOn(ctx.view, network).map(node => nodeOnNetwork(ctx, askerOf(ctx), network, node)),
+  const members = nodesOn(ctx.view, network);
+  const question = { kind: "network", networkId: network.id } as const;
+  const { answers, silent } = await askAll(
+    askerOf(ctx),
+    members.map(({ id }) => id),
+    question,
+    ctx.signal,
+  );
+  const nodes = members.map(node =>
+    nodeOnNetwork(ctx, network, node, answers.get(node.id) ?? silent.get(node.id) ?? ""),
   );
   return {
     id: network.id,
@@ -49,15 +51,14 @@ export async function networkStatus(
   };
 }
 
-async function nodeOnNetwork(
+/** `report` is the node's answer, or the reason why there is none. */
+function nodeOnNetwork(
   ctx: OperationContext,
-  asker: NodeAsker,
   network: Network,
   node: Node,
-): Promise<NodeOnNetwork> {
-  const question: NodeQuestion = { kind: "network", networkId: network.id };
-  const answer = await answerOf(ctx, asker, node.id, question, REPORT_TIMEOUT_MS);
-  const report = typeof answer === "string" ? answer : decodeNetworkReport(answer.value);
+  report: NetworkReport | string,
+): NodeOnNetwork {
+  const asker = askerOf(ctx);
   const sequence = asker.progress(node.id);
   return {
     nodeId: node.id,
@@ -69,22 +70,6 @@ async function nodeOnNetwork(
   };
 }
 
-/** Returns the node's answer, or the reason why there is none. */
-async function answerOf(
-  ctx: OperationContext,
-  asker: NodeAsker,
-  nodeId: string,
-  question: NodeQuestion,
-  timeoutMs: number,
-): Promise<{ readonly value: unknown } | string> {
-  try {
-    return { value: await asker.ask(nodeId, question, timeoutMs, ctx.signal) };
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return errorMessage(error);
-  }
-}
-
 function nameOf(node: Node): string {
   return hostnameOf(node) || node.id;
 }
@@ -94,36 +79,22 @@ export async function doctor(ctx: OperationContext): Promise<OperationResult<"ne
   const asker = askerOf(ctx);
   return ctx.exclusive(["network doctor"], async () => {
     const { setup, left } = setupOf(ctx);
-    const plans = [...planProbes(setup).values()];
-    const ask = async (
-      nodeId: string,
-      question: NodeQuestion,
-      timeoutMs: number,
-    ): Promise<readonly [string, { readonly value: unknown } | string]> => [
-      nodeId,
-      await answerOf(ctx, asker, nodeId, question, timeoutMs),
-    ];
-    const opened = await Promise.all(
-      plans.map(plan => ask(plan.self.nodeId, { kind: "probe-open", plan }, OPEN_TIMEOUT_MS)),
-    );
-    const ready = opened.filter(([, answer]) => typeof answer !== "string");
-    const probes = new Map(
-      await Promise.all(
-        ready.map(([nodeId]) => ask(nodeId, { kind: "probe-run" }, RUN_TIMEOUT_MS)),
-      ),
-    );
-    const heard = new Map(
-      await Promise.all(
-        ready.map(([nodeId]) => ask(nodeId, { kind: "probe-close" }, CLOSE_TIMEOUT_MS)),
-      ),
-    );
+    const { signal } = ctx;
+    const plans = planProbes(setup);
+    const open = (id: string): Question<"probe-open"> => {
+      const plan = plans.get(id);
+      assert(plan !== undefined, `node ${id} has no plan of probes`);
+      return { kind: "probe-open", plan };
+    };
+    const opened = await askAll(asker, [...plans.keys()], open, signal);
+    const ready = [...opened.answers.keys()];
+    const probes = await askAll(asker, ready, { kind: "probe-run" }, signal);
+    const heard = await askAll(asker, ready, { kind: "probe-close" }, signal);
     const answers = new Map<string, HostAnswers>();
-    for (const [nodeId, answer] of opened) {
-      const run = typeof answer === "string" ? answer : (probes.get(nodeId) ?? "");
-      const closed = heard.get(nodeId);
-      answers.set(nodeId, {
-        probe: typeof run === "string" ? run : decodeProbeReport(run.value),
-        heard: typeof closed === "object" ? decodeHeardReport(closed.value) : null,
+    for (const id of plans.keys()) {
+      answers.set(id, {
+        probe: probes.answers.get(id) ?? opened.silent.get(id) ?? probes.silent.get(id) ?? "",
+        heard: heard.answers.get(id) ?? null,
       });
     }
     return diagnose(setup, answers, left);

@@ -1,10 +1,9 @@
-import { fieldsOf, itemsOf, textOf } from "../../model/api/untrusted.ts";
+import { askAll } from "../../model/node/ask.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { OperationContext } from "../context.ts";
 
-const ANSWER_TIMEOUT_MS = 1_000;
 /** Limit of empty transactions to wait for the nodes' descriptions. */
 const ROUNDS_MAX = 5;
 
@@ -19,19 +18,12 @@ export async function lookForRequirements(ctx: OperationContext, spec: ServiceSp
   const nodes = [...view.table("nodes").all()].filter(
     ({ status, description }) => status.state === "ready" && description?.missing !== undefined,
   );
-  const question = { kind: "requirements", names } as const;
-  const answers = await Promise.allSettled(
-    nodes.map(({ id }) => asker.ask(id, question, ANSWER_TIMEOUT_MS, signal)),
-  );
-  const missing = answers.map(answer =>
-    answer.status === "rejected"
-      ? []
-      : itemsOf(fieldsOf(answer.value)["missing"], names.length, name => textOf(name) || null),
-  );
+  const ids = nodes.map(({ id }) => id);
+  const { answers } = await askAll(asker, ids, { kind: "requirements", names }, signal);
   const isKnown = (): boolean =>
-    nodes.every(({ id }, i) => {
+    [...answers].every(([id, { missing }]) => {
       const known = new Set(view.table("nodes").get(id)?.description?.missing);
-      return missing[i]?.every(name => known.has(name));
+      return missing.every(name => known.has(name));
     });
   // Each node has sent its description before its answer, but the description may not be in the
   // state yet.

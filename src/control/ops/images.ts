@@ -1,41 +1,27 @@
+import { addTo } from "../../base/group-by.ts";
 import { neededNames } from "../../images/core/rights.ts";
 import type { ClusterImageView } from "../../model/answers/cluster-image-view.ts";
-import { fieldsOf, itemsOf, textOf } from "../../model/api/untrusted.ts";
 import { isClusterImage, nameOnNode } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { askerOf, type OperationContext } from "../context.ts";
+import { askNodes, type OperationContext } from "../context.ts";
+import { hostOf } from "../core/lookup.ts";
 import type { OperationArgs, OperationResult } from "../operations.ts";
 
-/** A node reads the configuration of each of these images. */
-const ANSWER_TIMEOUT_MS = 10_000;
-/** More than an Engine has. */
-const IMAGES_MAX = 10_000;
-
-/** Asks all nodes. Leaves out those that do not answer, such as nodes of an older version. */
 export async function listImages(
   ctx: OperationContext,
   { prune }: OperationArgs<"image.list">,
 ): Promise<OperationResult<"image.list">> {
-  const { view, signal } = ctx;
-  const asker = askerOf(ctx);
-  const nodes = [...view.table("nodes").all()].filter(({ status }) => status.state === "ready");
+  const { view } = ctx;
   const question = { kind: "images", ...(prune && { keep: [...neededNames(view)] }) } as const;
-  const answers = await Promise.allSettled(
-    nodes.map(({ id }) => asker.ask(id, question, ANSWER_TIMEOUT_MS, signal)),
-  );
+  const answers = await askNodes(ctx, view.table("nodes").all(), question);
   const services = servicesByImage(view);
   // Without a prune, those that no node has are listed too.
   const found = new Map<string, string[]>(
     prune ? [] : [...services.keys()].map(name => [name, []]),
   );
-  for (const [i, node] of nodes.entries()) {
-    const answer = answers[i];
-    const said = answer?.status === "fulfilled" ? fieldsOf(answer.value)["images"] : [];
-    for (const name of itemsOf(said, IMAGES_MAX, item => textOf(item) || null)) {
-      found.set(name, [...(found.get(name) ?? []), hostnameOf(node) || node.id]);
-    }
+  for (const [id, { images }] of answers) {
+    for (const name of images) addTo(found, name, hostOf(view, id));
   }
   const viewOf = ([name, at]: readonly [string, readonly string[]]): ClusterImageView => {
     return { name, nodes: [...at].sort(), services: services.get(name) ?? [] };

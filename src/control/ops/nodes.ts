@@ -1,5 +1,6 @@
 import { SwarmError, toSwarmError } from "../../base/errors.ts";
 import { validateNodeSpec } from "../../model/api/validate-cluster.ts";
+import { askNode } from "../../model/node/ask.ts";
 import type { Change } from "../../model/state/change.ts";
 import { hostnameOf, type Node, type NodeSpec, type Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
@@ -9,12 +10,7 @@ import { outOfSequence, rpcError } from "../core/errors.ts";
 import { nodeTest } from "../core/filters.ts";
 import { findNode } from "../core/lookup.ts";
 import { rehearseNode } from "../core/rehearsal.ts";
-import {
-  CONNECT_TIMEOUT_MS,
-  type ManagerInfo,
-  type OperationArgs,
-  type OperationResult,
-} from "../operations.ts";
+import type { ManagerInfo, OperationArgs, OperationResult } from "../operations.ts";
 import { clusterOf, rootsOf } from "./swarm.ts";
 
 /** Changes in one transaction while the tasks of a removed node are given up. */
@@ -48,7 +44,7 @@ export async function connectNode(
 ): Promise<OperationResult<"node.connect">> {
   const node = findNode(ctx.view, args.ref);
   try {
-    await askerOf(ctx).ask(node.id, args.question, CONNECT_TIMEOUT_MS, ctx.signal);
+    await askNode(askerOf(ctx), node.id, args.question, ctx.signal);
   } catch (error) {
     const { code, message, details } = toSwarmError(error);
     // The node itself refuses with these codes, for example because the container has ended.

@@ -1,24 +1,16 @@
 import { replicaName, type SlotTie, type VolumeView } from "../../model/answers/slot-views.ts";
+import { askNode } from "../../model/node/ask.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
-import { hostnameOf, type Service, type SlotVolume } from "../../model/state/rows.ts";
+import type { Service, SlotVolume } from "../../model/state/rows.ts";
 import { tiesOf } from "../../model/state/slot-volumes.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { holdOf, releaseChanges } from "../../orchestrator/core/slot-release.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
-import { findService, findVolume } from "../core/lookup.ts";
-import {
-  type OperationArgs,
-  type OperationResult,
-  REMOVE_VOLUME_TIMEOUT_MS,
-} from "../operations.ts";
-
-function hostOf(view: StateView, nodeId: string): string {
-  const node = view.table("nodes").get(nodeId);
-  return (node === undefined ? "" : hostnameOf(node)) || nodeId;
-}
+import { findService, findVolume, hostOf } from "../core/lookup.ts";
+import type { OperationArgs, OperationResult } from "../operations.ts";
 
 /** Whether a slot that exists is tied to its node by the volume. */
 function isInUse(view: StateView, volume: SlotVolume): boolean {
@@ -120,8 +112,7 @@ export async function removeVolume(
   }
   const ended = endedTasks(ctx.view, volume);
   if (ended.length > 0) await ctx.submit(ended);
-  const question = { kind: "remove-volume", name } as const;
-  await askerOf(ctx).ask(nodeId, question, REMOVE_VOLUME_TIMEOUT_MS, ctx.signal);
+  await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name }, ctx.signal);
   await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }]);
   return {};
 }

@@ -59,8 +59,7 @@ export class LeaderDuties {
     const onNotes = (planner: string, notes: readonly PlanNote[]): void =>
       logNotes(logger, planner, notes);
     const loop = new PlannerLoop({}, { planners: planners(), store, clock, ids, logger, onNotes });
-    const ask = dispatcher.ask.bind(dispatcher);
-    const volumes = new VolumeFinder({ ask, store, clock, logger });
+    const volumes = new VolumeFinder({ carrier: dispatcher, store, clock, logger });
     const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
     const roles = new RoleManager({ store, raft, clock, logger });
     group.start("dispatcher", inner => dispatcher.run(inner));

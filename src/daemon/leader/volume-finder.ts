@@ -2,8 +2,8 @@ import { aborted, newDeferred, TaskGroup } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import { fieldsOf, itemsOf, textOf, timeOf } from "../../model/api/untrusted.ts";
-import type { FoundVolume, NodeQuestion } from "../../model/node/node-question.ts";
+import { askNode, type QuestionCarrier } from "../../model/node/ask.ts";
+import type { FoundVolume } from "../../model/node/questions.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Task } from "../../model/state/rows.ts";
 import type { VolumeAnswer } from "../../orchestrator/core/volume-answers.ts";
@@ -22,7 +22,6 @@ const TASKS_PER_ROUND_MAX = 1_000;
 const ROUNDS_MAX = 8;
 /** A node that has not answered by then has no say. An Engine restarts within this time. */
 const ANSWER_WAIT_MS = 30_000;
-const ATTEMPT_MS = 10_000;
 const RETRY_MS = 1_000;
 /** After this time, users see which nodes have not answered. */
 const SLOW_MS = 2_000;
@@ -34,12 +33,7 @@ const CHANGES_MAX = 200;
 const STALE = ["out_of_sequence", "already_exists", "not_found"] as const;
 
 export interface VolumeFinderDeps {
-  readonly ask: (
-    nodeId: string,
-    question: NodeQuestion,
-    timeoutMs: number,
-    signal: AbortSignal,
-  ) => Promise<unknown>;
+  readonly carrier: QuestionCarrier;
   readonly store: StateStore;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -147,13 +141,13 @@ export class VolumeFinder {
     names: readonly string[],
     signal: AbortSignal,
   ): Promise<readonly FoundVolume[] | null> {
-    const { ask, clock, store, logger } = this.#deps;
+    const { carrier, clock, store, logger } = this.#deps;
     const untilMs = clock.monoMs() + ANSWER_WAIT_MS;
     const question = { kind: "find-volumes", names } as const;
     const isReady = (): boolean => store.view.table("nodes").get(nodeId)?.status.state === "ready";
     while (clock.monoMs() < untilMs && isReady()) {
       try {
-        return readFoundVolumes(await ask(nodeId, question, ATTEMPT_MS, signal), names.length);
+        return (await askNode(carrier, nodeId, question, signal)).volumes;
       } catch (error) {
         if (signal.aborted) throw error;
         logger.debug("a node did not say which volumes it has", {
@@ -201,12 +195,4 @@ export class VolumeFinder {
       if (!isStale) throw error;
     }
   }
-}
-
-function readFoundVolumes(answer: unknown, max: number): readonly FoundVolume[] {
-  return itemsOf(fieldsOf(answer)["volumes"], max, item => {
-    const { name, changedAtMs, isGlobal } = fieldsOf(item);
-    const volume = { name: textOf(name), changedAtMs: timeOf(changedAtMs) };
-    return isGlobal === true ? { ...volume, isGlobal } : volume;
-  });
 }

@@ -3,15 +3,6 @@ import type { OverlayEndpoint, OverlayService } from "../state/overlay.ts";
 
 /** Questions of managers to nodes about other hosts and the data path, and the answers. */
 
-export type DataPathQuestion =
-  | { readonly kind: "network"; readonly networkId: string }
-  /** Opens ports for the probes of others. They close by themselves if no "probe-close" follows. */
-  | { readonly kind: "probe-open"; readonly plan: ProbePlan }
-  /** Sends probes to the targets. The answer is a ProbeReport. */
-  | { readonly kind: "probe-run" }
-  /** Closes the ports. The answer is a HeardReport. */
-  | { readonly kind: "probe-close" };
-
 /** Limit of hosts that one host probes. In a larger cluster, each host probes this many others. */
 export const MAX_PROBE_TARGETS = 128;
 /** Limit of hosts in one test. */

@@ -44,8 +44,16 @@ export function lastPage(requests: readonly EdgeRequest[]): readonly EdgeRequest
   return requests.slice(Math.max(0, first));
 }
 
-export function isFullPage(requests: readonly EdgeRequest[]): boolean {
-  return JSON.stringify(requests).length >= PAGE_CHARS;
+/** The question for the requests before `all`; null if the last page was not full. */
+export function olderRequests<Q extends Pick<EdgeRequestsQuestion, "count" | "until">>(
+  first: Q,
+  lastRead: readonly EdgeRequest[],
+  all: readonly EdgeRequest[],
+): Q | null {
+  if (JSON.stringify(lastRead).length < PAGE_CHARS || all.length >= first.count) return null;
+  const atMs = all[0]?.atMs ?? 0;
+  const skip = all.filter(request => request.atMs === atMs).length;
+  return { ...first, count: first.count - all.length, until: { atMs, skip } };
 }
 
 /** A request with the name of the host that received it. */
@@ -57,14 +65,24 @@ export interface SeenRequest extends EdgeRequest {
 export const EDGE_REQUESTS_MAX = 10_000;
 const STATUS_MAX = 999;
 
-/** Reads the answer of a node. Nodes of an older version have none. */
-export function decodeEdgeRequests(value: unknown): readonly EdgeRequest[] {
-  return itemsOf(fieldsOf(value)["requests"], EDGE_REQUESTS_MAX, item => {
+/** Reads the answer of a node to a question for requests up to `untilMs`. */
+export function decodeEdgeRequests(
+  value: unknown,
+  untilMs = Number.POSITIVE_INFINITY,
+): readonly EdgeRequest[] {
+  const requests = itemsOf(fieldsOf(value)["requests"], EDGE_REQUESTS_MAX, item => {
     const { atMs, client, method, path, status, bytes, durationMs, problem } = fieldsOf(item);
     return {
-      ...{ atMs: timeOf(atMs), client: textOf(client), method: textOf(method), path: textOf(path) },
-      ...{ status: countOf(status, STATUS_MAX), bytes: countOf(bytes) },
-      ...{ durationMs: countOf(durationMs), problem: textOf(problem) },
+      atMs: timeOf(atMs),
+      client: textOf(client),
+      method: textOf(method),
+      path: textOf(path),
+      status: countOf(status, STATUS_MAX),
+      bytes: countOf(bytes),
+      durationMs: countOf(durationMs),
+      problem: textOf(problem),
     };
   });
+  // COMPAT(0.2): nodes of release 0.2 know no pages, and repeat their answer.
+  return requests.some(({ atMs }) => atMs > untilMs) ? [] : requests;
 }

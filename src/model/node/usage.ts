@@ -18,11 +18,6 @@ export interface NodeUsage {
   readonly tasks: readonly TaskUsage[];
 }
 
-/** Asks the node for a NodeUsage. */
-export interface UsageQuestion {
-  readonly kind: "usage";
-}
-
 export interface ClusterUsage {
   /** By node id. Nodes that did not answer are missing. */
   readonly nodes: Readonly<Record<string, NodeUsage>>;

@@ -1,4 +1,4 @@
-import type { FoundVolume } from "../../model/node/node-question.ts";
+import type { FoundVolume } from "../../model/node/questions.ts";
 import type { Node, Service, SlotVolume, Task } from "../../model/state/rows.ts";
 import { slotVolumeId } from "../../model/state/slot-volumes.ts";
 import type { StateView } from "../../model/state/view.ts";

@@ -1,13 +1,9 @@
 import { SwarmError } from "../../base/errors.ts";
-import {
-  type DataPathQuestion,
-  type NetworkReport,
-  type ProgramSummary,
-  summarize,
-} from "../../model/node/data-path.ts";
+import { type NetworkReport, type ProgramSummary, summarize } from "../../model/node/data-path.ts";
 import { type NetworkPlan, type PlanFacts, planNetwork } from "../core/plan.ts";
 import type { Programmed } from "../core/program.ts";
 import type { OverlayTable } from "../core/table.ts";
+import type { DataPathAnswers } from "../data-path.ts";
 import type { LocalHost } from "../kernel/host-facts.ts";
 import type { HostProgram } from "../kernel/host-rules.ts";
 import type { NetworkPrograms } from "../kernel/network-programs.ts";
@@ -34,23 +30,18 @@ export class Reports {
     this.#deps = deps;
   }
 
+  readonly answers: DataPathAnswers = {
+    network: ({ networkId }) => this.#withNetworks(() => this.#network(networkId)),
+    "probe-open": ({ plan }) => this.#withNetworks(() => this.#deps.prober.open(plan)),
+    "probe-run": (_, signal) => this.#withNetworks(() => this.#deps.prober.run(signal)),
+    "probe-close": () => this.#withNetworks(() => this.#deps.prober.close()),
+  };
+
   /** Throws failed_precondition if the node has no overlay networks. */
-  async answer(question: DataPathQuestion, signal: AbortSignal): Promise<object> {
+  async #withNetworks<T>(answer: () => Promise<T>): Promise<T> {
     const { problem } = this.#deps.local.facts;
     if (problem !== "") throw new SwarmError("failed_precondition", problem);
-    const { prober } = this.#deps;
-    switch (question.kind) {
-      case "network":
-        return this.#network(question.networkId);
-      case "probe-open":
-        return prober.open(question.plan);
-      case "probe-run":
-        return prober.run(signal);
-      case "probe-close":
-        return prober.close();
-      default:
-        throw new SwarmError("unimplemented", "this release does not know the question");
-    }
+    return answer();
   }
 
   /** Examines the network now, instead of using the last audit. */

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
-import type { RequirementsQuestion } from "../../model/node/node-question.ts";
+import type { Question } from "../../model/node/questions.ts";
 import { taskName } from "../../model/node/task-context.ts";
 import { engineFeatures, hasFeature, lackOfFeature } from "../../model/service/engine-features.ts";
 import { imagesOf } from "../../model/service/images.ts";
@@ -149,7 +149,9 @@ export class DockerExecutor implements Executor {
     return this.#requirements.missing();
   }
 
-  async lookFor({ names }: RequirementsQuestion): Promise<{ readonly missing: readonly string[] }> {
+  async lookFor({
+    names,
+  }: Question<"requirements">): Promise<{ readonly missing: readonly string[] }> {
     return { missing: await this.#requirements.lookFor(names) };
   }
 

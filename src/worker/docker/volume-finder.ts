@@ -1,7 +1,7 @@
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
-import type { FindVolumesQuestion, FoundVolume } from "../../model/node/node-question.ts";
+import type { FoundVolume, Question } from "../../model/node/questions.ts";
 
 /**
  * Files and folders examined of one volume, from the top. Databases change something near the top
@@ -25,7 +25,7 @@ interface VolumeItem {
 
 /** Returns those of the volumes that this node's Engine has. */
 export async function findVolumes(
-  { names }: FindVolumesQuestion,
+  { names }: Question<"find-volumes">,
   { engine }: { readonly engine: Pick<DockerEngine, "call"> },
   signal: AbortSignal,
 ): Promise<{ readonly volumes: readonly FoundVolume[] }> {

@@ -1,7 +1,7 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import { isSwarmError } from "../../base/errors.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
-import type { RemoveVolumeQuestion } from "../../model/node/node-question.ts";
+import type { Question } from "../../model/node/questions.ts";
 
 /** Time for the containers of ended tasks to be removed. They keep their volumes until then. */
 const IN_USE_TIMEOUT_MS = 10_000;
@@ -12,7 +12,7 @@ const IN_USE_POLL_MS = 250;
  * a container keeps it.
  */
 export async function removeVolume(
-  { name }: RemoveVolumeQuestion,
+  { name }: Question<"remove-volume">,
   { engine, clock }: { readonly engine: DockerEngine; readonly clock: Clock },
   signal: AbortSignal,
 ): Promise<object> {

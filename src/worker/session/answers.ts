@@ -3,12 +3,26 @@ import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import type { NodeQuestion } from "../../model/node/node-question.ts";
+import type {
+  Answerers,
+  NodeQuestion,
+  Question,
+  QuestionName,
+} from "../../model/node/questions.ts";
 import type { Answer, Ask } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
 import { Semaphore } from "../semaphore.ts";
 
 /** Answers questions of managers. Throws errors that the manager shows. */
 export type AnswerSource = (question: NodeQuestion, signal: AbortSignal) => Promise<object>;
+
+/** A newer leader may ask what this node does not know. */
+export function answerBy(answerers: Answerers): AnswerSource {
+  return async <K extends QuestionName>(question: Question<K>, signal: AbortSignal) => {
+    const kind: K = question.kind;
+    if (Object.hasOwn(answerers, kind)) return answerers[kind](question, signal);
+    throw new SwarmError("unimplemented", "this release does not know the question");
+  };
+}
 
 /** Questions that are handled at the same time. Further ones wait; managers limit their number. */
 const MAX_AT_ONCE = 16;

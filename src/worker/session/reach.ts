@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
-import type { ReachQuestion } from "../../model/node/node-question.ts";
+import type { Question } from "../../model/node/questions.ts";
 
 /** Upper limit for the time-out in a question. */
 const MAX_TIMEOUT_MS = 60_000;
@@ -19,7 +19,7 @@ export interface ReachDeps {
  * up. Throws invalid_argument if the address is malformed.
  */
 export async function reaches(
-  { addr, timeoutMs }: Pick<ReachQuestion, "addr" | "timeoutMs">,
+  { addr, timeoutMs }: Pick<Question<"reach">, "addr" | "timeoutMs">,
   deps: ReachDeps,
   signal: AbortSignal,
 ): Promise<{ readonly reached: boolean }> {

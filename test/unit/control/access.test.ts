@@ -2,7 +2,7 @@ import t from "tap";
 import type { OperationArgs, OperationName } from "../../../src/control/operations.ts";
 import type { Right } from "../../../src/model/access/person.ts";
 import { serviceSpecDto } from "../../../src/model/api/spec-json.ts";
-import type { NodeQuestion } from "../../../src/model/node/node-question.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { withNetworks } from "../../../src/model/service/edit-spec.ts";
 import { toolIn } from "../../../src/model/service/foreign-labels.ts";
 import type { Mount, ServiceSpec } from "../../../src/model/service/service-spec.ts";

@@ -294,7 +294,7 @@ t.test("the leader executes only the operations of leaders for others", async t 
   const context = { signal: never } as Parameters<typeof handlers.call>[1];
   const call = (op: string, args: unknown) =>
     handlers.call({ op, argsJson: JSON.stringify(args), caller: "2", key: "" }, context);
-  t.same(await call("service.create", CREATE), { resultJson: `{"id":"${ID}"}` });
+  t.same(await call("service.create", CREATE), { resultJson: `{"id":"${ID}"}`, warnings: [] });
   for (const op of ["service.list", "toString", "nosuch"]) {
     await t.rejects(call(op, {}), { code: "unimplemented" }, op);
   }

@@ -6,7 +6,7 @@ import type { CliContext } from "../../../cli/context.ts";
 import { taskDto } from "../../../src/api/dto/task.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import { feedTask } from "../../../src/feed/core/objects.ts";
-import type { NodeQuestion } from "../../../src/model/node/node-question.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import type { NodeState } from "../../../src/model/state/rows.ts";
 import { featuresIn } from "../../../src/model/state/state-features.ts";

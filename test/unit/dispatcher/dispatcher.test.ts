@@ -542,7 +542,7 @@ t.test("witnesses are looked for again after a change of the firewall", async t 
     ...{ clock, self: "m" },
     sessions: new Map(crowd(5).map(nodeId => [nodeId, { nodeId }])),
     addrOf: nodeId => nodeId,
-    ask: () => Promise.resolve({ reached: isOpen }),
+    carrier: { ask: () => Promise.resolve({ reached: isOpen }) },
   });
   const recruitAll = async (): Promise<void> => {
     for (let i = 0; i < 25; i += 1) await witnesses.recruit(1_000);

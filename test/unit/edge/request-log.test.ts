@@ -1,7 +1,7 @@
 import t from "tap";
 import { readRequests } from "../../../src/edge/core/request-log.ts";
-import type { NodeQuestion } from "../../../src/model/node/node-question.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 

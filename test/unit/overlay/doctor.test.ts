@@ -12,7 +12,6 @@ import {
   planProbes,
 } from "../../../src/control/core/doctor.ts";
 import { problemsOf } from "../../../src/control/core/network-status.ts";
-import { decodeNetworkReport, decodeProbeReport } from "../../../src/control/core/node-answers.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { NetworkStatus } from "../../../src/model/answers/data-path-status.ts";
 import {
@@ -20,7 +19,11 @@ import {
   type ProbeReport,
   summarize,
 } from "../../../src/model/node/data-path.ts";
-import type { NodeQuestion } from "../../../src/model/node/node-question.ts";
+import {
+  decodeNetworkReport,
+  decodeProbeReport,
+} from "../../../src/model/node/data-path-answers.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { decodeProbe, encodeProbe, SizeSearch } from "../../../src/overlay/core/probe.ts";
 import { Prober } from "../../../src/overlay/reports/prober.ts";
 import { Answers } from "../../../src/worker/session/answers.ts";

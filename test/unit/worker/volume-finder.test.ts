@@ -3,7 +3,7 @@ import { newDeferred } from "../../../src/base/async.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { VolumeFinder, type VolumeFinderDeps } from "../../../src/daemon/leader/volume-finder.ts";
-import type { FoundVolume, NodeQuestion } from "../../../src/model/node/node-question.ts";
+import type { FoundVolume, NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 import { advanceUntil, elapse } from "../../support/virtual-run.ts";
@@ -27,7 +27,11 @@ function aRig(t: Test, engines: Engines = new Map()) {
   const sim = new SimCluster(1);
   sim.addNodes(3);
   const asked: string[] = [];
-  const ask: VolumeFinderDeps["ask"] = async (nodeId, question: NodeQuestion, timeoutMs) => {
+  const ask: VolumeFinderDeps["carrier"]["ask"] = async (
+    nodeId,
+    question: NodeQuestion,
+    timeoutMs,
+  ) => {
     asked.push(`${nodeId} ${question.kind === "find-volumes" ? question.names.length : ""}`);
     const volumes = engines.get(nodeId) ?? [];
     if (volumes === AWAY) throw new SwarmError("failed_precondition", "no Engine");
@@ -39,7 +43,7 @@ function aRig(t: Test, engines: Engines = new Map()) {
   const lead = (): AbortController => {
     const term = new AbortController();
     const finder = new VolumeFinder({
-      ask,
+      carrier: { ask },
       store: sim.store,
       clock: sim.clock,
       logger: silentLogger,

@@ -36,6 +36,8 @@ export interface CallRequest {
 
 export interface CallResponse {
   resultJson: string;
+  /** For the user: what is missing in the result. COMPAT(0.2): none from release 0.2. */
+  warnings: string[];
 }
 
 export interface LogLine {
@@ -151,13 +153,16 @@ export const CallRequest: MessageFns<CallRequest> = {
 };
 
 function createBaseCallResponse(): CallResponse {
-  return { resultJson: "" };
+  return { resultJson: "", warnings: [] };
 }
 
 export const CallResponse: MessageFns<CallResponse> = {
   encode(message: CallResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.resultJson !== "") {
       writer.uint32(10).string(message.resultJson);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(18).string(v!);
     }
     return writer;
   },
@@ -181,6 +186,14 @@ export const CallResponse: MessageFns<CallResponse> = {
             }
 
             message.resultJson = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
             continue;
           }
         }

@@ -130,7 +130,7 @@ export interface ManagerMessage {
 }
 
 /**
- * A question to the node: a NodeQuestion as JSON (src/model/node/node-question.ts). A node that does not
+ * A question to the node: a NodeQuestion as JSON (src/model/node/questions.ts). A node that does not
  * know this message does not answer. The manager then reports that.
  */
 export interface Ask {

@@ -1,11 +1,4 @@
-import {
-  countOf,
-  type Fields,
-  fieldsOf,
-  itemsOf,
-  textOf,
-  timeOf,
-} from "../../model/api/untrusted.ts";
+import { countOf, type Fields, fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
 import type {
   HeardReport,
   NetworkReport,
@@ -13,7 +6,7 @@ import type {
   ProgramSummary,
   TableSummary,
   WayReport,
-} from "../../model/node/data-path.ts";
+} from "./data-path.ts";
 
 /** Decoders of nodes' answers about their data path. A node may be compromised. */
 

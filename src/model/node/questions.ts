@@ -1,0 +1,168 @@
+import {
+  decodeRequestPage,
+  type RequestPage,
+  type RequestsQuestion,
+} from "../access/request-log.ts";
+import { fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
+import type { HeardReport, NetworkReport, ProbePlan, ProbeReport } from "./data-path.ts";
+import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";
+import {
+  decodeEdgeRequests,
+  type EdgeRequest,
+  type EdgeRequestsQuestion,
+  olderRequests,
+} from "./edge-requests.ts";
+import type { ConnectQuestion } from "./tunnel.ts";
+import { decodeNodeUsage, type NodeUsage } from "./usage.ts";
+
+/**
+ * The questions of the leader to nodes. They travel as JSON over the sessions of the nodes: `ask.ts`
+ * sends them, and `src/daemon/node/node-answers.ts` says who answers.
+ */
+
+export interface QuestionKind<Fields, Answer> {
+  readonly timeoutMs: number;
+  /** Reads the answer of a node, which may be compromised. Null if it is not an answer. */
+  readonly decode: (value: unknown, question: Fields) => Answer | null;
+  /** For answers that may exceed the 512 KB of a message. */
+  readonly pages?: {
+    /** The question for the page after `last`; null if there is none. `all` includes `last`. */
+    next(first: Fields, last: Answer, all: Answer): Fields | null;
+    join(all: Answer, page: Answer): Answer;
+  };
+}
+
+function kind<Fields, Answer>(entry: QuestionKind<Fields, Answer>): QuestionKind<Fields, Answer> {
+  return entry;
+}
+
+type Nothing = Readonly<Record<never, never>>;
+const nothing = (): Nothing => ({});
+
+function names(value: unknown, max: number): readonly string[] {
+  return itemsOf(value, max, name => textOf(name) || null);
+}
+
+/** Names in one answer about images. */
+export const IMAGES_PAGE = 1_000;
+/** More than an Engine has. */
+const IMAGES_MAX = 10_000;
+
+/** A volume on the Engine that was asked. */
+export interface FoundVolume {
+  readonly name: string;
+  /** When its data was last changed, in epoch milliseconds of that host. 0 if it is empty. */
+  readonly changedAtMs: number;
+  /** Whether every node reaches the same data, because its driver has global scope. */
+  readonly isGlobal?: true;
+}
+
+function decodeVolume(value: unknown): FoundVolume {
+  const { name, changedAtMs, isGlobal } = fieldsOf(value);
+  const volume = { name: textOf(name), changedAtMs: timeOf(changedAtMs) };
+  return isGlobal === true ? { ...volume, isGlobal } : volume;
+}
+
+export interface ReachReport {
+  readonly reached: boolean;
+  /**
+   * Whether the manager at that address served this node until a moment ago, so that it could be reached
+   * then. Absent if the node is of an older version.
+   */
+  readonly wasServed?: boolean;
+}
+
+const KINDS = {
+  /** Whether the host at `addr` (host:port) responds. The asker chooses a shorter time-out. */
+  reach: kind<{ readonly addr: string; readonly timeoutMs: number }, ReachReport>({
+    timeoutMs: 5_000,
+    decode: value => {
+      const { reached, wasServed } = fieldsOf(value);
+      return typeof reached === "boolean" ? { reached, wasServed: wasServed === true } : null;
+    },
+  }),
+  /** The node connects to a manager, and to its Engine or a port in a container. */
+  connect: kind<Omit<ConnectQuestion, "kind">, Nothing>({ timeoutMs: 10_000, decode: nothing }),
+  /** Which of these volumes the node's Engine has. */
+  "find-volumes": kind<
+    { readonly names: readonly string[] },
+    { readonly volumes: readonly FoundVolume[] }
+  >({
+    timeoutMs: 10_000,
+    decode: (value, question) => ({
+      volumes: itemsOf(fieldsOf(value)["volumes"], question.names.length, decodeVolume),
+    }),
+  }),
+  /** The node waits until containers of ended tasks are removed. */
+  "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),
+  /** Which of these devices and runtimes (`hostRequirements`) the host lacks. */
+  requirements: kind<
+    { readonly names: readonly string[] },
+    { readonly missing: readonly string[] }
+  >({
+    timeoutMs: 1_000,
+    decode: (value, question) => ({
+      missing: names(fieldsOf(value)["missing"], question.names.length),
+    }),
+  }),
+  /**
+   * The node's images that no registry has, sorted, from the one behind `after` on. With `keep`, it
+   * removes all others and returns those. `last` is set if more follow.
+   */
+  images: kind<
+    { readonly keep?: readonly string[]; readonly after?: string },
+    { readonly images: readonly string[]; readonly last?: string }
+  >({
+    timeoutMs: 10_000,
+    decode: value => {
+      const { images, last } = fieldsOf(value);
+      return { images: names(images, IMAGES_MAX), last: textOf(last) };
+    },
+    pages: {
+      next: (first, { last }, { images }) =>
+        last && images.length < IMAGES_MAX ? { ...first, after: last } : null,
+      join: (all, page) => ({ images: [...all.images, ...page.images] }),
+    },
+  }),
+  "edge-requests": kind<
+    Omit<EdgeRequestsQuestion, "kind">,
+    { readonly requests: readonly EdgeRequest[] }
+  >({
+    timeoutMs: 3_000,
+    decode: (value, { until }) => ({ requests: decodeEdgeRequests(value, until?.atMs) }),
+    pages: {
+      next: (first, last, all) => olderRequests(first, last.requests, all.requests),
+      join: (all, page) => ({ requests: [...page.requests, ...all.requests] }),
+    },
+  }),
+  /** The first answer takes half a second, because a load needs two readings. */
+  usage: kind<Nothing, NodeUsage>({ timeoutMs: 3_000, decode: decodeNodeUsage }),
+  /** The requests that a manager's API has answered. Clients ask for further pages. */
+  requests: kind<Omit<RequestsQuestion, "kind">, RequestPage>({
+    timeoutMs: 5_000,
+    decode: decodeRequestPage,
+  }),
+  network: kind<{ readonly networkId: string }, NetworkReport>({
+    timeoutMs: 3_000,
+    decode: decodeNetworkReport,
+  }),
+  /** Opens ports for the probes of others. They close by themselves if no "probe-close" follows. */
+  "probe-open": kind<{ readonly plan: ProbePlan }, Nothing>({ timeoutMs: 8_000, decode: nothing }),
+  "probe-run": kind<Nothing, ProbeReport>({ timeoutMs: 10_000, decode: decodeProbeReport }),
+  "probe-close": kind<Nothing, HeardReport>({ timeoutMs: 4_000, decode: decodeHeardReport }),
+};
+
+export type QuestionName = keyof typeof KINDS;
+export type QuestionFields<K extends QuestionName> = Parameters<(typeof KINDS)[K]["decode"]>[1];
+export type AnswerTo<K extends QuestionName> = NonNullable<ReturnType<(typeof KINDS)[K]["decode"]>>;
+export type Question<K extends QuestionName> = { readonly kind: K } & QuestionFields<K>;
+export type NodeQuestion = { [K in QuestionName]: Question<K> }[QuestionName];
+
+export const QUESTIONS = KINDS as {
+  readonly [K in QuestionName]: QuestionKind<QuestionFields<K>, AnswerTo<K>>;
+};
+
+/** How a node answers each of these questions. */
+export type Answerers<Names extends QuestionName = QuestionName> = {
+  readonly [K in Names]: (question: Question<K>, signal: AbortSignal) => Promise<AnswerTo<K>>;
+};
