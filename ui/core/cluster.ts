@@ -27,6 +27,8 @@ export interface ServiceView extends ServiceCounts {
   readonly colour: number;
   /** The name without its stack, if no other service has the same one. */
   readonly shortName: string;
+  /** Its newest task; absent without any. */
+  readonly newest: FeedTask | undefined;
 }
 
 export interface ClusterView {
@@ -51,6 +53,14 @@ export function taskLook(task: FeedTask): TaskLook {
 
 export function isJob({ mode }: FeedService): boolean {
   return mode.endsWith("-job");
+}
+
+/** `2/3`: running and wanted tasks. For a job without any, how its last run has ended. */
+export function countText({ service, running, wanted, newest }: ServiceView): string {
+  if (!isJob(service) || wanted > 0) return `${running}/${wanted}`;
+  if (newest === undefined) return "not run yet";
+  if (newest.state === "complete") return "completed";
+  return taskLook(newest) === "failed" ? "failed" : "stopped";
 }
 
 /** `web.2`; a task of a global service has the name of its service. */
@@ -106,7 +116,10 @@ export function clusterView(picture: Picture): ClusterView {
   const onHost = new Map<string, FeedTask[]>([...tables.node.keys()].map(id => [id, []]));
   const waiting: FeedTask[] = [];
   const counts = serviceCounts(picture);
+  const newest = new Map<string, FeedTask>();
   for (const task of tables.task.values()) {
+    if (task.createdAtMs >= (newest.get(task.serviceId)?.createdAtMs ?? 0))
+      newest.set(task.serviceId, task);
     const look = taskLook(task);
     if (look === "ended" || (look === "failed" && !isWanted(task.desired as DesiredState)))
       continue;
@@ -131,7 +144,10 @@ export function clusterView(picture: Picture): ClusterView {
         const count = counts.get(id) ?? { running: 0, notReady: 0, wanted: 0 };
         const short = nameInStack(service);
         const shortName = shortNames.get(short)?.length === 1 ? short : name;
-        return [id, { service, colour: colours.get(name) ?? 0, shortName, ...count }];
+        return [
+          id,
+          { service, colour: colours.get(name) ?? 0, shortName, newest: newest.get(id), ...count },
+        ];
       }),
     ),
   };

@@ -52,7 +52,7 @@ export function EventsPage({ picture, filter }: Props) {
           </table>
         )}
       </section>
-      <Commands lines={["docker events --since 24h --filter scope=swarm", "swarmd events"]} />
+      <Commands lines={["swarmd events --since 24h"]} />
     </>
   );
 }

@@ -52,7 +52,7 @@ export function HostPage({ host, view, nowMs }: Props) {
         <TaskTable tasks={tasks} view={view} nowMs={nowMs} isOfHost />
       </section>
       <Commands
-        lines={[`docker node inspect --pretty ${node.name}`, `docker node ps ${node.name}`]}
+        lines={[`swarmd node inspect --pretty ${node.name}`, `swarmd node ps ${node.name}`]}
       />
     </>
   );

@@ -89,7 +89,7 @@ export function ManagersPage({ view, nowMs }: Props) {
           </tbody>
         </table>
       </section>
-      <Commands lines={["docker node ls --filter role=manager"]} />
+      <Commands lines={["swarmd node ls --filter role=manager"]} />
     </>
   );
 }

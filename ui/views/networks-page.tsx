@@ -48,7 +48,7 @@ export function NetworksPage({ networks }: ListProps) {
         </table>
       </section>
       <Doctor />
-      <Commands lines={["docker network ls --filter driver=overlay", "swarmd network doctor"]} />
+      <Commands lines={["swarmd network ls --filter driver=overlay", "swarmd network doctor"]} />
     </>
   );
 }

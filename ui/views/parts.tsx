@@ -93,7 +93,7 @@ export function HostLink({ id, view }: { readonly id: string; readonly view: Clu
   return <a href={`#/hosts/${id}`}>{host?.node.name ?? id}</a>;
 }
 
-/** Shows the commands that print the same information. */
+/** Shows the commands that print the same information. Not `docker`, which may mean the local Engine. */
 export function Commands({ lines }: { readonly lines: readonly string[] }) {
   return (
     <section class="commands">

@@ -1,4 +1,4 @@
-import { type ClusterView, isJob, nameInStack, type ServiceView } from "../core/cluster.ts";
+import { type ClusterView, countText, nameInStack, type ServiceView } from "../core/cluster.ts";
 import { matches } from "../core/filter.ts";
 import { stacksOf } from "../core/stacks.ts";
 import { imageName } from "../core/text.ts";
@@ -77,9 +77,4 @@ function Entry({ view, isChosen }: EntryProps) {
       </a>
     </li>
   );
-}
-
-/** `2/3`: running and wanted tasks. */
-export function countText({ service, running, wanted }: ServiceView): string {
-  return isJob(service) && wanted === 0 ? "no run" : `${running}/${wanted}`;
 }

@@ -100,9 +100,9 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
       )}
       <Commands
         lines={[
-          `docker service inspect --pretty ${service.name}`,
-          `docker service ps --no-trunc ${service.name}`,
-          `docker service logs --follow ${service.name}`,
+          `swarmd service inspect --pretty ${service.name}`,
+          `swarmd service ps --no-trunc ${service.name}`,
+          `swarmd service logs --follow ${service.name}`,
         ]}
       />
     </>

@@ -1,9 +1,9 @@
 import { mayWrite } from "../access.ts";
-import { nameInStack, type ServiceView } from "../core/cluster.ts";
+import { countText, nameInStack, type ServiceView } from "../core/cluster.ts";
 import type { StackView } from "../core/stacks.ts";
 import { imageName, portText } from "../core/text.ts";
 import { Commands, Missing } from "./parts.tsx";
-import { countText, stackLink } from "./service-list.tsx";
+import { stackLink } from "./service-list.tsx";
 import { SiteLinks } from "./site-links.tsx";
 import { StackActions } from "./stack-actions.tsx";
 
@@ -29,7 +29,7 @@ export function ServicesPage({ stacks }: Props) {
           <ServiceTable services={services} />
         </section>
       ))}
-      <Commands lines={["docker service ls", "docker stack ls"]} />
+      <Commands lines={["swarmd service ls", "swarmd stack ls"]} />
     </>
   );
 }
@@ -45,7 +45,7 @@ export function StackPage({ stack }: { readonly stack: StackView | undefined }) 
       <section>
         <ServiceTable services={stack.services} />
       </section>
-      <Commands lines={[`docker stack ps --no-trunc ${stack.name}`]} />
+      <Commands lines={[`swarmd stack ps --no-trunc ${stack.name}`]} />
     </>
   );
 }

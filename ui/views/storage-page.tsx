@@ -14,7 +14,7 @@ export function StoragePage({ picture }: { readonly picture: Picture }) {
       <Names title="Secrets" objects={[...secret.values()]} />
       <Names title="Configs" objects={[...config.values()]} />
       <Volumes />
-      <Commands lines={["docker secret ls", "docker config ls", "swarmd volume ls"]} />
+      <Commands lines={["swarmd secret ls", "swarmd config ls", "swarmd volume ls"]} />
     </>
   );
 }

@@ -32,6 +32,7 @@ interface ApiTask {
 export function TaskPage({ task, life, others, view, nowMs }: Props) {
   const found = view.services.get(task.serviceId);
   const label = taskLabel(task, found?.service);
+  const service = found?.service.name ?? task.serviceId;
   const look = taskLook(task);
   const path = `/tasks/${task.id}`;
   const { value: full } = useAnswer<ApiTask>(path, task.containerId);
@@ -83,8 +84,8 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
       {mayWrite() && task.state === "running" && <TerminalPane containerId={task.containerId} />}
       <Commands
         lines={[
-          `docker inspect --type task ${shortId(task.id)}`,
-          `docker service logs --follow ${shortId(task.id)}`,
+          `swarmd service ps --no-trunc --filter id=${shortId(task.id)} ${service}`,
+          `swarmd service logs --follow ${shortId(task.id)}`,
           ...(task.state === "running" ? [`swarmd exec -it ${label} sh`] : []),
         ]}
       />

@@ -7,6 +7,7 @@ import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
 import {
   COLOURS,
   clusterView,
+  countText,
   freeOf,
   nameInStack,
   serviceColours,
@@ -92,6 +93,8 @@ t.test("a completed job is not short of tasks", async t => {
   };
   t.match(jobOf("running"), { running: 1, wanted: 1 });
   t.match(jobOf("complete"), { running: 0, wanted: 0 });
+  const texts = [jobOf("running"), jobOf("complete")].map(view => view && countText(view));
+  t.same(texts, ["1/1", "completed"]);
   t.match(jobOf("failed"), { running: 0, wanted: 1 });
 });
 
