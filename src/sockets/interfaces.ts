@@ -1,6 +1,6 @@
 import { getSystemErrorName, promisify } from "node:util";
 import { SwarmError } from "../base/errors.ts";
-import { ipText } from "../model/text/ip.ts";
+import { familyOf, ipText } from "../model/text/ip.ts";
 
 /**
  * The addresses of this host, as `os.networkInterfaces` gives them, but read on another thread. The
@@ -87,10 +87,16 @@ function addressOf({ address, netmask, isInternal }: Entry): InterfaceAddress {
   const [from, to] = isIpv4 ? IPV4_BYTES : IPV6_BYTES;
   const [bytes, mask] = [address.subarray(from, to), netmask.subarray(from, to)];
   return {
-    address: isIpv4 ? bytes.join(".") : ipText(numberOf(bytes)),
+    address: isIpv4 ? bytes.join(".") : ipv6Text(bytes),
     prefixBits: numberOf(mask).toString(2).replaceAll("0", "").length,
     internal: isInternal !== 0,
   };
+}
+
+/** `ipText` would write an IPv4-mapped address (RFC 4291 section 2.5.5.2) as an IPv4 address. */
+function ipv6Text(bytes: Uint8Array): string {
+  const text = ipText(numberOf(bytes));
+  return familyOf(text) === "ipv4" ? `::ffff:${text}` : text;
 }
 
 function numberOf(bytes: Uint8Array): bigint {

@@ -24,6 +24,7 @@ t.test("the host's addresses are those that Node.js reads", { skip }, async t =>
     "addr add 198.51.100.1/32 dev other",
     "addr add 10.200.0.1/9 dev other",
     "addr add 2001:db8:0:0:1::ff00/65 dev other nodad",
+    "addr add ::ffff:192.0.2.9/128 dev other nodad",
     "addr add fe80::1/64 dev other nodad",
     "link add asleep type veth peer name asleep2",
     "addr add 203.0.113.1/24 dev asleep",
