@@ -106,6 +106,7 @@ export class Lifecycle implements NodeLifecycle {
   /** Set on a locked manager, which waits for the unlock key. */
   #locked: NodeState | null = null;
   #changing: MembershipChange | null = null;
+  #isClosed = false;
 
   private constructor(
     options: { readonly config: DaemonConfig; readonly runDir: string },
@@ -190,6 +191,7 @@ export class Lifecycle implements NodeLifecycle {
   /** `restarts`: this daemon will start again soon. The node keeps its tasks until then. */
   async close({ restarts } = { restarts: false }): Promise<void> {
     await this.#addresses.stop();
+    this.#isClosed = true;
     if (restarts) await this.#running?.node.worker?.sayRestarting();
     await this.#running?.end("the daemon stops");
   }
@@ -417,6 +419,7 @@ export class Lifecycle implements NodeLifecycle {
       const unlockKey = parseUnlockKey(key);
       // This may fail, for example on a full disk. Then the node stays locked.
       const state = await this.#followAddresses(this.#locked);
+      this.#mustBeOpen();
       this.#identity.unlock(unlockKey);
       this.#locked = null;
       this.#establish(this.#start(state, "restart"));
@@ -471,6 +474,12 @@ export class Lifecycle implements NodeLifecycle {
     return this.#running;
   }
 
+  /** A node that starts after `close` would be ended by the exit of the process, as by a kill. */
+  #mustBeOpen(): void {
+    if (this.#isClosed)
+      throw new SwarmError("unavailable", "the daemon is stopping: try again when it runs");
+  }
+
   #mustBeOut(): void {
     const isIn = this.#running !== null || this.#locked !== null;
     if (isIn) throw new SwarmError("unavailable", ALREADY_IN);
@@ -483,6 +492,7 @@ export class Lifecycle implements NodeLifecycle {
   }
 
   #start(state: NodeState, mode: StartMode, local = this.#localEngine()): RunningNode {
+    this.#mustBeOpen();
     this.#running = new RunningNode({ config: this.#config, runDir: this.#runDir, state }, mode, {
       ...this.#deps,
       ...local,
@@ -519,6 +529,7 @@ export class Lifecycle implements NodeLifecycle {
   }
 
   async #change<T>(what: MembershipChange, work: () => Promise<T>): Promise<T> {
+    this.#mustBeOpen();
     if (this.#changing !== null) {
       throw new SwarmError(
         "unavailable",

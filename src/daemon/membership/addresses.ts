@@ -19,6 +19,7 @@ const BAD_DATA_PATH =
   "data path address must be a non-zero IP address or network interface (without a port number)";
 /** `docker swarm init` and `swarmd init` send this if the user gives no listen address. */
 const CLIENTS_LISTEN_ADDR = `0.0.0.0:${DEFAULT_CLUSTER_PORT}`;
+const OF_CONTAINERS = /^(docker|br-|veth|virbr)/;
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i;
 
 interface HostPort {
@@ -48,12 +49,24 @@ function addressOfInterface(name: string, interfaces: Interfaces): string | null
   return addresses.find(isIPv4) ?? addresses.find(address => !LINK_LOCAL.test(address)) ?? null;
 }
 
+/** Docker's words, and what this host has instead. */
+function noInterface(problem: string, name: string, interfaces: Interfaces): SwarmError {
+  const usable = Object.keys(interfaces).filter(
+    one => !OF_CONTAINERS.test(one) && addressOfInterface(one, interfaces) !== null,
+  );
+  const choices = usable.length === 0 ? "" : `, only ${usable.join(", ")}`;
+  return new SwarmError(
+    "invalid_argument",
+    `${problem}: this host has no interface '${name}' with an address${choices}`,
+  );
+}
+
 /** host:port to listen on. Throws invalid_argument in Docker's words. */
 export function resolveListenAddr(text: string, interfaces: Interfaces): string {
   const { host, port } = split(text === "" ? "0.0.0.0" : text, BAD_LISTEN);
   if (host === "" || isIP(host) !== 0) return join({ host: host === "" ? "0.0.0.0" : host, port });
   const address = addressOfInterface(host, interfaces);
-  if (address === null) throw new SwarmError("invalid_argument", BAD_LISTEN);
+  if (address === null) throw noInterface(BAD_LISTEN, host, interfaces);
   return join({ host: address, port });
 }
 
@@ -68,7 +81,8 @@ export function resolveAdvertiseAddr(
     const asked = split(text, BAD_ADVERTISE);
     const port = /:\d+$/.test(text) && isIP(text) === 0 ? asked.port : listen.port;
     const host = isIP(asked.host) !== 0 ? asked.host : addressOfInterface(asked.host, interfaces);
-    if (host === null || host === "0.0.0.0" || host === "::") {
+    if (host === null) throw noInterface(BAD_ADVERTISE, asked.host, interfaces);
+    if (host === "0.0.0.0" || host === "::") {
       throw new SwarmError("invalid_argument", BAD_ADVERTISE);
     }
     return join({ host, port });
@@ -81,7 +95,8 @@ export function resolveAdvertiseAddr(
 export function resolveDataPathAddr(text: string, interfaces: Interfaces): string {
   if (text === "") return "";
   const host = isIP(text) !== 0 ? text : addressOfInterface(text, interfaces);
-  if (host === null || host === "0.0.0.0" || host === "::") {
+  if (host === null) throw noInterface(BAD_DATA_PATH, text, interfaces);
+  if (host === "0.0.0.0" || host === "::") {
     throw new SwarmError("invalid_argument", BAD_DATA_PATH);
   }
   return host;
@@ -91,7 +106,7 @@ export function resolveDataPathAddr(text: string, interfaces: Interfaces): strin
 function soleAddress(interfaces: Interfaces): string {
   const candidates: { readonly name: string; readonly address: string }[] = [];
   for (const [name, addresses] of Object.entries(interfaces)) {
-    if (/^(docker|br-|veth|virbr)/.test(name)) continue;
+    if (OF_CONTAINERS.test(name)) continue;
     const usable = addresses.filter(
       ({ internal, address }) => !internal && !LINK_LOCAL.test(address),
     );

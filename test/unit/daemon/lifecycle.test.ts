@@ -185,12 +185,21 @@ t.test("a locked manager stays locked if it cannot start", async t => {
   await t.rejects(node.init(initRequest(host.addr, { forceNewCluster: true }), never), {
     message: /swarm unlock/,
   });
-  await t.rejects(node.unlock(key, never), { message: /advertise address/ });
+  await t.rejects(node.unlock(key, never), { message: /advertise address.*no interface 'eth9'/ });
   t.equal(node.state().localNodeState, "locked", "else `init` or `join` would erase its log");
   await t.rejects(node.init(initRequest(host.addr), never), { message: /already part of a swarm/ });
   await t.rejects(node.leave(true, AbortSignal.abort(new Error("Ctrl-C"))), { message: "Ctrl-C" });
   t.equal(node.state().localNodeState, "locked", "an interrupted leave changes nothing");
   interfaces["eth9"] = [{ address: "127.0.0.1", internal: false }];
+
+  const answer = newDeferred<typeof interfaces>();
+  const stopping = await host.open({ advertiseAddr: "eth9", interfaces: () => answer.promise });
+  const unlocking = stopping.unlock(key, never);
+  await stopping.close();
+  answer.resolve(interfaces);
+  await t.rejects(unlocking, { message: /the daemon is stopping/ });
+  t.equal(stopping.node, null, "an unlock starts no node after the daemon has stopped its own");
+
   await node.unlock(key, never);
   t.match(node.state(), { localNodeState: "active", isManager: true });
   await node.close();
