@@ -28,7 +28,7 @@ export interface ApiNode {
       readonly Labels?: Readonly<Record<string, string>>;
       readonly Plugins?: readonly { readonly Type: string; readonly Name: string }[];
     };
-    readonly TLSInfo?: { readonly TrustRoot?: string };
+    readonly TLSInfo?: { readonly TrustRoot?: string; readonly CertIssuerPublicKey?: string };
   };
   readonly Status: { readonly State: string; readonly Message?: string; readonly Addr?: string };
   readonly ManagerStatus?: {

@@ -31,7 +31,7 @@ export interface Swarm {
   readonly Spec: SwarmSpec;
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
   readonly RootRotationInProgress?: boolean;
-  readonly TLSInfo?: { readonly TrustRoot?: string };
+  readonly TLSInfo?: { readonly TrustRoot?: string; readonly CertIssuerPublicKey?: string };
 }
 
 export interface SpecFlags {
@@ -45,6 +45,9 @@ export interface SpecFlags {
 
 /** Interval at which the state of a running rotation is requested. */
 const ROTATION_POLL_MS = 500;
+/** After this time, the nodes that have not renewed are named. */
+const ROTATION_SLOW_MS = 15_000;
+const MAX_NAMED_NODES = 10;
 
 export function addSpecFlags(command: Command): Command {
   return command
@@ -246,11 +249,12 @@ async function ca(context: CliContext, flags: CaFlags): Promise<void> {
 }
 
 async function untilRotated(context: CliContext, quiet: boolean): Promise<Swarm> {
+  const slowMs = context.nowMs() + ROTATION_SLOW_MS;
   let told = "";
   for (;;) {
     const swarm = await context.client().get<Swarm>("/swarm");
     if (swarm.RootRotationInProgress !== true) return swarm;
-    const text = await rotationText(context);
+    const text = await rotationText(context, swarm, context.nowMs() >= slowMs);
     if (text !== told && !quiet) context.warn(text);
     told = text;
     await context.sleep(ROTATION_POLL_MS);
@@ -258,14 +262,26 @@ async function untilRotated(context: CliContext, quiet: boolean): Promise<Swarm>
   }
 }
 
-/** A node that is down gets no certificate, so the rotation waits for its return. */
-async function rotationText(context: CliContext): Promise<string> {
+/** Names the nodes that the rotation waits for, if they need help. */
+async function rotationText(
+  context: CliContext,
+  { TLSInfo }: Swarm,
+  isSlow: boolean,
+): Promise<string> {
   const nodes = await context.client().get<readonly ApiNode[]>("/nodes");
-  const down = nodes.filter(({ Status }) => Status.State === "down");
-  const names = down.map(({ ID, Description }) => Description?.Hostname ?? ID).join(" ");
+  const late = nodes.filter(
+    ({ Description }) => Description?.TLSInfo?.CertIssuerPublicKey !== TLSInfo?.CertIssuerPublicKey,
+  );
+  const namesOf = (some: readonly ApiNode[]): string =>
+    some.map(({ ID, Description }) => Description?.Hostname ?? ID).join(" ");
   const text = "waiting until every node has a certificate of the new root";
-  if (names === "") return text;
-  return `${text}. These are down: ${names}. Start them, or remove them: swarmd node rm --force ${names}`;
+  const down = namesOf(late.filter(({ Status }) => Status.State === "down"));
+  if (down !== "") {
+    return `${text}. These are down: ${down}. Start them, or remove them: swarmd node rm --force ${down}`;
+  }
+  if (!isSlow || late.length === 0) return text;
+  const names = namesOf(late.slice(0, MAX_NAMED_NODES));
+  return `${text}. These have none yet: ${names}. \`swarmd info\` there shows the reason`;
 }
 
 function printTrustRoot(context: CliContext, swarm: Swarm): void {

@@ -100,6 +100,7 @@ export class Dispatcher {
       ...{ sites: this.#sites, ends: this.#ends },
     });
     this.#renewals = new Renewals({
+      clock,
       needsRenewal: deps.needsRenewal,
       sessions,
       ask: nodeId => sessions.get(nodeId)?.send(this.#managersFor(nodeId)),
@@ -224,6 +225,7 @@ export class Dispatcher {
         }
         session.send(this.#heartbeat());
         session.clockBehindMs = this.#behindMs(body.value.clockMs);
+        this.#renewals.tick(this.#deps.store.view);
         if (session.leaving) return;
         this.#guard(session, this.#presence.revive(nodeId));
         return;

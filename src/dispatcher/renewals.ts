@@ -1,11 +1,22 @@
+import type { Clock } from "../base/clock.ts";
 import type { RowEvent } from "../model/state/change.ts";
-import type { Cluster, Node } from "../model/state/rows.ts";
+import { type Cluster, heldCertificate, type Node } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 
 /** Nodes that may renew their certificates at the same time (SwarmKit ca/reconciler.go). */
 const MAX_RENEWALS = 30;
+/** A node that takes longer, for example with a full disk, keeps trying and lets the next one begin. */
+export const RENEWAL_TURN_MS = 30_000;
+
+interface Asked {
+  /** The node's certificate at that time. */
+  readonly pem: string;
+  /** Monotonic. */
+  readonly untilMs: number;
+}
 
 export interface RenewalsDeps {
+  readonly clock: Pick<Clock, "monoMs">;
   /** Whether the node must renew its certificate. Absent: no node must. */
   readonly needsRenewal: ((node: Node, cluster: Cluster) => boolean) | undefined;
   /** By node id. Only nodes with a session can be asked. */
@@ -17,8 +28,9 @@ export interface RenewalsDeps {
 /** Chooses which nodes renew their certificates now: a few at a time, in order of id. */
 export class Renewals {
   readonly #deps: RenewalsDeps;
-  /** Nodes that were asked, each with its certificate at that time. */
-  #asked: ReadonlyMap<string, string> = new Map();
+  #asked: ReadonlyMap<string, Asked> = new Map();
+  /** When the next turn ends. */
+  #nextMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: RenewalsDeps) {
     this.#deps = deps;
@@ -28,23 +40,35 @@ export class Renewals {
     return this.#asked.has(nodeId);
   }
 
+  /** Called often. Asks further nodes if a turn has ended. */
+  tick(view: StateView): void {
+    if (this.#deps.clock.monoMs() >= this.#nextMs) this.review(view);
+  }
+
   review(view: StateView): void {
-    const { sessions, needsRenewal, ask } = this.#deps;
+    const { sessions, needsRenewal, ask, clock } = this.#deps;
     const [cluster] = view.table("cluster").all();
     if (needsRenewal === undefined || !cluster) return;
     if (!cluster.nextRoot && !cluster.rootGeneration) return;
     const nodes = view.table("nodes");
-    const due = new Map<string, string>();
+    const nowMs = clock.monoMs();
+    const before = this.#asked;
+    const due = new Map<string, Asked>();
+    const turnEnds: number[] = [];
     for (const nodeId of [...sessions.keys()].sort()) {
       const node = nodes.get(nodeId);
       if (node === undefined || !needsRenewal(node, cluster)) continue;
-      due.set(nodeId, node.certificatePem);
-      if (due.size >= MAX_RENEWALS) break;
+      const pem = heldCertificate(node);
+      const known = before.get(nodeId);
+      // A node that has renewed may have to do so again, if the roots have changed meanwhile.
+      const asked = known?.pem === pem ? known : { pem, untilMs: nowMs + RENEWAL_TURN_MS };
+      due.set(nodeId, asked);
+      if (asked.untilMs > nowMs) turnEnds.push(asked.untilMs);
+      if (turnEnds.length >= MAX_RENEWALS) break;
     }
-    const before = this.#asked;
     this.#asked = due;
-    // A node that has renewed may have to do so again, if the roots have changed meanwhile.
-    for (const [nodeId, pem] of due) if (before.get(nodeId) !== pem) ask(nodeId);
+    this.#nextMs = Math.min(...turnEnds);
+    for (const [nodeId, asked] of due) if (before.get(nodeId) !== asked) ask(nodeId);
   }
 }
 
@@ -54,5 +78,9 @@ export class Renewals {
 export function mayEndRenewal(event: RowEvent): boolean {
   if (event.table === "cluster") return true;
   if (event.table !== "nodes") return false;
-  return event.after?.certificatePem !== event.before?.certificatePem;
+  const { before, after } = event;
+  return (
+    after?.certificatePem !== before?.certificatePem ||
+    after?.description?.certificatePem !== before?.description?.certificatePem
+  );
 }

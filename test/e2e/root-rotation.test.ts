@@ -142,9 +142,18 @@ t.test("the rotation of the root certificate", { skip }, async t => {
     await must(w2, "join", "--token", token, addr);
   });
 
-  await t.test("a daemon that was down renews its certificate later", async t => {
-    await w2.stop();
+  await t.test("a node that crashes before it has stored its certificate comes back", async t => {
+    const folder = join(w2.paths.data, "certificates");
+    await w2.exec(["mount", "--bind", "-o", "ro", folder, folder]);
     await m1.swarmDocker(["swarm", "ca", "--rotate", "-d"]);
+    await until("w2 gets a certificate that it cannot store", async () =>
+      /cannot renew.*generation-/.test((await swarmd(w2, ["info"])).stdout),
+    );
+    await w2.kill();
+    await w2.exec(["umount", folder]);
+    await until("w2 is down", async () =>
+      (await nodesOf(m1)).some(({ Status }) => Status.State === "down"),
+    );
     t.equal((await api<Swarm>(m1, "GET", "/swarm")).RootRotationInProgress, true);
     await w2.start();
     await until("the rotation ends", async () => {

@@ -2,7 +2,12 @@ import type { ManagerInfo, NodeView } from "../../control/operations.ts";
 import { GENERIC_RESOURCE } from "../../model/api/api-shapes.ts";
 import { asGoJson } from "../../model/api/spec-json.ts";
 import { readNodeDescription } from "../../model/node/node-report.ts";
-import { hostnameOf, type Node, type NodeDescription } from "../../model/state/rows.ts";
+import {
+  heldCertificate,
+  hostnameOf,
+  type Node,
+  type NodeDescription,
+} from "../../model/state/rows.ts";
 import { metaDto, optional } from "./common.ts";
 import { tlsInfoOfNode } from "./tls.ts";
 
@@ -20,7 +25,7 @@ export function nodeDto(view: NodeView, manager: ManagerInfo | null): object {
     Description: {
       ...optional("Hostname", hostnameOf(node)),
       ...descriptionDto(node.description),
-      TLSInfo: node.description === null ? {} : tlsInfoOfNode(node.certificatePem, view),
+      TLSInfo: node.description === null ? {} : tlsInfoOfNode(heldCertificate(node), view),
     },
     Status: {
       State: node.status.state,

@@ -133,6 +133,7 @@ function withNameOnly(node: Node): Node {
       resources: { nanoCpus: 0, memoryBytes: 0, generic: [] },
       engineLabels: {},
       plugins: [],
+      certificatePem: "",
     },
     status: { ...node.status, addr: "" },
     seenFrom: [],

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { sleep } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
-import type { Cluster, Node } from "../../model/state/rows.ts";
+import { type Cluster, heldCertificate, type Node } from "../../model/state/rows.ts";
 import { issuerPemOf, newJoinToken, type SigningRoot } from "../../pki/ca.ts";
 import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
@@ -22,8 +22,9 @@ export class CertificateAudit {
   needsRenewal(node: Node, cluster: Cluster): boolean {
     if (node.certificatePem === "") return true;
     const { nextRoot, rootCa, rootGeneration = 0 } = cluster;
-    if (nextRoot) return !this.#isOf(node.certificatePem, nextRoot);
-    return (node.rootGeneration ?? 0) < rootGeneration || !this.#isOf(node.certificatePem, rootCa);
+    const pems = [node.certificatePem, heldCertificate(node)];
+    if (pems.some(pem => !this.#isOf(pem, nextRoot ?? rootCa))) return true;
+    return !nextRoot && (node.rootGeneration ?? 0) < rootGeneration;
   }
 
   #isOf(pem: string, root: SigningRoot): boolean {
@@ -56,8 +57,8 @@ function parse(pem: string): X509Certificate | null {
 }
 
 /**
- * Time for nodes to ask again if the last leader died before it answered. They notice a host without
- * power after 10 s at most.
+ * COMPAT(0.2): time for nodes to ask again if the last leader died before it answered. They notice a
+ * host without power after 10 s at most.
  */
 const ASK_AGAIN_MS = 15_000;
 
@@ -66,8 +67,8 @@ export interface RootRotationDeps extends DutyDeps {
 }
 
 /**
- * Runs on the leader. It ends a rotation of the root when all nodes have a certificate of the next
- * root. The dispatcher asks the nodes to renew. After that only the next root is trusted, join
+ * Runs on the leader. It ends a rotation of the root when all nodes have stored a certificate of the
+ * next root. The dispatcher asks the nodes to renew. After that only the next root is trusted, join
  * tokens refer to it, and nodes renew once more to drop the old root.
  */
 export class RootRotation {
@@ -82,8 +83,7 @@ export class RootRotation {
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     const [cluster] = store.view.table("cluster").all();
-    // The state has each certificate before its node gets it. A node without the answer knows only the
-    // old root, and would be locked out.
+    // A node without the answer knows only the old root, and would be locked out.
     if (cluster?.nextRoot) await sleep(clock, ASK_AGAIN_MS, signal);
     const duty = {
       tables: ["nodes", "cluster"],

@@ -1,4 +1,4 @@
-import type { X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
 import { aborted, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -272,13 +272,15 @@ export class ClusterNode {
         engineInfo,
         requests,
         ownResources,
+        certificatePem: () => new X509Certificate(identity.current().certPem).toString(),
         clock,
         rng,
         logger: logger.child({ part: "worker" }),
       },
     );
     this.#workerOpen.resolve(this.#worker);
-    await this.#worker.run(signal);
+    const stopWatching = identity.onChange(() => void this.#worker?.describeNow());
+    await this.#worker.run(signal).finally(stopWatching);
   }
 
   /** The other managers. The leader comes last, to spare it. */

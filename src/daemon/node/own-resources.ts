@@ -27,6 +27,14 @@ function kindOf({ DiscreteResourceSpec, NamedResourceSpec }: GenericResourceSpec
   return DiscreteResourceSpec?.Kind ?? NamedResourceSpec?.Kind ?? "";
 }
 
+/** What may change while the daemon runs. */
+export interface OwnFacts {
+  /** The resources of the daemon's settings. */
+  readonly ownResources: () => readonly GenericResourceSpec[];
+  /** The certificate on the disk, without its chain. */
+  readonly certificatePem: () => string;
+}
+
 /** Where the daemon listens, as HOST:PORT. */
 export interface OwnAddresses {
   readonly listenAddr: string;
@@ -37,12 +45,12 @@ export interface OwnAddresses {
 }
 
 /**
- * Adds the daemon's settings to the node's description. Own resources replace those of the same kind
- * that the Engine reports.
+ * Adds the daemon's settings and its certificate to the node's description. Own resources replace those
+ * of the same kind that the Engine reports.
  */
 export function withSettings(
   agent: AgentPort,
-  ownResources: () => readonly GenericResourceSpec[],
+  { ownResources, certificatePem }: OwnFacts,
   { listenAddr, apiAddr, httpAddr }: OwnAddresses,
 ): AgentPort {
   return {
@@ -55,6 +63,7 @@ export function withSettings(
       return {
         ...all,
         listenAddr,
+        certificatePem: certificatePem(),
         ...(apiAddr !== "" && { apiAddr }),
         ...(httpAddr !== "" && { httpAddr }),
       };

@@ -15,7 +15,6 @@ import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { NodeImages } from "../../images/taker.ts";
 import type { OverlayFacts } from "../../metrics/core/node-families.ts";
 import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
-import type { GenericResourceSpec } from "../../model/service/service-spec.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
 import { type DataPath, NoDataPath } from "../../overlay/data-path.ts";
@@ -42,7 +41,7 @@ import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
 import type { RequestLog } from "../disk/request-log.ts";
 import { nodeAnswers } from "./node-answers.ts";
-import { type OwnAddresses, withSettings } from "./own-resources.ts";
+import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
 
 const MS_PER_S = 1_000;
 
@@ -62,7 +61,7 @@ export interface WorkerSideOptions extends OwnAddresses {
   readonly pluginSocket: string;
 }
 
-export interface WorkerSideDeps {
+export interface WorkerSideDeps extends OwnFacts {
   readonly clients: RpcClients;
   /** Resolves when the cluster knows this node. Before, no manager would accept it. */
   readonly known: Promise<void>;
@@ -75,8 +74,6 @@ export interface WorkerSideDeps {
   readonly engine: DockerEngine;
   readonly engineInfo: EngineInfo;
   readonly requests: RequestLog;
-  /** The resources of the daemon's settings, which may change. */
-  readonly ownResources: () => readonly GenericResourceSpec[];
   readonly clock: Clock;
   readonly rng: Rng;
   readonly logger: Logger;
@@ -156,7 +153,7 @@ export class WorkerSide {
     this.#session = new SessionClient(
       { nodeId, addr: options.addr, process: new RngIdSource(rng).newId() },
       {
-        agent: withEdge(withSettings(this.#agent, deps.ownResources, options), this.#edge),
+        agent: withEdge(withSettings(this.#agent, deps, options), this.#edge),
         outbox,
         answer: nodeAnswers({
           ...{ clock, engine, executor, dataPath, usage, images: deps.images.store },

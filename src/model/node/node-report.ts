@@ -31,6 +31,7 @@ const PORT_MAX = 65_535;
 /** The largest process id and exit code on any platform. */
 const UINT32_MAX = 2 ** 32 - 1;
 const ID_MAX_BYTES = 256;
+const CERTIFICATE_MAX_BYTES = 16 * 1024;
 /** The WireGuard key of a node: 32 bytes in base64. */
 const WIREGUARD_KEY = /^[A-Za-z0-9+/]{43}=$/;
 /** A node has a key of the present generation, and one of the generation before it. */
@@ -101,6 +102,9 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...(typeof fields["apiAddr"] === "string" && { apiAddr: textOf(fields["apiAddr"]) }),
     ...(typeof fields["listenAddr"] === "string" && { listenAddr: textOf(fields["listenAddr"]) }),
     ...(typeof fields["httpAddr"] === "string" && { httpAddr: textOf(fields["httpAddr"]) }),
+    ...(typeof fields["certificatePem"] === "string" && {
+      certificatePem: textOf(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
+    }),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
   };

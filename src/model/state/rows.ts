@@ -90,6 +90,8 @@ export interface NodeDescription {
   readonly apiAddr?: string;
   /** HOST:PORT where the node listens for other nodes. COMPAT(0.2): absent there, like `httpAddr`. */
   readonly listenAddr?: string;
+  /** Read it with `heldCertificate`. */
+  readonly certificatePem?: string;
   /** HOST:PORT of its metrics. Absent: there are none. */
   readonly httpAddr?: string;
   /**
@@ -172,6 +174,14 @@ export interface Member extends RowMeta {
   readonly raftId: number;
   /** host:port of the cluster port. */
   readonly addr: string;
+}
+
+/**
+ * The certificate that the node has on its disk. The state has each one before the node gets it, and
+ * a crash may come in between. COMPAT(0.2): nodes of release 0.2 do not report it.
+ */
+export function heldCertificate({ description, certificatePem }: Node): string {
+  return description?.certificatePem ?? certificatePem;
 }
 
 /** The node's host name. Empty if it is not known yet. */

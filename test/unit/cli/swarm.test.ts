@@ -169,15 +169,31 @@ t.test("ca shows and replaces the root certificate", async t => {
 });
 
 t.test("ca --rotate names the hosts that it waits for", async t => {
-  let reads = 0;
-  const daemon = await fakeDaemon(t, {
-    "GET /swarm": () => swarm({ RootRotationInProgress: [1, 2].includes(reads++) }),
-    "POST /swarm/update": {},
-    "GET /nodes": [{ ID: "n1", Description: { Hostname: "w1" }, Status: { State: "down" } }],
-  });
-  const ran = await runProgram(daemon.socket, ["ca", "--rotate"], addSwarmCommands);
-  t.equal(ran.error, null);
-  t.match(ran.err, /^waiting until every node .* down: w1\. .*swarmd node rm --force w1\n$/);
+  const node = (Hostname: string, State: string, CertIssuerPublicKey: string): object => {
+    return {
+      ID: Hostname,
+      Status: { State },
+      Description: { Hostname, TLSInfo: { CertIssuerPublicKey } },
+    };
+  };
+  const told = async (nodes: readonly object[]): Promise<string> => {
+    let reads = 0;
+    const TLSInfo = { TrustRoot: "ROOT", CertIssuerPublicKey: "next" };
+    const daemon = await fakeDaemon(t, {
+      "GET /swarm": () => swarm({ TLSInfo, RootRotationInProgress: ++reads < 40 }),
+      "POST /swarm/update": {},
+      "GET /nodes": nodes,
+    });
+    const ran = await runProgram(daemon.socket, ["ca", "--rotate"], addSwarmCommands);
+    t.equal(ran.error, null);
+    return ran.err;
+  };
+  const done = [node("m1", "ready", "next"), node("w2", "down", "next")];
+  t.match(
+    await told([...done, node("w1", "down", "old")]),
+    /^waiting until every node .* down: w1\. .*swarmd node rm --force w1\n$/,
+  );
+  t.match(await told([...done, node("w1", "ready", "old")]), /root\n.* have none yet: w1\. /);
 });
 
 t.test("networks can have all options of docker", async t => {

@@ -131,10 +131,18 @@ t.test("the resources of the setting join those of the Engine", async t => {
   const old = { DiscreteResourceSpec: { Kind: "disk", Value: 9 } };
   const agent = { describe: async () => described([fan, old]) } as AgentPort;
   const addresses = { listenAddr: "0.0.0.0:2377", apiAddr: "", httpAddr: "" };
-  t.same(await withSettings(agent, () => [disk], addresses).describe(), {
-    ...described([fan, disk]),
-    listenAddr: addresses.listenAddr,
-  });
+  t.same(
+    await withSettings(
+      agent,
+      { ownResources: () => [disk], certificatePem: () => "PEM" },
+      addresses,
+    ).describe(),
+    {
+      ...described([fan, disk]),
+      listenAddr: addresses.listenAddr,
+      certificatePem: "PEM",
+    },
+  );
 });
 
 const INTERFACES = {
@@ -149,7 +157,10 @@ const INTERFACES = {
 t.test("addresses", async t => {
   t.equal(resolveListenAddr("", INTERFACES), "0.0.0.0:2377");
   t.equal(resolveListenAddr("eth0:4000", INTERFACES), "10.0.0.5:4000");
-  t.throws(() => resolveListenAddr("nope:1", INTERFACES), /listen address must be an IP address/);
+  t.throws(
+    () => resolveListenAddr("nope:1", INTERFACES),
+    /listen address must be an IP address.*no interface 'nope' with an address, only lo/,
+  );
   t.equal(resolveAdvertiseAddr("", "0.0.0.0:2377", INTERFACES), "10.0.0.5:2377");
   t.equal(resolveAdvertiseAddr("eth0", "0.0.0.0:9", INTERFACES), "10.0.0.5:9");
   t.equal(resolveAdvertiseAddr("192.0.2.1:5", "0.0.0.0:9", INTERFACES), "192.0.2.1:5");

@@ -7,6 +7,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { CertificateAudit, RootRotation } from "../../../src/daemon/leader/root-rotation.ts";
 import { Dispatcher } from "../../../src/dispatcher/dispatcher.ts";
+import { RENEWAL_TURN_MS, Renewals } from "../../../src/dispatcher/renewals.ts";
 import type { Cluster } from "../../../src/model/state/rows.ts";
 import { nextRoot, type RootCa, signNodeCertificate } from "../../../src/pki/ca.ts";
 import { checkBundle } from "../../../src/pki/certificate.ts";
@@ -16,6 +17,7 @@ import { realClock } from "../../../src/system/real.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aCluster, aNode } from "../../support/rows.ts";
+import { DESCRIPTION } from "../../support/sim-node.ts";
 import { TestCa, testRng } from "../../support/test-ca.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -177,6 +179,53 @@ t.test("nodes renew in small groups, and the root changes after the last one", a
   store.put({ op: "patch", table: "cluster", id: row.id, fields: { nextRoot: third } });
   t.equal(asked.size, 30, "the next rotation asks the first 30 nodes at once");
 });
+
+t.test(
+  "a rotation waits until each node has stored its certificate, and no node for another",
+  async t => {
+    const ca = await TestCa.create();
+    const next = await nextRoot(ca.root, null, deps);
+    const [old, renewed] = [await issue(ca.root, ca.clusterId), await issue(next, ca.clusterId)];
+    const clock = new VirtualClock(realClock.nowMs());
+    const store = new MemoryStore(clock);
+    store.put({
+      op: "create",
+      table: "cluster",
+      row: aCluster({ rootCa: ca.root, nextRoot: next }),
+    });
+    const holding = (certificatePem: string) => ({
+      description: { ...DESCRIPTION, certificatePem },
+    });
+    const names = Array.from({ length: 31 }, (_, i) => `n${String(i).padStart(2, "0")}`);
+    for (const id of names) {
+      // The leader has answered, but the node has crashed or cannot write.
+      const row = aNode({ id, certificatePem: renewed.certPem, ...holding(old.certPem) });
+      store.put({ op: "create", table: "nodes", row });
+    }
+    const audit = new CertificateAudit();
+    const asked: string[] = [];
+    const renewals = new Renewals({
+      clock,
+      needsRenewal: (node, cluster) => audit.needsRenewal(node, cluster),
+      sessions: new Map(names.map(id => [id, {}])),
+      ask: id => asked.push(id),
+    });
+    renewals.review(store.view);
+    t.same(asked, names.slice(0, 30));
+    clock.advance(RENEWAL_TURN_MS);
+    renewals.tick(store.view);
+    t.same(asked, names, "the last node gets its turn, and nobody is asked twice");
+
+    const waitsFor = (): readonly string[] => {
+      const [cluster] = store.view.table("cluster").all();
+      const nodes = [...store.view.table("nodes").all()];
+      return nodes.filter(node => cluster && audit.needsRenewal(node, cluster)).map(({ id }) => id);
+    };
+    for (const id of names.slice(1))
+      store.put({ op: "patch", table: "nodes", id, fields: holding(renewed.certPem) });
+    t.same(waitsFor(), ["n00"]);
+  },
+);
 
 t.test("a new leader gives nodes time to ask again before it ends a rotation", async t => {
   const ca = await TestCa.create();
