@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
-import type { ControlClient } from "../control/ports.ts";
+import type { ControlClient } from "../control/operations.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
 import type { Person } from "../model/access/person.ts";
 import { isLimited } from "../model/access/projects.ts";

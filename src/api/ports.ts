@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import type { ControlClient } from "../control/ports.ts";
+import type { ControlClient } from "../control/operations.ts";
 import type { SwarmEventFeed } from "../control/swarm-events.ts";
 import type { ImageOffers } from "../images/offers.ts";
 import type { RequestFilter, RequestLine, RequestPage } from "../model/access/request-log.ts";

@@ -7,12 +7,13 @@ import type { PeerInfo, RaftNode } from "../raft/ports.ts";
 import { NO_LEADER_TEXT, noLeader } from "./core/errors.ts";
 import { LogProgress } from "./core/log-progress.ts";
 import {
-  OPERATION_TRAITS,
+  type ControlClient,
+  OPERATIONS,
   type OperationArgs,
   type OperationName,
   type OperationResult,
 } from "./operations.ts";
-import type { ControlClient, LeaderTransport, LogRequest, RequestOrigin, Warn } from "./ports.ts";
+import type { LeaderTransport, LogRequest, RequestOrigin, Warn } from "./ports.ts";
 import type { ControlService } from "./service.ts";
 
 /** Requests wait this long for a new leader. Then they fail. */
@@ -79,7 +80,7 @@ export class ForwardingClient implements ControlClient {
     signal: AbortSignal,
     warn?: Warn,
   ): Promise<OperationResult<K>> {
-    const { kind, timeoutMs: ownMs } = OPERATION_TRAITS[op];
+    const { kind, timeoutMs: ownMs } = OPERATIONS[op];
     const { service, clock } = this.#deps;
     if (kind === "local") return service.run(op, args, this.#from(signal, warn));
     const timeoutMs = ownMs ?? (kind === "write" ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS);
@@ -205,7 +206,8 @@ export class ForwardingClient implements ControlClient {
     warn: Warn | undefined,
   ): Promise<OperationResult<K>> {
     const { clock, logger } = this.#deps;
-    const { kind, repeatable } = OPERATION_TRAITS[op];
+    const { kind } = OPERATIONS[op];
+    const repeatable = isRepeatable(op);
     // Only the time without any leader is limited. A slow leader is not "no leader".
     let giveUpAtMs = clock.monoMs() + LEADER_WAIT_MS;
     let uncertain = false;
@@ -248,7 +250,7 @@ export class ForwardingClient implements ControlClient {
     if (leader === "self") return this.#deps.service.run(op, args, from);
     const { nodeId: caller, key, signal, warn } = from;
     this.#mustAskWho(leader);
-    const { timeoutMs, repeatable } = OPERATION_TRAITS[op];
+    const { timeoutMs } = OPERATIONS[op];
     const request = {
       op,
       argsJson: JSON.stringify(args),
@@ -259,7 +261,7 @@ export class ForwardingClient implements ControlClient {
     };
     const ask = (until: AbortSignal): Promise<string> =>
       this.#deps.transport.call(leader, request, until);
-    const json = await (repeatable ? this.#whileLeading(leader, ask, signal) : ask(signal));
+    const json = await (isRepeatable(op) ? this.#whileLeading(leader, ask, signal) : ask(signal));
     return JSON.parse(json) as OperationResult<K>;
   }
 
@@ -321,6 +323,11 @@ function explain(error: unknown, deadline: Deadline, caller: AbortSignal): unkno
 function isLeaderLost(error: unknown): boolean {
   const codes = ["not_leader", "unavailable", "unknown_outcome"];
   return isSwarmError(error) && codes.includes(error.code);
+}
+
+function isRepeatable(op: OperationName): boolean {
+  const declared = OPERATIONS[op];
+  return declared.kind !== "write" || declared.repeatable;
 }
 
 /** Whether a request that failed with this error may be sent again. */

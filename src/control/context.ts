@@ -6,8 +6,8 @@ import type { Change } from "../model/state/change.ts";
 import type { Node } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { hostOf } from "./core/lookup.ts";
-import type { RaftView } from "./operations.ts";
 import type { AccountOpener, MembershipPort, NodeAsker, TokenSource, Warn } from "./ports.ts";
+import type { RaftView } from "./views.ts";
 
 /** What operations can use. `view` is the live state, read synchronously. */
 export interface OperationContext {

@@ -1,8 +1,8 @@
 import { lagOf } from "../raft/core/lag.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
-import type { ManagerInfo } from "./operations.ts";
 import type { MembershipPort, RemainingManagers } from "./ports.ts";
+import type { ManagerInfo } from "./views.ts";
 
 /** The managers: the members in the state, and what Raft knows about them. */
 export class MembershipView implements MembershipPort {

@@ -4,7 +4,7 @@ import type { TableSummary } from "../model/node/data-path.ts";
 import type { AccountRequest } from "../model/state/edge.ts";
 import type { Cluster, NextRoot, NodeRole } from "../model/state/rows.ts";
 import type { PeerInfo } from "../raft/ports.ts";
-import type { ManagerInfo, OperationArgs, OperationName, OperationResult } from "./operations.ts";
+import type { ManagerInfo } from "./views.ts";
 
 /** Who sends a request to the cluster. */
 export interface RequestOrigin {
@@ -29,20 +29,6 @@ export interface LogRequest {
 /** Reads logs of tasks on any node (the leader's log broker). */
 export interface LogSource {
   subscribe(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage>;
-}
-
-/**
- * The operations of the cluster, from any manager. Errors are SwarmErrors. Errors whose text comes
- * from Docker's control API carry `details.rpc`, the gRPC code name that Docker prints before them.
- */
-export interface ControlClient {
-  call<K extends OperationName>(
-    op: K,
-    args: OperationArgs<K>,
-    signal: AbortSignal,
-    warn?: Warn,
-  ): Promise<OperationResult<K>>;
-  logs(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage>;
 }
 
 /** Lets the leader ask nodes over their sessions. */

@@ -10,7 +10,7 @@ import {
 import type { Handlers } from "../rpc/handlers.ts";
 import { batchesOf, linesOf, NO_LINE, toLogLine } from "../rpc/log-lines.ts";
 import type { Access } from "../rpc/ports.ts";
-import { isOperation, OPERATION_TRAITS, type OperationName } from "./operations.ts";
+import { isOperation, OPERATIONS, type OperationName } from "./operations.ts";
 import type { LeaderRequest, LeaderTransport, LogRequest, RequestOrigin } from "./ports.ts";
 import type { ControlService } from "./service.ts";
 
@@ -65,7 +65,7 @@ function callerOf(
 /** Accepts only operations that need the leader. Every manager runs the others itself. */
 function forwardedOp({ op }: CallRequest): OperationName {
   if (isOperation(op)) {
-    const { kind } = OPERATION_TRAITS[op];
+    const { kind } = OPERATIONS[op];
     if (kind === "write" || kind === "leader") return op;
   }
   throw new SwarmError("unimplemented", `this manager does not know the operation "${op}"`);

@@ -15,13 +15,11 @@ import { hostOf } from "./core/lookup.ts";
 import { KeyedLocks } from "./locks.ts";
 import { MembershipView } from "./membership.ts";
 import {
-  OPERATION_TRAITS,
+  OPERATIONS,
   type OperationArgs,
   type OperationName,
   type OperationResult,
-  type RaftView,
 } from "./operations.ts";
-import { OPERATION_HANDLERS } from "./ops/table.ts";
 import type {
   AccountOpener,
   LogRequest,
@@ -30,6 +28,7 @@ import type {
   RequestOrigin,
   TokenSource,
 } from "./ports.ts";
+import type { RaftView } from "./views.ts";
 
 /** Other work gets a turn on the event loop after this long. */
 const MAX_SLICE_MS = 20;
@@ -74,12 +73,12 @@ export class ControlService {
     args: OperationArgs<K>,
     from: RequestOrigin,
   ): Promise<OperationResult<K>> {
-    const { kind } = OPERATION_TRAITS[op];
+    const { kind, access, run } = OPERATIONS[op];
     if (kind === "leader" || kind === "write") await this.#catchUp(from.signal);
     const ctx = this.#context(from);
-    const allowed = checkOperation(ctx, op, args);
+    const allowed = checkOperation(ctx, access, args);
     try {
-      return showResult(ctx, op, await OPERATION_HANDLERS[op](ctx, allowed));
+      return showResult(ctx, access, await run(ctx, allowed));
     } catch (error) {
       throw showError(ctx, error);
     }

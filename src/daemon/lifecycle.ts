@@ -16,7 +16,7 @@ import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import { SwarmEventRelay } from "../control/event-relay.ts";
-import type { ControlClient } from "../control/ports.ts";
+import type { ControlClient } from "../control/operations.ts";
 import type { SwarmEventFeed } from "../control/swarm-events.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
 import type { ImageOffers } from "../images/offers.ts";

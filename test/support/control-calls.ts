@@ -1,6 +1,5 @@
 import { toHttpError } from "../../src/api/errors.ts";
-import type { OperationArgs, OperationName } from "../../src/control/operations.ts";
-import type { ControlClient } from "../../src/control/ports.ts";
+import type { ControlClient, OperationArgs, OperationName } from "../../src/control/operations.ts";
 import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { ControlRig } from "./control-rig.ts";
 

@@ -9,9 +9,9 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { ForwardingClient } from "../../src/control/client.ts";
+import type { ControlClient } from "../../src/control/operations.ts";
 import type {
   AccountOpener,
-  ControlClient,
   LeaderTransport,
   LogSource,
   NodeAsker,

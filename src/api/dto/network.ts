@@ -1,5 +1,5 @@
 import { VNI_OPTION } from "../../control/core/network-plan.ts";
-import type { NetworkPeer, NetworkView } from "../../control/operations.ts";
+import type { NetworkPeer, NetworkView } from "../../control/views.ts";
 import { type ApiVersion, atLeast } from "../../model/api/version.ts";
 import type { Network } from "../../model/state/rows.ts";
 import { cidrText, familyOf, masked, parseCidr } from "../../model/text/ip.ts";

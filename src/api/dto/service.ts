@@ -1,4 +1,4 @@
-import type { ServiceView } from "../../control/operations.ts";
+import type { ServiceView } from "../../control/views.ts";
 import {
   endpointSpecDto,
   portDto,

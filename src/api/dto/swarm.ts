@@ -1,4 +1,5 @@
-import type { OperationResult, PublicCluster } from "../../control/operations.ts";
+import type { OperationResult } from "../../control/operations.ts";
+import type { PublicCluster } from "../../control/views.ts";
 import { CA_CONFIG, TASK_DEFAULTS } from "../../model/api/api-shapes.ts";
 import { asGoJson } from "../../model/api/spec-json.ts";
 import type { LocalNodeInfo } from "../ports.ts";

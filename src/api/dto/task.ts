@@ -1,4 +1,4 @@
-import type { TaskView } from "../../control/operations.ts";
+import type { TaskView } from "../../control/views.ts";
 import { GENERIC_RESOURCE } from "../../model/api/api-shapes.ts";
 import { asGoJson, portDto, taskSpecDto } from "../../model/api/spec-json.ts";
 import { readTaskStatus } from "../../model/node/node-report.ts";

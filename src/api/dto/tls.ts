@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import type { Roots } from "../../control/operations.ts";
+import type { Roots } from "../../control/views.ts";
 import { subjectDer } from "../../pki/certificate.ts";
 
 /** Docker's `TLSInfo`. */

@@ -3,7 +3,7 @@ import type net from "node:net";
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import type { TaskContainer } from "../../control/operations.ts";
+import type { TaskContainer } from "../../control/views.ts";
 import { askEngine, type EngineClient } from "../../engine/engine-client.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";

@@ -1,5 +1,5 @@
 import { errorMessage, SwarmError } from "../../base/errors.ts";
-import type { Filters } from "../../control/operations.ts";
+import type { Filters } from "../../control/views.ts";
 import { jsonKind, parseJson } from "./json-body.ts";
 
 const FALSE_WORDS = new Set(["", "0", "no", "false", "none"]);

@@ -1,8 +1,8 @@
 import { BoundedQueue } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
-import type { Filters } from "../../control/operations.ts";
 import type { SwarmEvent, SwarmEventFeed } from "../../control/swarm-events.ts";
+import type { Filters } from "../../control/views.ts";
 import { seesEngineEvent, seesEvent } from "../access/sight.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";

@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
-import type { ControlClient, LogRequest } from "../../control/ports.ts";
+import type { ControlClient } from "../../control/operations.ts";
+import type { LogRequest } from "../../control/ports.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
 import { atLeast } from "../../model/api/version.ts";
 import type { LogMessage } from "../../model/node/assignment.ts";

@@ -1,8 +1,8 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import { newOrderedId } from "../../base/ids.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
-import type { Filters, NetworkView } from "../../control/operations.ts";
-import type { ControlClient } from "../../control/ports.ts";
+import type { ControlClient } from "../../control/operations.ts";
+import type { Filters, NetworkView } from "../../control/views.ts";
 import { refusal as modelRefusal, oddlyInternal } from "../../model/api/validate-errors.ts";
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";

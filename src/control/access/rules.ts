@@ -2,12 +2,11 @@ import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast, isLimited, roleAnywhere, roleOn } from "../../model/access/projects.ts";
 import type { OperationContext } from "../context.ts";
-import type { OperationArgs, OperationName, OperationResult } from "../operations.ts";
 import type { LogRequest } from "../ports.ts";
 import { type Asked, roleWith } from "./powers.ts";
 import { needsAdmin, needsRole, outside, unknown } from "./refusals.ts";
 import { shownText } from "./sight.ts";
-import { OPERATION_RULES, type OperationRule, type Subject } from "./table.ts";
+import { type AccessRule, ofService, ofTask, type Subject } from "./subjects.ts";
 
 /** Null for those who may do everything. */
 function asked({ view, nowMs, person }: OperationContext): Asked | null {
@@ -18,14 +17,13 @@ function asked({ view, nowMs, person }: OperationContext): Asked | null {
  * Returns the arguments with which the operation runs for the person who asks. Throws permission_denied
  * if the person may not run it, and not_found for objects of others.
  */
-export function checkOperation<K extends OperationName>(
+export function checkOperation<Args, Result>(
   ctx: OperationContext,
-  op: K,
-  args: OperationArgs<K>,
-): OperationArgs<K> {
+  rule: AccessRule<Args, Result>,
+  args: Args,
+): Args {
   const limited = asked(ctx);
   if (limited === null) return args;
-  const rule: OperationRule<K> = OPERATION_RULES[op];
   const role = typeof rule.role === "string" ? rule.role : rule.role(args);
   const subjects = rule.on(limited, args);
   for (const subject of subjects) checkSubject(limited.person, role, subject);
@@ -34,14 +32,13 @@ export function checkOperation<K extends OperationName>(
 }
 
 /** Returns the part of a result that the person who asked may see. */
-export function showResult<K extends OperationName>(
+export function showResult<Args, Result>(
   ctx: OperationContext,
-  op: K,
-  result: OperationResult<K>,
-): OperationResult<K> {
+  rule: AccessRule<Args, Result>,
+  result: Result,
+): Result {
   const limited = asked(ctx);
   if (limited === null) return result;
-  const rule: OperationRule<K> = OPERATION_RULES[op];
   return rule.show?.(limited, result) ?? result;
 }
 
@@ -55,8 +52,8 @@ export function showError(ctx: OperationContext, error: unknown): unknown {
 
 /** Refuses logs of tasks that the person who asks may not see. */
 export function checkLogs(ctx: OperationContext, { serviceIds, taskIds }: LogRequest): void {
-  for (const ref of serviceIds) checkOperation(ctx, "service.get", { ref });
-  for (const ref of taskIds) checkOperation(ctx, "task.get", { ref });
+  for (const ref of serviceIds) checkOperation(ctx, { role: "view", on: ofService }, { ref });
+  for (const ref of taskIds) checkOperation(ctx, { role: "view", on: ofTask }, { ref });
 }
 
 function checkSubject(person: Person, role: Role, subject: Subject): void {

@@ -13,8 +13,8 @@ import { parseImageReference } from "../../model/text/reference.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { findService } from "../core/lookup.ts";
 import { previousSpecAfter } from "../core/previous-spec.ts";
-import type { OperationArgs } from "../operations.ts";
 import { readSpec } from "../ops/services.ts";
+import type { Ref } from "../views.ts";
 import { checkClaims } from "./claims.ts";
 import { checkNetworks } from "./networks.ts";
 import { type Asked, powersIn, roleWith } from "./powers.ts";
@@ -22,7 +22,10 @@ import { needsAdmin, needsRole, outside } from "./refusals.ts";
 
 /** Which services people may create, and what they may change of them. */
 
-type Sent = Pick<OperationArgs<"service.create">, "spec" | "fallbackName">;
+interface Sent {
+  readonly spec: unknown;
+  readonly fallbackName: string;
+}
 
 export function checkNewService(asked: Asked, args: Sent): void {
   checkNetworks(asked, args.spec);
@@ -34,8 +37,7 @@ export function checkNewService(asked: Asked, args: Sent): void {
   checkClaims(asked, spec, {}, "deploy");
 }
 
-type Update = Sent &
-  Pick<OperationArgs<"service.update">, "ref"> & { readonly registryAuth?: string };
+type Update = Sent & Ref & { readonly registryAuth?: string };
 
 /** Docker's X-Registry-Auth for nobody: `{}` in base64. */
 const ANONYMOUS = "e30=";
@@ -56,7 +58,7 @@ function registriesOf(spec: ServiceSpec): readonly string[] {
 }
 
 /** Returns the spec to store, with the values that the person does not see. */
-export function checkUpdate<Args extends Update>(asked: Asked, args: Args): Args {
+export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args): Args {
   const { view } = asked;
   const service = findService(view, args.ref);
   const role = roleOfService(asked, service);

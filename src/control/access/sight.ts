@@ -2,19 +2,19 @@ import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/acce
 import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
 import type { EdgeView } from "../../model/answers/edge-view.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
+import type { ClusterUsage } from "../../model/node/usage.ts";
 import { withoutValues } from "../../model/service/hidden-values.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
-import type { Config, Network, Node, Service } from "../../model/state/rows.ts";
-import { taskError } from "../../model/state/rows.ts";
+import {
+  type Config,
+  type Network,
+  type Node,
+  type Service,
+  taskError,
+} from "../../model/state/rows.ts";
 import { findTaskContainer } from "../core/task-containers.ts";
-import type {
-  NetworkView,
-  NodeView,
-  OperationResult,
-  TaskContainer,
-  TaskView,
-} from "../operations.ts";
+import type { ManagerInfo, NetworkView, NodeView, TaskContainer, TaskView } from "../views.ts";
 import { isShared } from "./networks.ts";
 import { type Asked, powersIn, powersOfTask, roleWith } from "./powers.ts";
 
@@ -143,15 +143,12 @@ function withNameOnly(node: Node): Node {
 
 export function shownManagers(
   asked: Asked,
-  managers: OperationResult<"manager.list">,
-): OperationResult<"manager.list"> {
+  managers: readonly ManagerInfo[],
+): readonly ManagerInfo[] {
   return seesCluster(asked) ? managers : [];
 }
 
-export function shownUsage(
-  asked: Asked,
-  { nodes }: OperationResult<"usage.get">,
-): OperationResult<"usage.get"> {
+export function shownUsage(asked: Asked, { nodes }: ClusterUsage): ClusterUsage {
   const isOwn = ({ taskId }: { readonly taskId: string }): boolean =>
     sees(asked, asked.view.table("tasks").get(taskId)?.serviceName ?? "");
   const shown = Object.entries(nodes).map(

@@ -1,10 +1,14 @@
 import { SwarmError } from "../../base/errors.ts";
 import { rightsOf, USE_STEP_MS } from "../../model/access/entries.ts";
+import type { Person, Role } from "../../model/access/person.ts";
 import { apiAddresses, DEFAULT_API_PORT } from "../../model/access/port.ts";
+import type { AccessGrant, AccessView } from "../../model/answers/access-view.ts";
 import type { AccessEntry } from "../../model/state/rows.ts";
 import { formatHostPort, parseHostPort } from "../../rpc/address.ts";
+import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { None } from "../views.ts";
 import { clusterOf } from "./swarm.ts";
 
 const LOCK = "access";
@@ -17,11 +21,17 @@ const NAME = /^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$/;
 /** An underscore ends the project in the names of its objects. */
 const PROJECT = /^[A-Za-z0-9][A-Za-z0-9.-]{0,62}$/;
 
+interface AddAccessArgs {
+  readonly name: string;
+  readonly role: Role;
+  readonly project: string;
+  /** HOST or HOST:PORT for the person's clients; empty: the managers' own. */
+  readonly address: string;
+  readonly publicKeyPem: string;
+}
+
 /** Gives a person a new key. Earlier ones stay until they expire. */
-export async function addAccess(
-  ctx: OperationContext,
-  args: OperationArgs<"access.add">,
-): Promise<OperationResult<"access.add">> {
+async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<AccessGrant> {
   const { name, role, project, publicKeyPem } = args;
   const address = checked(args);
   const { tokens, nowMs, view } = ctx;
@@ -65,7 +75,7 @@ export async function addAccess(
 }
 
 /** Throws invalid_argument for a wrong argument. Returns the address with its port. */
-function checked({ name, role, project, address }: OperationArgs<"access.add">): string {
+function checked({ name, role, project, address }: AddAccessArgs): string {
   const refuse = (text: string): SwarmError => new SwarmError("invalid_argument", text);
   if (!NAME.test(name)) {
     throw refuse(
@@ -84,7 +94,7 @@ function checked({ name, role, project, address }: OperationArgs<"access.add">):
   return address === "" ? "" : formatHostPort(parseHostPort(address, DEFAULT_API_PORT));
 }
 
-export function listAccess({ view }: OperationContext): OperationResult<"access.list"> {
+function listAccess({ view }: OperationContext): readonly AccessView[] {
   return [...view.table("access").all()]
     .map(({ name, role, project, createdAtMs, expiresAtMs, usedAtMs }) => {
       return { name, role, project, createdAtMs, expiresAtMs, usedAtMs };
@@ -93,10 +103,10 @@ export function listAccess({ view }: OperationContext): OperationResult<"access.
 }
 
 /** Removes all keys of a person. With the last one goes the root, so that the next one is new. */
-export async function removeAccess(
+async function removeAccess(
   ctx: OperationContext,
-  { name }: OperationArgs<"access.remove">,
-): Promise<OperationResult<"access.remove">> {
+  { name }: { readonly name: string },
+): Promise<None> {
   await ctx.exclusive([LOCK], async () => {
     const entries = [...ctx.view.table("access").all()];
     const removed = entries.filter(entry => entry.name === name);
@@ -116,13 +126,31 @@ export async function removeAccess(
 }
 
 /** Stores that a key is in use, for `swarmd access ls`. */
-export async function noteUse(
-  ctx: OperationContext,
-  { key }: OperationArgs<"access.used">,
-): Promise<OperationResult<"access.used">> {
+async function noteUse(ctx: OperationContext, { key }: { readonly key: string }): Promise<None> {
   const entry = ctx.view.table("access").get(key);
   if (entry === undefined || ctx.nowMs - entry.usedAtMs < USE_STEP_MS) return {};
   const fields = { usedAtMs: ctx.nowMs };
   await ctx.submit([{ op: "patch", table: "access", id: key, fields }]);
   return {};
 }
+
+export const ACCESS_OPERATIONS = {
+  /** The person who asks; null for a user of the socket. */
+  "access.self": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject },
+    run: ({ person }): Person | null => person,
+  }),
+  /** Gives a person a key. The private part stays where it was made. */
+  "access.add": operation({ kind: "write", repeatable: true, access: ADMINS, run: addAccess }),
+  "access.list": operation({ kind: "read", access: ADMINS, run: listAccess }),
+  /** Removes all keys of a person. */
+  "access.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: ADMINS,
+    run: removeAccess,
+  }),
+  /** A manager reports that a key is in use. */
+  "access.used": operation({ kind: "write", repeatable: true, access: ADMINS, run: noteUse }),
+};

@@ -17,15 +17,15 @@ import type { StateView } from "../../model/state/view.ts";
 import { failureOfRun } from "../../orchestrator/core/jobs.ts";
 import { problemOf } from "../../orchestrator/core/task-words.ts";
 import { readDueTimes } from "../../orchestrator/due-times.ts";
+import { sees, shownText } from "../access/sight.ts";
+import { ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { None, Ref } from "../views.ts";
 
-export function listCronJobs(
-  ctx: OperationContext,
-  args: OperationArgs<"cron.list">,
-): OperationResult<"cron.list"> {
+function listCronJobs(ctx: OperationContext, args: Ref): readonly CronJob[] {
   const services = args.ref === "" ? visibleServices(ctx.view) : [findService(ctx.view, args.ref)];
   return [...services].flatMap(service => {
     const schedule = readService(service.spec).schedule;
@@ -113,10 +113,7 @@ async function changeScheduled(
   }
 }
 
-export async function runCronJob(
-  ctx: OperationContext,
-  args: OperationArgs<"cron.run">,
-): Promise<OperationResult<"cron.run">> {
+async function runCronJob(ctx: OperationContext, args: Ref): Promise<None> {
   await changeScheduled(ctx, args.ref, (service, state) => {
     const { spec } = service;
     const schedule = readService(spec).schedule;
@@ -133,12 +130,41 @@ export async function runCronJob(
   return {};
 }
 
-export async function suspendCronJob(
+async function suspendCronJob(
   ctx: OperationContext,
-  args: OperationArgs<"cron.suspend">,
-): Promise<OperationResult<"cron.suspend">> {
+  args: Ref & { readonly suspended: boolean },
+): Promise<None> {
   await changeScheduled(ctx, args.ref, (_service, state) => ({
     schedule: suspend(state, args.suspended, ctx.nowMs),
   }));
   return {};
 }
+
+export const CRON_OPERATIONS = {
+  /** Services on a schedule; `ref`: one service, or empty for all. */
+  "cron.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: (asked, args) => (args.ref === "" ? [] : ofService(asked, args)),
+      show: (asked, jobs) =>
+        jobs
+          .filter(({ name }) => sees(asked, name))
+          .map(job => ({ ...job, note: shownText(asked, job.note) })),
+    },
+    run: listCronJobs,
+  }),
+  /** Starts a run at once. */
+  "cron.run": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "operate", on: ofService },
+    run: runCronJob,
+  }),
+  "cron.suspend": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "operate", on: ofService },
+    run: suspendCronJob,
+  }),
+};

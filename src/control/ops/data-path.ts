@@ -1,11 +1,18 @@
 import { assert } from "../../base/errors.ts";
-import type { DoctorFinding, NodeOnNetwork } from "../../model/answers/data-path-status.ts";
+import type {
+  DoctorFinding,
+  DoctorReport,
+  NetworkStatus,
+  NodeOnNetwork,
+} from "../../model/answers/data-path-status.ts";
 import { askAll } from "../../model/node/ask.ts";
 import type { NetworkReport } from "../../model/node/data-path.ts";
 import type { Question } from "../../model/node/questions.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import { meshOf } from "../../model/state/mesh.ts";
 import { hostnameOf, isEncrypted, type Network, type Node } from "../../model/state/rows.ts";
+import { shownNetworkStatus } from "../access/sight.ts";
+import { ADMINS, checkSeen, ofAnyProject } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import {
   diagnose,
@@ -18,16 +25,17 @@ import { findNetwork } from "../core/lookup.ts";
 import { meshLaggards } from "../core/mesh-rotation.ts";
 import { endpointsOn, nodesOn, problemsOf, servicesOn } from "../core/network-status.ts";
 import { isIngress } from "../core/references.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Ref } from "../views.ts";
 import { clusterOf } from "./swarm.ts";
+
+/** Three phases on all hosts, with time for a node that does not answer. */
+const DOCTOR_TIMEOUT_MS = 25_000;
 
 /** A change of keys that takes longer than this is reported. */
 const SLOW_ROTATION_MS = 60_000;
 
-export async function networkStatus(
-  ctx: OperationContext,
-  args: OperationArgs<"network.status">,
-): Promise<OperationResult<"network.status">> {
+async function networkStatus(ctx: OperationContext, args: Ref): Promise<NetworkStatus> {
   const network = findNetwork(ctx.view, args.ref);
   const members = nodesOn(ctx.view, network);
   const question = { kind: "network", networkId: network.id } as const;
@@ -75,7 +83,7 @@ function nameOf(node: Node): string {
 }
 
 /** Runs three phases, each on all hosts: listen, send, report. */
-export async function doctor(ctx: OperationContext): Promise<OperationResult<"network.doctor">> {
+async function doctor(ctx: OperationContext): Promise<DoctorReport> {
   const asker = askerOf(ctx);
   return ctx.exclusive(["network doctor"], async () => {
     const { setup, left } = setupOf(ctx);
@@ -174,3 +182,19 @@ function absence(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {
   const problem = "it has no place in the data path yet";
   return { problem, advice: "try again in a moment" };
 }
+
+export const DATA_PATH_OPERATIONS = {
+  /** The state of a network on every node. The leader asks them. */
+  "network.status": operation({
+    kind: "leader",
+    access: { role: "view", on: ofAnyProject, check: checkSeen, show: shownNetworkStatus },
+    run: networkStatus,
+  }),
+  /** Probes the connections between all hosts. */
+  "network.doctor": operation({
+    kind: "leader",
+    timeoutMs: DOCTOR_TIMEOUT_MS,
+    access: ADMINS,
+    run: doctor,
+  }),
+};

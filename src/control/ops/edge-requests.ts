@@ -2,15 +2,25 @@ import { EDGE_REQUESTS_MAX, type SeenRequest } from "../../model/node/edge-reque
 import { HostRoutes, mostSpecific } from "../../model/service/host-routes.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { sees } from "../access/sight.ts";
+import { ofAnyProject } from "../access/subjects.ts";
 import { askNodes, type OperationContext } from "../context.ts";
 import { noHostName, servicesAt } from "../core/host-names.ts";
 import { hostOf } from "../core/lookup.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
 
-export async function readEdgeRequests(
+interface ReadEdgeRequestsArgs {
+  readonly name: string;
+  readonly afterMs: number;
+  readonly count: number;
+  /** Only requests to the paths of these services. Absent: all. */
+  readonly serviceIds?: readonly string[];
+}
+
+async function readEdgeRequests(
   ctx: OperationContext,
-  args: OperationArgs<"edge.requests">,
-): Promise<OperationResult<"edge.requests">> {
+  args: ReadEdgeRequestsArgs,
+): Promise<readonly SeenRequest[]> {
   const host = hostName(args.name) ?? "";
   if (servicesAt(ctx.view, host).length === 0) throw noHostName(args.name);
   const count = Math.min(args.count, EDGE_REQUESTS_MAX);
@@ -42,3 +52,22 @@ function requestsTo(
     .map(([key, { id }]) => ({ path: key.slice(host.length), id }));
   return requests.filter(({ path }) => serviceIds.includes(mostSpecific(routes, path)?.id ?? ""));
 }
+
+export const EDGE_REQUEST_OPERATIONS = {
+  /** The newest requests to a host name, the oldest first. The leader asks the nodes. */
+  "edge.requests": operation({
+    kind: "leader",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      check: (asked, args) => {
+        const services = servicesAt(asked.view, args.name);
+        const own = services.filter(({ spec }) => sees(asked, spec.Name ?? ""));
+        if (own.length === services.length) return args;
+        if (own.length === 0) throw noHostName(args.name);
+        return { ...args, serviceIds: own.map(({ id }) => id) };
+      },
+    },
+    run: readEdgeRequests,
+  }),
+};

@@ -2,15 +2,20 @@ import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { AccountKey } from "../../edge/acme/account.ts";
 import { PublicTrust } from "../../edge/acme/public-trust.ts";
 import { lacksRoot } from "../../edge/acme/session.ts";
+import type { EdgeView, StartedEdge } from "../../model/answers/edge-view.ts";
 import { parseConstraints } from "../../model/service/constraint.ts";
 import type { Change } from "../../model/state/change.ts";
 import { type AccountBinding, EDGE_ID } from "../../model/state/edge.ts";
 import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
+import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkEdgePorts } from "../core/host-names.ts";
 import { edgeView } from "../core/sites.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
 import { HOST_NAMES_LOCK, readCertificate } from "./edge.ts";
+
+/** The leader registers an account at the certificate authority. */
+const ACCOUNT_TIMEOUT_MS = 60_000;
 
 /** Held while the authority is asked, for which no deployment should wait. */
 const SETTINGS_LOCK = "edge settings";
@@ -29,14 +34,20 @@ const DEFAULTS: Settings = {
   constraints: [],
 };
 
+type StartEdgeArgs = Partial<
+  Pick<Edge, "authority" | "authorityRootPem" | "email" | "constraints">
+> & {
+  readonly binding?: AccountBinding;
+};
+
 /**
  * Switches the edge on, or changes the given settings. Another authority or binding gets another
  * account. Settings of the account are tried at once, and nothing changes if the authority refuses them.
  */
-export function startEdge(
+function startEdge(
   ctx: OperationContext,
-  { binding, ...given }: OperationArgs<"edge.on">,
-): Promise<OperationResult<"edge.on">> {
+  { binding, ...given }: StartEdgeArgs,
+): Promise<StartedEdge> {
   return ctx.exclusive([SETTINGS_LOCK], async () => {
     const present = ctx.view.table("edge").get(EDGE_ID);
     const { authority, authorityRootPem, email, constraints } = {
@@ -77,7 +88,7 @@ export function startEdge(
  * The names and their certificates stay. The next `on` begins with the default settings and a new
  * account.
  */
-export async function stopEdge(ctx: OperationContext): Promise<OperationResult<"edge.off">> {
+async function stopEdge(ctx: OperationContext): Promise<EdgeView> {
   await ctx.exclusive([SETTINGS_LOCK], () =>
     ctx.exclusive([HOST_NAMES_LOCK], () =>
       ctx.submit([{ op: "delete", table: "edge", id: EDGE_ID }]),
@@ -162,3 +173,15 @@ function newOrders(
       return { op: "patch", table: "certificates", id, fields };
     });
 }
+
+export const EDGE_SETTINGS_OPERATIONS = {
+  /** Starts to serve host names, or changes the given settings. */
+  "edge.on": operation({
+    kind: "write",
+    repeatable: true,
+    timeoutMs: ACCOUNT_TIMEOUT_MS,
+    access: ADMINS,
+    run: startEdge,
+  }),
+  "edge.off": operation({ kind: "write", repeatable: true, access: ADMINS, run: stopEdge }),
+};

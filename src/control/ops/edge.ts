@@ -1,14 +1,19 @@
 import { X509Certificate } from "node:crypto";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { splitChain } from "../../edge/acme/public-trust.ts";
+import type { EdgeView } from "../../model/answers/edge-view.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
 import type { Change } from "../../model/state/change.ts";
 import { validityOf } from "../../pki/certificate.ts";
 import { loadCaKey } from "../../pki/keys.ts";
+import { checkImport, checkRetry } from "../access/host-names.ts";
+import { shownEdge } from "../access/sight.ts";
+import { ofAnyProject } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { edgeView } from "../core/sites.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { None } from "../views.ts";
 
 /** Service operations that read or change host names hold this lock. */
 export const HOST_NAMES_LOCK = "host names";
@@ -16,7 +21,7 @@ export const HOST_NAMES_LOCK = "host names";
 /** A new certificate may come from a machine whose clock is ahead. */
 const CLOCK_ERROR_MS = 10 * 60_000;
 
-export function getEdge({ view, nowMs }: OperationContext): OperationResult<"edge.get"> {
+function getEdge({ view, nowMs }: OperationContext): EdgeView {
   return edgeView(view, nowMs);
 }
 
@@ -24,10 +29,10 @@ export function getEdge({ view, nowMs }: OperationContext): OperationResult<"edg
  * Orders the certificate now, whatever the pause after a failure. One that a user has stored is used
  * until then.
  */
-export async function retryCertificate(
+async function retryCertificate(
   ctx: OperationContext,
-  { name }: OperationArgs<"edge.retry">,
-): Promise<OperationResult<"edge.retry">> {
+  { name }: { readonly name: string },
+): Promise<None> {
   const id = hostName(name) ?? name;
   const row = ctx.view.table("certificates").get(id);
   if (row === undefined) {
@@ -42,11 +47,17 @@ export async function retryCertificate(
   return {};
 }
 
+interface ImportCertificateArgs {
+  readonly name: string;
+  readonly certificatePem: string;
+  readonly keyPem: string;
+}
+
 /** Stores a certificate that the user has. Its names may begin with `*.`. */
-export async function importCertificate(
+async function importCertificate(
   ctx: OperationContext,
-  { name, certificatePem, keyPem }: OperationArgs<"edge.import">,
-): Promise<OperationResult<"edge.import">> {
+  { name, certificatePem, keyPem }: ImportCertificateArgs,
+): Promise<{ readonly id: string; readonly expiresAtMs: number }> {
   const isWildcard = name.startsWith("*.");
   const host = hostName(isWildcard ? name.slice(2) : name);
   if (host === null) throw new SwarmError("invalid_argument", `'${name}' is no host name`);
@@ -92,3 +103,30 @@ export function readCertificate(pem: string, what: string): X509Certificate {
     throw new SwarmError("invalid_argument", `${what} cannot be read: ${errorMessage(error)}`);
   }
 }
+
+export const EDGE_OPERATIONS = {
+  /** The host names of services, and the nodes that serve them. */
+  "edge.get": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: shownEdge,
+    },
+    run: getEdge,
+  }),
+  /** Orders the certificate of a name now. */
+  "edge.retry": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "deploy", on: ofAnyProject, check: checkRetry },
+    run: retryCertificate,
+  }),
+  /** Stores a certificate of the user. */
+  "edge.import": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "deploy", on: ofAnyProject, check: checkImport },
+    run: importCertificate,
+  }),
+};

@@ -3,10 +3,11 @@ import { HostRoutes, whyNoTraefik } from "../../model/service/host-routes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { readDueTimes } from "../../orchestrator/due-times.ts";
+import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { visibleServices } from "../core/lookup.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
 import { whyNotScheduled } from "./cron.ts";
 import { clusterOf } from "./swarm.ts";
 
@@ -14,10 +15,10 @@ import { clusterOf } from "./swarm.ts";
  * Sets the tools whose labels the cluster understands. Refused if existing services have invalid
  * schedules.
  */
-export async function understandLabels(
+async function understandLabels(
   ctx: OperationContext,
-  args: OperationArgs<"labels.understand">,
-): Promise<OperationResult<"labels.understand">> {
+  args: { readonly foreign: readonly string[] },
+): Promise<{ readonly note: string }> {
   const unknown = args.foreign.find(name => !FOREIGN_LABELS.includes(name));
   if (unknown !== undefined) {
     const known = FOREIGN_LABELS.join(", ");
@@ -86,3 +87,13 @@ function checkSchedules(view: StateView): void {
     }
   }
 }
+
+export const FOREIGN_LABEL_OPERATIONS = {
+  /** Sets whose labels are understood. `note` says why they have no effect yet, or is empty. */
+  "labels.understand": operation({
+    kind: "write",
+    repeatable: true,
+    access: ADMINS,
+    run: understandLabels,
+  }),
+};

@@ -4,14 +4,19 @@ import type { ClusterImageView } from "../../model/answers/cluster-image-view.ts
 import { isClusterImage, nameOnNode } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { sees } from "../access/sight.ts";
+import { CLUSTER } from "../access/subjects.ts";
 import { askNodes, type OperationContext } from "../context.ts";
 import { hostOf } from "../core/lookup.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
 
-export async function listImages(
+/** Nodes read the configuration of their images. */
+const IMAGES_TIMEOUT_MS = 15_000;
+
+async function listImages(
   ctx: OperationContext,
-  { prune }: OperationArgs<"image.list">,
-): Promise<OperationResult<"image.list">> {
+  { prune }: { readonly prune: boolean },
+): Promise<readonly ClusterImageView[]> {
   const { view } = ctx;
   const question = { kind: "images", ...(prune && { keep: [...neededNames(view)] }) } as const;
   const answers = await askNodes(ctx, view.table("nodes").all(), question);
@@ -41,3 +46,20 @@ function servicesByImage(view: StateView): ReadonlyMap<string, readonly string[]
   }
   return services;
 }
+
+export const IMAGE_OPERATIONS = {
+  /** The images that no registry has, on all nodes. `prune` removes and returns unneeded ones. */
+  "image.list": operation({
+    kind: "leader",
+    timeoutMs: IMAGES_TIMEOUT_MS,
+    access: {
+      role: ({ prune }) => (prune ? "admin" : "view"),
+      on: (_asked, { prune }) => (prune ? [CLUSTER] : []),
+      show: (asked, images) =>
+        images
+          .map(image => ({ ...image, services: image.services.filter(name => sees(asked, name)) }))
+          .filter(({ services }) => services.length > 0),
+    },
+    run: listImages,
+  }),
+};

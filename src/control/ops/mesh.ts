@@ -1,6 +1,7 @@
 import type { MeshStatus } from "../../model/answers/data-path-status.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { ADMINS, LOOKERS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import {
@@ -9,14 +10,15 @@ import {
   nextMesh,
   nodesOfOneKey,
 } from "../core/mesh-rotation.ts";
+import { operation } from "../operation.ts";
 import { clusterOf } from "./swarm.ts";
 
-export function getMesh(ctx: OperationContext): MeshStatus {
+function getMesh(ctx: OperationContext): MeshStatus {
   return statusOf(ctx.view, meshOf(clusterOf(ctx.view)));
 }
 
 /** Only one rotation at a time: a second one would remove keys that hosts still use. */
-export async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
+async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
   return ctx.exclusive(["mesh"], async () => {
     const cluster = clusterOf(ctx.view);
     const now = meshOf(cluster);
@@ -47,3 +49,10 @@ function statusOf(view: StateView, mesh: MeshState): MeshStatus {
   const waitingFor = settled ? [] : meshLaggards(view, mesh);
   return { generation, settled, startedAtMs, waitingFor };
 }
+
+export const MESH_OPERATIONS = {
+  /** The state of the last change of keys of the encrypted mesh. */
+  "mesh.get": operation({ kind: "leader", access: LOOKERS, run: getMesh }),
+  /** Starts a change of keys. Refused while one is going on. */
+  "mesh.rotate": operation({ kind: "write", repeatable: false, access: ADMINS, run: rotateMesh }),
+};

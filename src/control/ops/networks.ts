@@ -7,18 +7,22 @@ import type { Change } from "../../model/state/change.ts";
 import { withoutPrefix } from "../../model/state/overlay.ts";
 import { isEncrypted, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { needsRole } from "../access/refusals.ts";
+import { seesNetwork, shownNetwork } from "../access/sight.ts";
+import { checkSeen, created, ofAnyProject, ofNetwork } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkEncryptionPorts } from "../core/cluster-ports.ts";
 import { rpcError } from "../core/errors.ts";
 import { findNetwork } from "../core/lookup.ts";
-import { createNetworkChanges } from "../core/network-plan.ts";
+import { createNetworkChanges, VNI_OPTION } from "../core/network-plan.ts";
 import { nodesOn } from "../core/network-status.ts";
 import { isIngress, refuseNetworkInUse } from "../core/references.ts";
-import type { NetworkService, NetworkView, OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Create, NetworkService, NetworkView, None, Ref } from "../views.ts";
 import { createOnce } from "./creation.ts";
 import { clusterOf } from "./swarm.ts";
 
-export function listNetworks(ctx: OperationContext): OperationResult<"network.list"> {
+function listNetworks(ctx: OperationContext): readonly NetworkView[] {
   return [...ctx.view.table("networks").all()].map(network => ({
     network,
     services: [],
@@ -26,10 +30,7 @@ export function listNetworks(ctx: OperationContext): OperationResult<"network.li
   }));
 }
 
-export function getNetwork(
-  ctx: OperationContext,
-  args: OperationArgs<"network.get">,
-): OperationResult<"network.get"> {
+function getNetwork(ctx: OperationContext, args: Ref): NetworkView {
   const network = findNetwork(ctx.view, args.ref);
   const peers = nodesOn(ctx.view, network).map(node => ({ nodeId: node.id, addr: addrOf(node) }));
   return { network, services: servicesOf(ctx.view, network.id), peers } satisfies NetworkView;
@@ -72,10 +73,10 @@ function tasksOn(view: StateView, networkId: string): readonly Task[] {
   );
 }
 
-export async function createNetwork(
+async function createNetwork(
   ctx: OperationContext,
-  args: OperationArgs<"network.create">,
-): Promise<OperationResult<"network.create">> {
+  args: Create,
+): Promise<{ readonly id: string }> {
   const spec = normalizeNetworkSpec(args.spec);
   refuseTakenName(ctx.view, args.id, spec.Name);
   validateNetworkSpec(spec);
@@ -119,10 +120,7 @@ function checkOnlyIngress(view: StateView): void {
   }
 }
 
-export async function removeNetwork(
-  ctx: OperationContext,
-  args: OperationArgs<"network.remove">,
-): Promise<OperationResult<"network.remove">> {
+async function removeNetwork(ctx: OperationContext, args: Ref): Promise<None> {
   const { id } = findNetwork(ctx.view, args.ref);
   await ctx.exclusive([`network/${id}`, "ports"], async () => {
     refuseNetworkInUse(ctx.view, findNetwork(ctx.view, id));
@@ -130,3 +128,49 @@ export async function removeNetwork(
   });
   return {};
 }
+
+export const NETWORK_OPERATIONS = {
+  "network.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: (asked, views) =>
+        views
+          .filter(view => seesNetwork(asked, view.network))
+          .map(view => shownNetwork(asked, view)),
+    },
+    run: listNetworks,
+  }),
+  "network.get": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      check: checkSeen,
+      show: shownNetwork,
+    },
+    run: getNetwork,
+  }),
+  "network.create": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: "deploy",
+      on: (_asked, { spec }) => created("network", normalizeNetworkSpec(spec)),
+      check: ({ person }, args) => {
+        const { Ingress, Options = {} } = normalizeNetworkSpec(args.spec);
+        // With the number of a removed network, packets of its last containers would arrive.
+        if (Ingress !== true && Options[VNI_OPTION] === undefined) return args;
+        throw needsRole(person, "admin", "");
+      },
+    },
+    run: createNetwork,
+  }),
+  "network.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofNetwork },
+    run: removeNetwork,
+  }),
+};

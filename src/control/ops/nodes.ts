@@ -1,47 +1,53 @@
 import { SwarmError, toSwarmError } from "../../base/errors.ts";
+import type { TasksPlan } from "../../model/answers/service-plan.ts";
 import { validateNodeSpec } from "../../model/api/validate-cluster.ts";
 import { askNode } from "../../model/node/ask.ts";
+import { QUESTIONS } from "../../model/node/questions.ts";
+import type { ConnectQuestion } from "../../model/node/tunnel.ts";
 import type { Change } from "../../model/state/change.ts";
 import { hostnameOf, type Node, type NodeSpec, type Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { shownManagers, shownNode } from "../access/sight.ts";
+import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { nodeTest } from "../core/filters.ts";
 import { findNode } from "../core/lookup.ts";
 import { rehearseNode } from "../core/rehearsal.ts";
-import type { ManagerInfo, OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Filters, ManagerInfo, NodeView, None, Ref, Versioned } from "../views.ts";
 import { clusterOf, rootsOf } from "./swarm.ts";
+
+/** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
+const PLAN_TIMEOUT_MS = 60_000;
 
 /** Changes in one transaction while the tasks of a removed node are given up. */
 const MAX_ORPHANS_PER_SUBMIT = 200;
 
-export function listNodes(
+function listNodes(
   ctx: OperationContext,
-  args: OperationArgs<"node.list">,
-): OperationResult<"node.list"> {
+  args: { readonly filters: Filters },
+): readonly NodeView[] {
   const wanted = nodeTest(args.filters);
   const roots = rootsOf(clusterOf(ctx.view));
   return [...ctx.view.table("nodes").all()].filter(wanted).map(node => ({ node, ...roots }));
 }
 
-export function getNode(
-  ctx: OperationContext,
-  args: OperationArgs<"node.get">,
-): OperationResult<"node.get"> {
+function getNode(ctx: OperationContext, args: Ref): NodeView {
   const node = findNode(ctx.view, args.ref);
   const roots = rootsOf(clusterOf(ctx.view));
   return { node, ...roots };
 }
 
-export function listManagers(ctx: OperationContext): OperationResult<"manager.list"> {
+function listManagers(ctx: OperationContext): readonly ManagerInfo[] {
   return ctx.members.managers();
 }
 
-export async function connectNode(
+async function connectNode(
   ctx: OperationContext,
-  args: OperationArgs<"node.connect">,
-): Promise<OperationResult<"node.connect">> {
+  args: Ref & { readonly question: ConnectQuestion },
+): Promise<None> {
   const node = findNode(ctx.view, args.ref);
   try {
     await askNode(askerOf(ctx), node.id, args.question, ctx.signal);
@@ -60,10 +66,7 @@ function managerOf(ctx: OperationContext, nodeId: string): ManagerInfo | null {
   return ctx.members.managers().find(manager => manager.nodeId === nodeId) ?? null;
 }
 
-export async function updateNode(
-  ctx: OperationContext,
-  args: OperationArgs<"node.update">,
-): Promise<OperationResult<"node.update">> {
+async function updateNode(ctx: OperationContext, args: Versioned): Promise<None> {
   const spec = validateNodeSpec(args.spec);
   await ctx.exclusive(["roles"], async () => {
     const node = findNode(ctx.view, args.ref);
@@ -77,10 +80,10 @@ export async function updateNode(
 }
 
 /** The tasks that would move, and where to; nothing is changed. */
-export async function planNode(
+async function planNode(
   ctx: OperationContext,
-  args: OperationArgs<"node.plan">,
-): Promise<OperationResult<"node.plan">> {
+  args: Ref & { readonly availability: string },
+): Promise<TasksPlan> {
   const node = findNode(ctx.view, args.ref);
   const spec = validateNodeSpec({ ...node.spec, Availability: args.availability });
   return ctx.exclusive(["plan"], () => rehearseNode(ctx, node, spec.Availability));
@@ -107,10 +110,10 @@ function checkDemotion(ctx: OperationContext, node: Node, next: NodeSpec): void 
   );
 }
 
-export async function removeNode(
+async function removeNode(
   ctx: OperationContext,
-  args: OperationArgs<"node.remove">,
-): Promise<OperationResult<"node.remove">> {
+  args: Ref & { readonly force: boolean },
+): Promise<None> {
   await ctx.exclusive(["roles"], async () => {
     const node = findNode(ctx.view, args.ref);
     checkRemoval(ctx, node, args.force);
@@ -165,3 +168,42 @@ function orphan(task: Task, nowMs: number): Change {
     },
   };
 }
+
+export const NODE_OPERATIONS = {
+  "node.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: (asked, views) => views.map(view => shownNode(asked, view)),
+    },
+    run: listNodes,
+  }),
+  "node.get": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject, show: shownNode },
+    run: getNode,
+  }),
+  /** Makes a node connect a manager to one of its containers. */
+  "node.connect": operation({
+    kind: "leader",
+    timeoutMs: QUESTIONS.connect.timeoutMs,
+    access: ADMINS,
+    run: connectNode,
+  }),
+  /** The managers. Only the leader knows which of them answer. */
+  "manager.list": operation({
+    kind: "leader",
+    access: { role: "view", on: ofAnyProject, show: shownManagers },
+    run: listManagers,
+  }),
+  /** Where the tasks would go if the node had this availability. */
+  "node.plan": operation({
+    kind: "leader",
+    timeoutMs: PLAN_TIMEOUT_MS,
+    access: ADMINS,
+    run: planNode,
+  }),
+  "node.update": operation({ kind: "write", repeatable: false, access: ADMINS, run: updateNode }),
+  "node.remove": operation({ kind: "write", repeatable: false, access: ADMINS, run: removeNode }),
+};

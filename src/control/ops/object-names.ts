@@ -2,6 +2,7 @@ import { isSwarmError } from "../../base/errors.ts";
 import { taskName } from "../../model/node/task-context.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import {
   findConfig,
@@ -12,7 +13,8 @@ import {
   findTask,
 } from "../core/lookup.ts";
 import { findTaskContainer } from "../core/task-containers.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Ref } from "../views.ts";
 
 /** By the word in the paths of Docker's API. */
 const NAMES: ReadonlyMap<string, (view: StateView, ref: string) => string | undefined> = new Map([
@@ -32,10 +34,10 @@ const NAMES: ReadonlyMap<string, (view: StateView, ref: string) => string | unde
 ]);
 
 /** Returns the reference itself if no object or several have it. */
-export function nameObject(
+function nameObject(
   { view }: OperationContext,
-  { kind, ref }: OperationArgs<"object.name">,
-): OperationResult<"object.name"> {
+  { kind, ref }: Ref & { readonly kind: string },
+): string {
   try {
     return NAMES.get(kind)?.(view, ref) || ref;
   } catch (error) {
@@ -43,3 +45,13 @@ export function nameObject(
     throw error;
   }
 }
+
+export const OBJECT_NAME_OPERATIONS = {
+  /** The name of an object, for the log of requests. `kind` is as in the path: `services`. */
+  "object.name": operation({
+    kind: "local",
+    // Only the API itself asks for names.
+    access: ADMINS,
+    run: nameObject,
+  }),
+};

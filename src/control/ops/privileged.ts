@@ -1,17 +1,19 @@
+import type { PrivilegedSetting } from "../../model/service/privileged.ts";
+import { ADMINS, LOOKERS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { allowsPrivileged, privilegedServices } from "../core/host-access.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
 import { clusterOf } from "./swarm.ts";
 
-export function getPrivileged({ view }: OperationContext): OperationResult<"privileged.get"> {
+function getPrivileged({ view }: OperationContext): PrivilegedSetting {
   return { allowed: allowsPrivileged(view), services: privilegedServices(view) };
 }
 
 /** Services that have such options already keep them. */
-export async function allowPrivileged(
+async function allowPrivileged(
   ctx: OperationContext,
-  args: OperationArgs<"privileged.allow">,
-): Promise<OperationResult<"privileged.allow">> {
+  args: { readonly allowed: boolean },
+): Promise<PrivilegedSetting> {
   const { id } = clusterOf(ctx.view);
   const fields = { allowsPrivileged: args.allowed };
   await ctx.exclusive(["privileged"], () =>
@@ -19,3 +21,14 @@ export async function allowPrivileged(
   );
   return getPrivileged(ctx);
 }
+
+export const PRIVILEGED_OPERATIONS = {
+  "privileged.get": operation({ kind: "read", access: LOOKERS, run: getPrivileged }),
+  /** Allows services that have power over their hosts, or no further ones. */
+  "privileged.allow": operation({
+    kind: "write",
+    repeatable: true,
+    access: ADMINS,
+    run: allowPrivileged,
+  }),
+};

@@ -1,14 +1,19 @@
-import { joinPages } from "../../model/access/request-log.ts";
+import {
+  joinPages,
+  type RequestFilter,
+  type RequestLogPage,
+} from "../../model/access/request-log.ts";
 import { askAll } from "../../model/node/ask.ts";
+import { ADMINS } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { hostOf } from "../core/lookup.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+
+/** Managers read their files. */
+const REQUESTS_TIMEOUT_MS = 10_000;
 
 /** Asks all managers for the requests to their APIs. */
-export async function listRequests(
-  ctx: OperationContext,
-  filter: OperationArgs<"access.log">,
-): Promise<OperationResult<"access.log">> {
+async function listRequests(ctx: OperationContext, filter: RequestFilter): Promise<RequestLogPage> {
   const { view, signal } = ctx;
   const ids = [...view.table("members").all()].map(({ nodeId }) => nodeId);
   const { answers, silent } = await askAll(
@@ -26,3 +31,13 @@ export async function listRequests(
     silent: [...silent].map(([id, problem]) => ({ host: hostOf(view, id), problem })),
   };
 }
+
+export const REQUEST_LOG_OPERATIONS = {
+  /** The requests to the APIs of all managers, in order of time. */
+  "access.log": operation({
+    kind: "leader",
+    timeoutMs: REQUESTS_TIMEOUT_MS,
+    access: ADMINS,
+    run: listRequests,
+  }),
+};

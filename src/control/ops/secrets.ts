@@ -7,12 +7,22 @@ import {
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Config, Secret } from "../../model/state/rows.ts";
+import { sees, shownConfig } from "../access/sight.ts";
+import {
+  checkLabels,
+  created,
+  ofAnyProject,
+  ofConfig,
+  ofSecret,
+  only,
+} from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { configTest, secretTest } from "../core/filters.ts";
 import { findConfig, findSecret } from "../core/lookup.ts";
 import { refuseInUse, usersOf } from "../core/references.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Create, Filters, None, Ref, Versioned } from "../views.ts";
 import { createOnce } from "./creation.ts";
 
 /** Only nodes whose tasks need a secret get its data. */
@@ -21,25 +31,19 @@ function withoutData(secret: Secret): Secret {
   return { ...secret, spec };
 }
 
-export function listSecrets(
+function listSecrets(
   ctx: OperationContext,
-  args: OperationArgs<"secret.list">,
-): OperationResult<"secret.list"> {
+  args: { readonly filters: Filters },
+): readonly Secret[] {
   const wanted = secretTest(args.filters);
   return [...ctx.view.table("secrets").all()].filter(wanted).map(withoutData);
 }
 
-export function getSecret(
-  ctx: OperationContext,
-  args: OperationArgs<"secret.get">,
-): OperationResult<"secret.get"> {
+function getSecret(ctx: OperationContext, args: Ref): Secret {
   return withoutData(findSecret(ctx.view, args.ref));
 }
 
-export async function createSecret(
-  ctx: OperationContext,
-  args: OperationArgs<"secret.create">,
-): Promise<OperationResult<"secret.create">> {
+async function createSecret(ctx: OperationContext, args: Create): Promise<{ readonly id: string }> {
   const spec = normalizeSecretSpec(args.spec);
   validateSecretSpec(spec);
   const { id } = args;
@@ -49,10 +53,7 @@ export async function createSecret(
   return { id };
 }
 
-export async function updateSecret(
-  ctx: OperationContext,
-  args: OperationArgs<"secret.update">,
-): Promise<OperationResult<"secret.update">> {
+async function updateSecret(ctx: OperationContext, args: Versioned): Promise<None> {
   const sent = normalizeSecretSpec(args.spec);
   const secret = findSecret(ctx.view, args.ref);
   checkOnlyLabels(secret, sent);
@@ -63,10 +64,7 @@ export async function updateSecret(
   return {};
 }
 
-export async function removeSecret(
-  ctx: OperationContext,
-  args: OperationArgs<"secret.remove">,
-): Promise<OperationResult<"secret.remove">> {
+async function removeSecret(ctx: OperationContext, args: Ref): Promise<None> {
   const { id, spec } = findSecret(ctx.view, args.ref);
   await ctx.exclusive([`secret/${id}`], async () => {
     const users = usersOf(ctx.view, of => readService(of).secrets.some(ref => ref.SecretID === id));
@@ -76,24 +74,18 @@ export async function removeSecret(
   return {};
 }
 
-export function listConfigs(
+function listConfigs(
   ctx: OperationContext,
-  args: OperationArgs<"config.list">,
-): OperationResult<"config.list"> {
+  args: { readonly filters: Filters },
+): readonly Config[] {
   return [...ctx.view.table("configs").all()].filter(configTest(args.filters));
 }
 
-export function getConfig(
-  ctx: OperationContext,
-  args: OperationArgs<"config.get">,
-): OperationResult<"config.get"> {
+function getConfig(ctx: OperationContext, args: Ref): Config {
   return findConfig(ctx.view, args.ref);
 }
 
-export async function createConfig(
-  ctx: OperationContext,
-  args: OperationArgs<"config.create">,
-): Promise<OperationResult<"config.create">> {
+async function createConfig(ctx: OperationContext, args: Create): Promise<{ readonly id: string }> {
   const spec = normalizeConfigSpec(args.spec);
   validateConfigSpec(spec);
   const { id } = args;
@@ -103,10 +95,7 @@ export async function createConfig(
   return { id };
 }
 
-export async function updateConfig(
-  ctx: OperationContext,
-  args: OperationArgs<"config.update">,
-): Promise<OperationResult<"config.update">> {
+async function updateConfig(ctx: OperationContext, args: Versioned): Promise<None> {
   const sent = normalizeConfigSpec(args.spec);
   const config = findConfig(ctx.view, args.ref);
   checkOnlyLabels(config, sent);
@@ -118,10 +107,7 @@ export async function updateConfig(
   return {};
 }
 
-export async function removeConfig(
-  ctx: OperationContext,
-  args: OperationArgs<"config.remove">,
-): Promise<OperationResult<"config.remove">> {
+async function removeConfig(ctx: OperationContext, args: Ref): Promise<None> {
   const { id, spec } = findConfig(ctx.view, args.ref);
   await ctx.exclusive([`config/${id}`], async () => {
     const users = usersOf(ctx.view, of => readService(of).configs.some(ref => ref.ConfigID === id));
@@ -137,3 +123,85 @@ function checkOnlyLabels(row: Secret | Config, sent: Secret["spec"] | Config["sp
   if (sent.Name === row.spec.Name && !dataChanges) return;
   throw rpcError("invalid_argument", "only updates to Labels are allowed");
 }
+
+export const SECRET_OPERATIONS = {
+  "secret.list": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject, show: only(({ spec }) => spec.Name) },
+    run: listSecrets,
+  }),
+  "secret.get": operation({ kind: "read", access: { role: "view", on: ofSecret }, run: getSecret }),
+  "secret.create": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: "deploy",
+      on: (_asked, { spec }) => created("secret", normalizeSecretSpec(spec)),
+    },
+    run: createSecret,
+  }),
+  "secret.update": operation({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "operate",
+      on: ofSecret,
+      check: (asked, args) => {
+        const { Name, Labels } = findSecret(asked.view, args.ref).spec;
+        checkLabels(asked, Name, Labels, normalizeSecretSpec(args.spec).Labels);
+        return args;
+      },
+    },
+    run: updateSecret,
+  }),
+  "secret.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofSecret },
+    run: removeSecret,
+  }),
+  "config.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: (asked, configs) =>
+        configs.filter(({ spec }) => sees(asked, spec.Name)).map(one => shownConfig(asked, one)),
+    },
+    run: listConfigs,
+  }),
+  "config.get": operation({
+    kind: "read",
+    access: { role: "view", on: ofConfig, show: shownConfig },
+    run: getConfig,
+  }),
+  "config.create": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: "deploy",
+      on: (_asked, { spec }) => created("config", normalizeConfigSpec(spec)),
+    },
+    run: createConfig,
+  }),
+  "config.update": operation({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "operate",
+      on: ofConfig,
+      check: (asked, args) => {
+        const { Name, Labels } = findConfig(asked.view, args.ref).spec;
+        checkLabels(asked, Name, Labels, normalizeConfigSpec(args.spec).Labels);
+        return args;
+      },
+    },
+    run: updateConfig,
+  }),
+  "config.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofConfig },
+    run: removeConfig,
+  }),
+};

@@ -5,13 +5,16 @@ import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Service } from "../../model/state/rows.ts";
+import { checkServiceUpdate, checkVersion } from "../access/services.ts";
+import { ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkNewPorts } from "../core/cluster-ports.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { checkHostNames } from "../core/host-names.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
 import { updateServiceChanges } from "../core/service-rows.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { None, Versioned } from "../views.ts";
 import { HOST_NAMES_LOCK } from "./edge.ts";
 
 interface Changed {
@@ -25,14 +28,16 @@ function portsOf({ service, spec }: Changed, asked: ReadonlySet<string | null>) 
   return [...own, ...service.endpoint.ports.filter(port => !asked.has(publishedKey(port)))];
 }
 
+interface ChangePortsArgs {
+  readonly services: readonly Versioned[];
+  readonly withHostNames?: boolean;
+}
+
 /**
  * Gives services the published ports of the sent specs, and their host names if asked. Everything else of
  * them stays. One write has all services, because each may get what another one gives up.
  */
-export async function changePorts(
-  ctx: OperationContext,
-  args: OperationArgs<"service.ports">,
-): Promise<OperationResult<"service.ports">> {
+async function changePorts(ctx: OperationContext, args: ChangePortsArgs): Promise<None> {
   await ctx.exclusive(["ports", HOST_NAMES_LOCK], async () => {
     const changed = args.services.map(({ ref, version, spec: sent }): Changed => {
       const service = findService(ctx.view, ref);
@@ -62,3 +67,23 @@ export async function changePorts(
   });
   return {};
 }
+
+export const SERVICE_PORT_OPERATIONS = {
+  /** Changes the published ports of several services at once, so that they can exchange them. */
+  "service.ports": operation({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "deploy",
+      on: (asked, { services }) => services.flatMap(one => ofService(asked, one)),
+      check: (asked, args) => {
+        for (const one of args.services) {
+          checkVersion(asked, one);
+          checkServiceUpdate(asked, { ...one, fallbackName: "" });
+        }
+        return args;
+      },
+    },
+    run: changePorts,
+  }),
+};

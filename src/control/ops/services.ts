@@ -17,6 +17,14 @@ import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { hopelessStatus } from "../../orchestrator/core/outlook.ts";
 import { readDueTimes } from "../../orchestrator/due-times.ts";
+import {
+  checkNewService,
+  checkRollback,
+  checkServiceUpdate,
+  checkVersion,
+} from "../access/services.ts";
+import { sees, shownPlan, shownService } from "../access/sight.ts";
+import { ofAnyProject, ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkNewPorts } from "../core/cluster-ports.ts";
 import { checkCompanions, withMainService } from "../core/companions.ts";
@@ -39,15 +47,19 @@ import {
 import { checkSlotVolumes } from "../core/slot-volumes.ts";
 import { checkStartOrder } from "../core/start-order.ts";
 import { serviceStatus } from "../core/status.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Create, Filters, None, Ref, ServiceView, Versioned } from "../views.ts";
 import { createOnce } from "./creation.ts";
 import { HOST_NAMES_LOCK } from "./edge.ts";
 import { lookForRequirements } from "./host-requirements.ts";
 
-export function listServices(
+/** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
+const PLAN_TIMEOUT_MS = 60_000;
+
+function listServices(
   ctx: OperationContext,
-  args: OperationArgs<"service.list">,
-): OperationResult<"service.list"> {
+  args: { readonly filters: Filters; readonly status: boolean },
+): readonly ServiceView[] {
   const wanted = serviceTest(args.filters);
   return [...visibleServices(ctx.view)].filter(wanted).map(service => ({
     service,
@@ -55,10 +67,7 @@ export function listServices(
   }));
 }
 
-export function getService(
-  ctx: OperationContext,
-  args: OperationArgs<"service.get">,
-): OperationResult<"service.get"> {
+function getService(ctx: OperationContext, args: Ref): Service {
   const service = findService(ctx.view, args.ref);
   const update = hopelessStatus(ctx.view, service, ctx.nowMs);
   return update === null ? service : { ...service, startWait: null, updateStatus: update };
@@ -86,7 +95,7 @@ function lockKeys(spec: ServiceSpec): readonly string[] {
  */
 export function readSpec(
   view: StateView,
-  { spec: input, fallbackName }: Pick<OperationArgs<"service.create">, "spec" | "fallbackName">,
+  { spec: input, fallbackName }: Pick<CreateServiceArgs, "spec" | "fallbackName">,
   ref = "",
 ): ServiceSpec {
   const given = normalizeServiceSpec(input);
@@ -142,10 +151,17 @@ function checkUpdate(view: StateView, service: Service, spec: ServiceSpec): void
   validateServiceUpdate(service.spec, spec);
 }
 
-export async function createService(
+interface CreateServiceArgs extends Create {
+  /** Used when the spec has no name. */
+  readonly fallbackName: string;
+  /** Docker's X-Registry-Auth; empty for none. */
+  readonly registryAuth: string;
+}
+
+async function createService(
   ctx: OperationContext,
-  args: OperationArgs<"service.create">,
-): Promise<OperationResult<"service.create">> {
+  args: CreateServiceArgs,
+): Promise<{ readonly id: string }> {
   const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
   const name = spec.Name ?? "";
   await lookForRequirements(ctx, spec);
@@ -160,10 +176,15 @@ export async function createService(
   return { id };
 }
 
-export async function updateService(
-  ctx: OperationContext,
-  args: OperationArgs<"service.update">,
-): Promise<OperationResult<"service.update">> {
+interface UpdateServiceArgs extends Versioned {
+  readonly fallbackName: string;
+  readonly registryAuth: string;
+  readonly registryAuthFrom: string;
+  /** "", "none" or "previous". */
+  readonly rollback: string;
+}
+
+async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<None> {
   const given = readSpec(ctx.view, args, args.ref);
   const isBack = isRollback(args.rollback);
   const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
@@ -185,11 +206,15 @@ export async function updateService(
   return {};
 }
 
+interface PlanServiceArgs extends Create {
+  /** The service to update; empty for a new one. */
+  readonly ref: string;
+  /** Used when the spec has no name. */
+  readonly fallbackName: string;
+}
+
 /** Plans run one at a time, because each copies the state. */
-export async function planService(
-  ctx: OperationContext,
-  args: OperationArgs<"service.plan">,
-): Promise<OperationResult<"service.plan">> {
+async function planService(ctx: OperationContext, args: PlanServiceArgs): Promise<ServicePlan> {
   return ctx.exclusive(["plan"], () => planAlone(ctx, args));
 }
 
@@ -206,10 +231,7 @@ function nextRunOf(
 }
 
 /** Checks the spec like a write, and then runs the planners instead of writing. */
-async function planAlone(
-  ctx: OperationContext,
-  args: OperationArgs<"service.plan">,
-): Promise<OperationResult<"service.plan">> {
+async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<ServicePlan> {
   const { view } = ctx;
   const spec = readSpec(view, args, args.ref);
   const service = args.ref === "" ? null : findService(view, args.ref);
@@ -260,13 +282,79 @@ function isRollback(option: string): boolean {
  * Hides the service at once. Its row is deleted after its last task has stopped. Its tasks run on
  * while services that start after it are being removed.
  */
-export async function removeService(
-  ctx: OperationContext,
-  args: OperationArgs<"service.remove">,
-): Promise<OperationResult<"service.remove">> {
+async function removeService(ctx: OperationContext, args: Ref): Promise<None> {
   const service = findService(ctx.view, args.ref);
   const isNeeded = servicesAfter(ctx.view, service).length > 0;
   const fields = { pendingDelete: true, ...(isNeeded ? { isNeeded } : {}) };
   await ctx.submit([{ op: "patch", table: "services", id: service.id, fields }]);
   return {};
 }
+
+export const SERVICE_OPERATIONS = {
+  "service.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: (asked, views) =>
+        views
+          .filter(view => sees(asked, view.service.spec.Name ?? ""))
+          .map(view => ({ ...view, service: shownService(asked, view.service) })),
+    },
+    run: listServices,
+  }),
+  "service.get": operation({
+    kind: "read",
+    access: { role: "view", on: ofService, show: shownService },
+    run: getService,
+  }),
+  "service.create": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: "deploy",
+      on: ofAnyProject,
+      check: (asked, args) => {
+        checkNewService(asked, args);
+        return args;
+      },
+    },
+    run: createService,
+  }),
+  "service.update": operation({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "operate",
+      on: ofService,
+      check: (asked, args) => {
+        checkVersion(asked, args);
+        if (args.rollback === "previous") checkRollback(asked, args);
+        return checkServiceUpdate(asked, args);
+      },
+    },
+    run: updateService,
+  }),
+  "service.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofService },
+    run: removeService,
+  }),
+  /** Returns where the tasks of a new or updated service would go, and why some would wait. */
+  "service.plan": operation({
+    kind: "leader",
+    timeoutMs: PLAN_TIMEOUT_MS,
+    access: {
+      role: ({ ref }) => (ref === "" ? "deploy" : "operate"),
+      on: (asked, args) => (args.ref === "" ? [] : ofService(asked, args)),
+      check: (asked, args) => {
+        if (args.ref !== "") return checkServiceUpdate(asked, args);
+        checkNewService(asked, args);
+        return args;
+      },
+      show: shownPlan,
+    },
+    run: planService,
+  }),
+};

@@ -3,10 +3,12 @@ import { normalizeSwarmSpec, validateSwarmSpec } from "../../model/api/validate-
 import { DEFAULT_SWARM_SPEC } from "../../model/service/defaults.ts";
 import type { Cluster, SwarmSpec } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { mergeSwarmSpec } from "../core/swarm-spec.ts";
-import type { OperationArgs, OperationResult, PublicCluster, Roots } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { None, PublicCluster, RaftView, Roots } from "../views.ts";
 import { rootChange } from "./root-change.ts";
 
 export function clusterOf(view: StateView): Cluster {
@@ -25,14 +27,19 @@ export function rootsOf({ rootCa, nextRoot }: Cluster): Roots {
   return { rootCertPem: rootCa.certPem, nextRootCertPem: nextRoot?.certPem ?? "" };
 }
 
-export function getSwarm(ctx: OperationContext): OperationResult<"swarm.get"> {
+function getSwarm(ctx: OperationContext): PublicCluster {
   return withoutKey(clusterOf(ctx.view));
 }
 
-export async function updateSwarm(
-  ctx: OperationContext,
-  args: OperationArgs<"swarm.update">,
-): Promise<OperationResult<"swarm.update">> {
+interface UpdateSwarmArgs {
+  readonly version: number;
+  readonly spec: unknown;
+  readonly rotateWorkerToken: boolean;
+  readonly rotateManagerToken: boolean;
+  readonly rotateUnlockKey: boolean;
+}
+
+async function updateSwarm(ctx: OperationContext, args: UpdateSwarmArgs): Promise<None> {
   const spec = mergeSwarmSpec(DEFAULT_SWARM_SPEC, normalizeSwarmSpec(args.spec));
   validateSwarmSpec(spec);
   await ctx.exclusive(["swarm"], async () => {
@@ -82,13 +89,19 @@ function nextUnlockKey(
   ctx: OperationContext,
   cluster: Cluster,
   spec: SwarmSpec,
-  args: OperationArgs<"swarm.update">,
+  args: UpdateSwarmArgs,
 ): string {
   if (!spec.EncryptionConfig.AutoLockManagers) return "";
   return args.rotateUnlockKey || !cluster.unlockKey ? ctx.tokens.newUnlockKey() : cluster.unlockKey;
 }
 
-export function systemInfo(ctx: OperationContext): OperationResult<"system.info"> {
+interface SystemInfoResult {
+  readonly cluster: PublicCluster;
+  readonly nodes: number;
+  readonly managers: number;
+}
+
+function systemInfo(ctx: OperationContext): SystemInfoResult {
   return {
     cluster: withoutKey(clusterOf(ctx.view)),
     nodes: ctx.view.table("nodes").size,
@@ -96,6 +109,21 @@ export function systemInfo(ctx: OperationContext): OperationResult<"system.info"
   };
 }
 
-export function systemStatus(ctx: OperationContext): OperationResult<"system.status"> {
+function systemStatus(ctx: OperationContext): RaftView {
   return ctx.status();
 }
+
+export const SWARM_OPERATIONS = {
+  "swarm.get": operation({ kind: "read", access: ADMINS, run: getSwarm }),
+  "swarm.update": operation({ kind: "write", repeatable: false, access: ADMINS, run: updateSwarm }),
+  "system.info": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject },
+    run: systemInfo,
+  }),
+  "system.status": operation({
+    kind: "local",
+    access: { role: "view", on: ofAnyProject },
+    run: systemStatus,
+  }),
+};

@@ -1,22 +1,25 @@
+import type { Role } from "../../model/access/person.ts";
 import { roleOn } from "../../model/access/projects.ts";
 import { isServing } from "../../model/node/serving.ts";
 import { taskName } from "../../model/node/task-context.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { Network, Task } from "../../model/state/rows.ts";
-import { specRowId } from "../../model/state/rows.ts";
+import { type Network, specRowId, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "../../orchestrator/core/dirty.ts";
+import { sees, shownContainer, shownTask } from "../access/sight.ts";
+import { ofContainer, ofService, ofTask } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
-import { type TaskFilter, taskFilter } from "../core/filters.ts";
+import { type TaskFilter, taskFilter, valuesOf } from "../core/filters.ts";
 import { findTask } from "../core/lookup.ts";
 import { Sites } from "../core/sites.ts";
 import { findTaskContainer } from "../core/task-containers.ts";
-import type { OperationArgs, OperationResult, TaskView } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { Filters, Ref, TaskContainer, TaskView } from "../views.ts";
 
-export function listTasks(
+function listTasks(
   ctx: OperationContext,
-  args: OperationArgs<"task.list">,
-): OperationResult<"task.list"> {
+  args: { readonly filters: Filters },
+): readonly TaskView[] {
   const { view } = ctx;
   const filter = taskFilter(view, args.filters);
   const upToDate = filter.upToDate ? new UpToDate(view) : null;
@@ -113,17 +116,14 @@ function taskView(view: StateView, task: Task): TaskView {
   return { task, spec, job: mode.endsWith("-job"), networks };
 }
 
-export function getTask(
-  ctx: OperationContext,
-  args: OperationArgs<"task.get">,
-): OperationResult<"task.get"> {
+function getTask(ctx: OperationContext, args: Ref): TaskView {
   return taskView(ctx.view, findTask(ctx.view, args.ref));
 }
 
-export function taskContainer(
+function taskContainer(
   ctx: OperationContext,
-  args: OperationArgs<"task.container">,
-): OperationResult<"task.container"> {
+  args: Ref & { readonly role?: Role },
+): TaskContainer | null {
   const { person } = ctx;
   const isSeen = ({ serviceName }: Task): boolean =>
     person === null || roleOn(person, serviceName) !== null;
@@ -131,3 +131,35 @@ export function taskContainer(
   if (task === null) return null;
   return { name: taskName(task), nodeId: task.nodeId, containerId: task.status.containerId };
 }
+
+export const TASK_OPERATIONS = {
+  "task.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      // The filter refuses unknown services.
+      on: (asked, { filters }) =>
+        valuesOf(filters, "service").flatMap(ref => ofService(asked, { ref })),
+      show: (asked, views) =>
+        views
+          .filter(view => sees(asked, view.task.serviceName))
+          .map(view => shownTask(asked, view)),
+    },
+    run: listTasks,
+  }),
+  "task.get": operation({
+    kind: "read",
+    access: { role: "view", on: ofTask, show: shownTask },
+    run: getTask,
+  }),
+  /** The task that owns a container; null if none does. `role`: the least one for what it is asked for. */
+  "task.container": operation({
+    kind: "local",
+    access: {
+      role: ({ role = "view" }) => role,
+      on: ofContainer,
+      show: (asked, found) => found && shownContainer(asked, found),
+    },
+    run: taskContainer,
+  }),
+};

@@ -1,7 +1,19 @@
+import type { ClusterUsage } from "../../model/node/usage.ts";
+import { shownUsage } from "../access/sight.ts";
+import { ofAnyProject } from "../access/subjects.ts";
 import { askNodes, type OperationContext } from "../context.ts";
-import type { OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
 
-export async function readUsage(ctx: OperationContext): Promise<OperationResult<"usage.get">> {
+async function readUsage(ctx: OperationContext): Promise<ClusterUsage> {
   const answers = await askNodes(ctx, ctx.view.table("nodes").all(), { kind: "usage" });
   return { nodes: Object.fromEntries(answers) };
 }
+
+export const USAGE_OPERATIONS = {
+  /** The load of hosts and tasks. The leader asks the nodes. */
+  "usage.get": operation({
+    kind: "leader",
+    access: { role: "view", on: ofAnyProject, show: shownUsage },
+    run: readUsage,
+  }),
+};

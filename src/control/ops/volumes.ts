@@ -1,5 +1,6 @@
 import { replicaName, type SlotTie, type VolumeView } from "../../model/answers/slot-views.ts";
 import { askNode } from "../../model/node/ask.ts";
+import { QUESTIONS } from "../../model/node/questions.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service, SlotVolume } from "../../model/state/rows.ts";
@@ -7,10 +8,13 @@ import { tiesOf } from "../../model/state/slot-volumes.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { holdOf, releaseChanges } from "../../orchestrator/core/slot-release.ts";
+import { sees } from "../access/sight.ts";
+import { ofAnyProject, ofReplica, only } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { findService, findVolume, hostOf } from "../core/lookup.ts";
-import type { OperationArgs, OperationResult } from "../operations.ts";
+import { operation } from "../operation.ts";
+import type { None, Ref } from "../views.ts";
 
 /** Whether a slot that exists is tied to its node by the volume. */
 function isInUse(view: StateView, volume: SlotVolume): boolean {
@@ -26,7 +30,7 @@ function volumeView(view: StateView, volume: SlotVolume): VolumeView {
   return { name, nodeId, hostname: hostOf(view, nodeId), service, slot, state };
 }
 
-export function listVolumes({ view }: OperationContext): OperationResult<"volume.list"> {
+function listVolumes({ view }: OperationContext): readonly VolumeView[] {
   return [...view.table("volumes").all()].map(volume => volumeView(view, volume));
 }
 
@@ -65,17 +69,19 @@ function tieOfReplica(view: StateView, ref: string): SlotTie {
   return { replica, nodeId, hostname, volumes: names, mayRun: silent.length > 0 };
 }
 
-export function getTie(
-  { view }: OperationContext,
-  { ref }: OperationArgs<"slot.get">,
-): OperationResult<"slot.get"> {
+function getTie({ view }: OperationContext, { ref }: Ref): SlotTie {
   return tieOfReplica(view, ref);
 }
 
-export async function releaseSlot(
+interface ReleaseSlotArgs extends Ref {
+  /** Also if its node is down and may still run it. */
+  readonly force: boolean;
+}
+
+async function releaseSlot(
   ctx: OperationContext,
-  { ref, force }: OperationArgs<"slot.release">,
-): Promise<OperationResult<"slot.release">> {
+  { ref, force }: ReleaseSlotArgs,
+): Promise<SlotTie> {
   const tie = tieOfReplica(ctx.view, ref);
   if (tie.mayRun && !force) {
     const text = `node ${tie.hostname} is down and may still run ${tie.replica}: make sure that it`;
@@ -98,10 +104,10 @@ function endedTasks(view: StateView, { nodeId, serviceName, slot }: SlotVolume):
 }
 
 /** Removes a volume that nothing uses, first on its node and then from the list. */
-export async function removeVolume(
+async function removeVolume(
   ctx: OperationContext,
-  args: OperationArgs<"volume.remove">,
-): Promise<OperationResult<"volume.remove">> {
+  args: { readonly node: string; readonly name: string },
+): Promise<None> {
   const volume = findVolume(ctx.view, args);
   const { name, nodeId } = volume;
   const host = hostOf(ctx.view, nodeId);
@@ -116,3 +122,36 @@ export async function removeVolume(
   await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }]);
   return {};
 }
+
+export const VOLUME_OPERATIONS = {
+  /** Volumes of stateful services on all nodes. */
+  "volume.list": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject, show: only(volume => volume.service) },
+    run: listVolumes,
+  }),
+  /** Removes a volume that nothing uses from its node. */
+  "volume.remove": operation({
+    kind: "write",
+    repeatable: true,
+    timeoutMs: QUESTIONS["remove-volume"].timeoutMs,
+    access: {
+      role: "deploy",
+      on: (asked, args) => {
+        const isSeen = ({ serviceName }: SlotVolume): boolean => sees(asked, serviceName);
+        const { name, serviceName } = findVolume(asked.view, args, isSeen);
+        return [{ noun: "volume", ref: name, name: serviceName }];
+      },
+    },
+    run: removeVolume,
+  }),
+  /** What keeps a replica (`SERVICE.SLOT`) on its node, and what stays there after a release. */
+  "slot.get": operation({ kind: "read", access: { role: "view", on: ofReplica }, run: getTie }),
+  /** Lets a replica that waits for its node run on another one. */
+  "slot.release": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofReplica },
+    run: releaseSlot,
+  }),
+};

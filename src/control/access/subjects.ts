@@ -1,0 +1,117 @@
+import { deepEqual } from "../../base/deep-equal.ts";
+import type { Role } from "../../model/access/person.ts";
+import { isAtLeast, roleOn } from "../../model/access/projects.ts";
+import type { Labels } from "../../model/service/service-spec.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
+import { findConfig, findNetwork, findSecret, findService, findTask } from "../core/lookup.ts";
+import { findTaskContainer } from "../core/task-containers.ts";
+import type { Ref } from "../views.ts";
+import { isShared } from "./networks.ts";
+import { type Asked, powersIn, powersOfTask } from "./powers.ts";
+import { needsRole, unknown } from "./refusals.ts";
+import { sees, seesNetwork } from "./sight.ts";
+
+/** The parts of which operations make their access rules. */
+
+/** An object for which the person needs the role. */
+export interface Subject {
+  readonly noun: string;
+  /** The name or id that the person used; null for a new object. */
+  readonly ref: string | null;
+  readonly name: string;
+  /** The object's powers over hosts. Only admins may handle such objects. */
+  readonly powers?: readonly string[];
+  /** Whether everybody may know that it exists. */
+  readonly isKnown?: boolean;
+}
+
+/** Who may run an operation. Admins of the cluster and users of the socket may run all. */
+export interface AccessRule<Args, Result> {
+  /** The least role. */
+  readonly role: Role | ((args: Args) => Role);
+  /** Returns the objects for which the person needs it. If there are none, any project will do. */
+  readonly on: (asked: Asked, args: Args) => On;
+  /** Examines the arguments. Returns those for the operation. */
+  readonly check?: (asked: Asked, args: Args) => Args;
+  /** Returns the part of the result that the person may see. */
+  readonly show?: (asked: Asked, result: Result) => Result;
+}
+
+type On = readonly Subject[];
+
+/** Only a right for the whole cluster has this name. */
+export const CLUSTER: Subject = { noun: "cluster", ref: "", name: "", isKnown: true };
+
+export const ofCluster = (): On => [CLUSTER];
+/** `show` leaves out what belongs to others. */
+export const ofAnyProject = (): On => [];
+
+export const ADMINS = { role: "admin", on: ofCluster } as const;
+export const LOOKERS = { role: "view", on: ofCluster } as const;
+
+export const ofService = ({ view }: Asked, { ref }: Ref): On => {
+  const { spec } = findService(view, ref);
+  return [{ noun: "service", ref, name: spec.Name ?? "", powers: powersIn(view, spec) }];
+};
+
+export const ofTask = ({ view }: Asked, { ref }: Ref): On => [
+  { noun: "task", ref, name: findTask(view, ref).serviceName },
+];
+
+/** A container of others answers like one that does not exist. */
+export const ofContainer = (asked: Asked, { ref }: Ref): On => {
+  const { view } = asked;
+  const found = findTaskContainer(view, ref, ({ serviceName }) => sees(asked, serviceName));
+  if (found === null) return [];
+  return [{ noun: "container", ref, name: found.serviceName, powers: powersOfTask(view, found) }];
+};
+
+/** `SERVICE.SLOT` */
+export const ofReplica = (asked: Asked, { ref }: Ref): On => {
+  return ofService(asked, { ref: ref.replace(/\.\d+$/, "") });
+};
+
+export const ofSecret = ({ view }: Asked, { ref }: Ref): On => [
+  { noun: "secret", ref, name: findSecret(view, ref).spec.Name },
+];
+
+export const ofConfig = ({ view }: Asked, { ref }: Ref): On => [
+  { noun: "config", ref, name: findConfig(view, ref).spec.Name },
+];
+
+export const ofNetwork = ({ view }: Asked, { ref }: Ref): On => {
+  const row = findNetwork(view, ref);
+  return [{ noun: "network", ref, name: row.spec.Name, isKnown: isShared(row) }];
+};
+
+/** A new object, and the stack in which its label puts it. */
+export function created(
+  noun: string,
+  spec: { readonly Name: string; readonly Labels?: Labels },
+): On {
+  const stack = stackOf(spec.Labels);
+  const own = { noun, ref: null, name: spec.Name };
+  return stack === "" ? [own] : [own, { noun: "stack", ref: null, name: stack }];
+}
+
+/** The result of an operation that only lists what belongs to the person. */
+export const only =
+  <T>(nameOf: (item: T) => string) =>
+  (asked: Asked, items: readonly T[]): readonly T[] =>
+    items.filter(item => sees(asked, nameOf(item)));
+
+/** `docker stack deploy` sends the labels of secrets and configs again. That changes nothing. */
+export function checkLabels(
+  { person }: Asked,
+  name: string,
+  old: Labels = {},
+  next: Labels = {},
+): void {
+  if (deepEqual(old, next) || isAtLeast(roleOn(person, name), "deploy")) return;
+  throw needsRole(person, "deploy", name);
+}
+
+export function checkSeen(asked: Asked, args: Ref): Ref {
+  if (seesNetwork(asked, findNetwork(asked.view, args.ref))) return args;
+  throw unknown("network", args.ref);
+}
