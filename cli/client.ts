@@ -6,7 +6,20 @@ import {
   request,
 } from "node:http";
 import type { Duplex, Readable } from "node:stream";
+import {
+  type OwnArguments,
+  type OwnResult,
+  type OwnRouteName,
+  ownRequest,
+  queryString,
+} from "../src/api/own-request.ts";
 import { readBytes } from "../src/base/read-bytes.ts";
+import {
+  REFUSAL_HEADER,
+  type Refusal,
+  readRefusal,
+  WARNING_HEADER,
+} from "../src/model/api/answer-notes.ts";
 import type { ClientTls, TcpAddress } from "./access/tls.ts";
 import { CliError } from "./errors.ts";
 import { managersHint, ownCommands, socketRemedy, thisMachine } from "./remedies.ts";
@@ -34,9 +47,10 @@ export interface RequestOptions {
    * not wait.
    */
   readonly ownConnection?: boolean;
+  /** Drops the warnings of the answer, such as that a node was silent. */
+  readonly isQuiet?: boolean;
 }
 
-const WORKER_REFUSES = "Worker nodes can't be used";
 /** Docker's clients may need these words. They tell people nothing. */
 const RPC_PREFIX = /^rpc error: code = \w+ desc = /;
 
@@ -48,11 +62,18 @@ export function plainWords(message: string): string {
 /** An answer with an error status. `message` is the daemon's text. */
 export class ApiError extends CliError {
   readonly status: number;
+  readonly refusal: Refusal | null;
 
-  constructor(status: number, message: string, hint = ownCommands(message)) {
+  constructor(
+    status: number,
+    message: string,
+    refusal = readRefusal(undefined, message),
+    hint = ownCommands(message, refusal),
+  ) {
     super(`Error response from daemon: ${plainWords(message)}${hint}`);
     this.name = "ApiError";
     this.status = status;
+    this.refusal = refusal;
   }
 }
 
@@ -81,6 +102,8 @@ export interface DaemonOptions {
   readonly others?: readonly string[];
   /** Absent: without TLS. */
   readonly tls?: ClientTls;
+  /** Gets each warning of the daemon once. */
+  readonly warn?: (text: string) => void;
 }
 
 function parseHost(host: string): Target | SshHost {
@@ -115,13 +138,16 @@ export class ApiClient {
   #secure: Promise<Agents> | null = null;
   #reached: ReachedSocket | null = null;
   #reaching: Promise<ReachedSocket> | null = null;
+  readonly #warn: DaemonOptions["warn"];
+  readonly #warned = new Set<string>();
   readonly #agent = new Agent(WITHOUT_TLS);
 
-  constructor(host: string, { others = [], tls }: DaemonOptions = {}) {
+  constructor(host: string, { others = [], tls, warn }: DaemonOptions = {}) {
     this.host = host;
     this.#target = parseHost(host);
     this.#others = others.map(parseHost);
     this.#tls = tls ?? null;
+    this.#warn = warn;
   }
 
   /**
@@ -130,11 +156,24 @@ export class ApiClient {
    */
   async call<T>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
     const response = await this.open(method, path, options);
+    for (const text of options.isQuiet ? [] : (response.headersDistinct[WARNING_HEADER] ?? [])) {
+      if (!this.#warned.has(text)) this.#warn?.(decodeURIComponent(text));
+      this.#warned.add(text);
+    }
     const bytes = await readBytes(response, MAX_ANSWER_BYTES, () => {
       return new CliError("the daemon's answer is too long");
     });
     const text = bytes.toString("utf8");
     return (text.trim() === "" ? undefined : JSON.parse(text)) as T;
+  }
+
+  /** Calls one of swarmd's own routes. Throws the same errors as `call`. */
+  own<N extends OwnRouteName>(
+    name: N,
+    ...[input]: OwnArguments<N, Pick<RequestOptions, "signal" | "isQuiet">>
+  ): Promise<OwnResult<N>> {
+    const { method, path, body } = ownRequest(name, input);
+    return this.call(method, path, { ...input, query: {}, body });
   }
 
   get<T>(path: string, query: Query = {}): Promise<T> {
@@ -260,10 +299,11 @@ export class ApiClient {
     let text = "";
     for await (const chunk of response) text += String(chunk);
     const message = messageOf(text) ?? `status ${status}`;
-    if (!message.includes(WORKER_REFUSES)) return new ApiError(status, message);
+    const refusal = readRefusal(response.headers[REFUSAL_HEADER], message);
+    if (refusal !== "worker") return new ApiError(status, message, refusal);
     // The refusal matters more than a failure to find out who would answer.
     const info = await this.get<ApiInfo>("/info").catch(() => null);
-    return new ApiError(status, message, info === null ? "" : managersHint(info.Swarm));
+    return new ApiError(status, message, refusal, info === null ? "" : managersHint(info.Swarm));
   }
 
   async #send(method: string, path: string, options: RequestOptions): Promise<IncomingMessage> {
@@ -318,15 +358,6 @@ function messageOf(text: string): string | null {
     return text.trim() === "" ? null : text.trim();
   }
   return null;
-}
-
-function queryString(query: Query): string {
-  const parts = new URLSearchParams();
-  for (const [key, value] of Object.entries(query)) {
-    if (value !== undefined) parts.set(key, String(value));
-  }
-  const text = parts.toString();
-  return text === "" ? "" : `?${text}`;
 }
 
 /** Makes Docker's `filters` parameter from `--filter key=value` flags. */

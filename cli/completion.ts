@@ -1,10 +1,7 @@
 import type { Argument, Command, Option } from "commander";
-import type { AccessView } from "../src/model/answers/access-view.ts";
-import type { CronJob } from "../src/model/answers/cron-job.ts";
 import { STACK_LABEL } from "../src/model/state/stack-names.ts";
 import { isNamed } from "./argv.ts";
 import { type ApiClient, filtersQuery } from "./client.ts";
-import { CRON_PATH } from "./cron-jobs.ts";
 import { taskName } from "./tasks.ts";
 import type { ApiNode, ApiService, ApiTask } from "./types.ts";
 
@@ -26,9 +23,13 @@ const VALUES: Readonly<Record<string, readonly string[]>> = {
 /** A shell waits for the answer, so a daemon that does not answer soon is not waited for. */
 const TIMEOUT_MS = 2_000;
 
+function inTime(): { readonly signal: AbortSignal } {
+  return { signal: AbortSignal.timeout(TIMEOUT_MS) };
+}
+
 function read<T>(client: ApiClient, path: string, filter: readonly string[] = []): Promise<T> {
   const query = { filters: filtersQuery(filter) };
-  return client.call<T>("GET", path, { query, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  return client.call<T>("GET", path, { query, ...inTime() });
 }
 
 type Names = (client: ApiClient) => Promise<readonly string[]>;
@@ -71,12 +72,12 @@ const NAMES: Readonly<Record<string, Names>> = {
   "service=replicas": async client => (await services(client)).map(name => `${name}=`),
   task: tasks,
   replica: tasks,
-  job: async client => (await read<readonly CronJob[]>(client, CRON_PATH)).map(({ name }) => name),
+  job: async client => (await client.own("GET /swarmd/v1/cron", inTime())).map(({ name }) => name),
   node: nodes,
   stack: stacks,
   project: stacks,
   person: async client => {
-    return (await read<readonly AccessView[]>(client, "/swarmd/v1/access")).map(({ name }) => name);
+    return (await client.own("GET /swarmd/v1/access", inTime())).map(({ name }) => name);
   },
   network: namesAt("/networks"),
   secret: namesAt("/secrets"),

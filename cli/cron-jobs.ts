@@ -4,14 +4,12 @@ import { type ApiClient, orNull } from "./client.ts";
 import { ago, humanDuration } from "./format/human.ts";
 import type { ApiService } from "./types.ts";
 
-export const CRON_PATH = "/swarmd/v1/cron";
-
 /** Returns the schedule of the service with its last and next run, or null if it has none. */
 export async function cronJobOf(client: ApiClient, service: ApiService): Promise<CronJob | null> {
   if (readService(service.Spec).schedule === null) return null;
   // COMPAT(0.1): a daemon of release 0.1 knows no schedules.
   const query = { service: service.ID };
-  const jobs = await orNull(client.get<readonly CronJob[]>(CRON_PATH, query));
+  const jobs = await orNull(client.own("GET /swarmd/v1/cron", { query }));
   return jobs?.[0] ?? null;
 }
 

@@ -31,7 +31,7 @@ export function newContext(
     raw: (text, stream = "stdout") => void process[stream].write(text),
     input: () => buffer(process.stdin),
     secret: askSecret,
-    warn: line => void process.stderr.write(`${visible(line)}\n`),
+    warn,
     streams: process,
     stdoutIsTty: process.stdout.isTTY === true,
     columns: process.stdout.columns ?? 80,
@@ -43,14 +43,18 @@ export function newContext(
   };
 }
 
+function warn(line: string): void {
+  process.stderr.write(`${visible(line)}\n`);
+}
+
 /** Connects to the named daemon, else to this machine's, else to that of a Docker context. */
 function clientOf(program: Command): ApiClient {
   const { host, context } = program.opts<{ host: string; context?: string }>();
   const isNamed = program.getOptionValueSource("host") !== "default";
   const isLocal = isNamed || existsSync(DEFAULT_SOCKET);
   const found = context === undefined ? (isLocal ? null : impliedContext()) : namedContext(context);
-  if (found !== null) return new ApiClient(found.host, found);
-  return new ApiClient(host, host.startsWith("tcp://") ? tlsOfEnvironment() : {});
+  if (found !== null) return new ApiClient(found.host, { ...found, warn });
+  return new ApiClient(host, { ...(host.startsWith("tcp://") && tlsOfEnvironment()), warn });
 }
 
 /** The terminal interface that reads the line writes its output nowhere, so nothing is shown. */

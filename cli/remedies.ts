@@ -1,4 +1,5 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
+import type { Refusal } from "../src/model/api/answer-notes.ts";
 import type { ApiInfo } from "./types.ts";
 
 export const DEFAULT_SOCKET = "/run/swarmd/swarmd.sock";
@@ -56,14 +57,14 @@ export function socketRemedy(code: string, machine: Machine): string {
  * The daemon's errors are Docker's, and some advise a `docker swarm` command. Without DOCKER_HOST
  * that would create a swarm of the Engine itself, so the hint names swarmd's command.
  */
-export function ownCommands(message: string): string {
-  if (message.includes("The swarm does not have a leader")) {
+export function ownCommands(message: string, refusal: Refusal | null): string {
+  if (refusal === "no-leader") {
     return (
       "\n(start swarmd on the managers that are down: `swarmd info` has their addresses. If most are " +
       "lost for good: `swarmd init --force-new-cluster` on one that is left)"
     );
   }
-  if (message.endsWith("is not down and can't be removed")) {
+  if (refusal === "node-not-down") {
     return "\n(run `swarmd leave` on it first; `swarmd host rm NODE` moves its tasks and does both)";
   }
   const verbs = [...message.matchAll(/"docker swarm ([a-z-]+)"/g)].map(([, verb]) => verb);

@@ -1,3 +1,10 @@
+import {
+  type OwnArguments,
+  type OwnResult,
+  type OwnRouteName,
+  ownRequest,
+} from "../src/api/own-request.ts";
+
 /** Requests to the page's server. */
 
 const KEY = "token";
@@ -39,4 +46,13 @@ export async function call<T>(method: string, path: string, body?: unknown): Pro
   const answer: unknown = text === "" ? null : JSON.parse(text);
   if (!response.ok) throw new Error((answer as { readonly message: string }).message);
   return answer as T;
+}
+
+/** Calls one of swarmd's own routes. */
+export function callOwn<N extends OwnRouteName>(
+  name: N,
+  ...[input]: OwnArguments<N>
+): Promise<OwnResult<N>> {
+  const { method, path, body } = ownRequest(name, input);
+  return call(method, path, body);
 }

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
-import type { EdgeView, SiteView } from "../src/model/answers/edge-view.ts";
-import { useAnswer } from "./use-answer.ts";
+import type { SiteView } from "../src/model/answers/edge-view.ts";
+import { useOwnAnswer } from "./use-answer.ts";
 
 const EVERY_MS = 10_000;
 const NONE: readonly SiteView[] = [];
@@ -13,5 +13,5 @@ export function useSites(): readonly SiteView[] {
     const timer = setInterval(next, EVERY_MS);
     return () => clearInterval(timer);
   }, []);
-  return useAnswer<EdgeView>("/swarmd/v1/edge", round).value?.sites ?? NONE;
+  return useOwnAnswer("GET /swarmd/v1/edge", {}, round).value?.sites ?? NONE;
 }

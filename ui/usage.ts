@@ -1,12 +1,7 @@
 import { createContext } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import {
-  type ClusterUsage,
-  UNKNOWN_USAGE,
-  type UsageById,
-  usageById,
-} from "../src/model/node/usage.ts";
-import { call } from "./access.ts";
+import { UNKNOWN_USAGE, type UsageById, usageById } from "../src/model/node/usage.ts";
+import { callOwn } from "./access.ts";
 
 const EVERY_MS = 5_000;
 
@@ -19,7 +14,7 @@ export function useUsage(): UsageById {
   useEffect(() => {
     const read = (): void => {
       if (document.hidden) return;
-      call<ClusterUsage>("GET", "/swarmd/v1/usage").then(
+      callOwn("GET /swarmd/v1/usage").then(
         answer => setUsage(usageById(answer)),
         // Without a leader nobody asks the nodes. The page says elsewhere that there is none.
         () => setUsage(UNKNOWN_USAGE),

@@ -1,4 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import {
+  type OwnInput,
+  type OwnResult,
+  type OwnRouteName,
+  ownRequest,
+} from "../src/api/own-request.ts";
 import { call } from "./access.ts";
 
 /** Pause before a failed request is repeated, for example when the cluster has a leader again. */
@@ -45,4 +51,13 @@ export function useAnswer<T>(path: string, version: unknown = null): Answer<T> {
     return () => clearInterval(timer);
   }, [state.error]);
   return state.path === path ? state : { value: null, error: "" };
+}
+
+/** The same for one of swarmd's own routes. */
+export function useOwnAnswer<N extends OwnRouteName & `GET ${string}`>(
+  name: N,
+  input: OwnInput<N>,
+  version: unknown = null,
+): Answer<OwnResult<N>> {
+  return useAnswer(ownRequest(name, input).path, version);
 }

@@ -1,4 +1,4 @@
-import type { HostRequest, RequestLogPage } from "../../src/model/access/request-log.ts";
+import type { HostRequest } from "../../src/model/access/request-log.ts";
 import type { CliContext } from "../context.ts";
 import { localTime } from "../format/human.ts";
 import { type Column, printList } from "../format/list.ts";
@@ -24,7 +24,7 @@ export async function printAccessLog(context: CliContext, flags: AccessLogFlags)
   const all: HostRequest[] = [];
   for (;;) {
     const query = { since: sinceMs, project, person };
-    const page = await context.client().get<RequestLogPage>("/swarmd/v1/requests", query);
+    const page = await context.client().own("GET /swarmd/v1/requests", { query });
     for (const { host, problem } of page.silent) silent.set(host, problem);
     if (flags.json !== true) all.push(...page.requests);
     else for (const request of page.requests) context.out(`${JSON.stringify(request)}\n`);

@@ -2,7 +2,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { type Command, Option } from "commander";
 import { USE_STEP_MS } from "../../src/model/access/entries.ts";
 import { type Right, ROLES, type Role } from "../../src/model/access/person.ts";
-import type { AccessGrant, AccessView } from "../../src/model/answers/access-view.ts";
+import type { AccessView } from "../../src/model/answers/access-view.ts";
 import { contextFile } from "../access/context-file.ts";
 import { type AccessLogFlags, printAccessLog } from "../access/log.ts";
 import type { CliContext } from "../context.ts";
@@ -11,7 +11,6 @@ import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { eachOf } from "./shared.ts";
 
-const PATH = "/swarmd/v1/access";
 const DAY_MS = 24 * 3_600_000;
 
 interface AddFlags {
@@ -31,9 +30,14 @@ async function add(context: CliContext, name: string, flags: AddFlags): Promise<
     throw new CliError(text, EXIT_USAGE);
   }
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  const grant = await context.client().post<AccessGrant>(PATH, {
-    ...{ Name: name, Role: flags.role, Project: flags.project, Address: flags.address },
-    PublicKey: publicKey.export({ type: "spki", format: "pem" }),
+  const grant = await context.client().own("POST /swarmd/v1/access", {
+    body: {
+      Name: name,
+      Role: flags.role,
+      Project: flags.project,
+      Address: flags.address,
+      PublicKey: publicKey.export({ type: "spki", format: "pem" }).toString(),
+    },
   });
   const keyPem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
   const contextName = flags.project || "cluster";
@@ -74,7 +78,7 @@ const columns = (nowMs: number): readonly Column<AccessView>[] => [
 ];
 
 async function list(context: CliContext, flags: ListFlags): Promise<void> {
-  const keys = await context.client().get<readonly AccessView[]>(PATH);
+  const keys = await context.client().own("GET /swarmd/v1/access");
   printList(context, keys, columns(context.nowMs()), flags, ({ name }) => name);
 }
 
@@ -110,7 +114,7 @@ export function addAccessCommands(program: Command, context: CliContext): void {
     .argument("<person...>")
     .action((names: string[]) =>
       eachOf(context, names, async name => {
-        await context.client().call("DELETE", `${PATH}/${encodeURIComponent(name)}`);
+        await context.client().own("DELETE /swarmd/v1/access/{name}", { params: { name } });
         context.out(`${name}\n`);
       }),
     );

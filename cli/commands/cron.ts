@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { CronJob } from "../../src/model/answers/cron-job.ts";
 import type { CliContext } from "../context.ts";
-import { CRON_PATH, lastText, nextText, resultText } from "../cron-jobs.ts";
+import { lastText, nextText, resultText } from "../cron-jobs.ts";
 import { capitalize } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { eachOf } from "./shared.ts";
@@ -18,7 +18,7 @@ function columns(nowMs: number): readonly Column<CronJob>[] {
 }
 
 async function list(context: CliContext, flags: ListFlags): Promise<void> {
-  const jobs = await context.client().get<readonly CronJob[]>(CRON_PATH);
+  const jobs = await context.client().own("GET /swarmd/v1/cron");
   const byName = [...jobs].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   printList(context, byName, columns(context.nowMs()), flags, job => job.id);
 }
@@ -34,19 +34,19 @@ export function addCronCommands(program: Command, context: CliContext): void {
     .option("--json", "one JSON object a line")
     .option("-q, --quiet", "only display IDs")
     .action((flags: ListFlags) => list(context, flags));
-  const actions = {
-    run: "Start a run now",
-    suspend: "Start no more runs; one that is under way goes on",
-    resume: "Start runs again, from the next due time on",
-  };
-  for (const [action, description] of Object.entries(actions)) {
+  const actions = [
+    ["run", "Start a run now"],
+    ["suspend", "Start no more runs; one that is under way goes on"],
+    ["resume", "Start runs again, from the next due time on"],
+  ] as const;
+  for (const [action, description] of actions) {
     cron
       .command(action)
       .description(description)
       .argument("<job...>")
       .action((refs: string[]) =>
         eachOf(context, refs, async ref => {
-          await context.client().post(`${CRON_PATH}/${encodeURIComponent(ref)}/${action}`, {});
+          await context.client().own(`POST /swarmd/v1/cron/{ref}/${action}`, { params: { ref } });
           context.out(`${ref}\n`);
         }),
       );

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
-import type { EdgeView, SiteView, StartedEdge } from "../../src/model/answers/edge-view.ts";
+import type { EdgeView, SiteView } from "../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -9,8 +9,6 @@ import { type Column, printList } from "../format/list.ts";
 import { visibleCell } from "../format/visible.ts";
 import { parseCount } from "../service/parse.ts";
 import { addListFlags, collect, type FilterFlags, selectRows } from "./shared.ts";
-
-const PATH = "/swarmd/v1/edge";
 
 function certificateText(nowMs: number, { expiresAtMs, nextTryMs }: SiteView): string {
   if (expiresAtMs > 0) {
@@ -30,7 +28,7 @@ function columns(nowMs: number): readonly Column<SiteView>[] {
 }
 
 async function list(context: CliContext, flags: FilterFlags): Promise<void> {
-  const view = await context.client().get<EdgeView>(PATH);
+  const view = await context.client().own("GET /swarmd/v1/edge");
   const shown = selectRows(view.sites, flags.filter, {
     host: site => site.host,
     service: site => site.service,
@@ -60,13 +58,14 @@ interface StartFlags {
 async function start(context: CliContext, flags: StartFlags): Promise<void> {
   const { ca, caRoot, email, nodes } = flags;
   const binding = await readBinding(context, flags);
-  const view = await context.client().post<StartedEdge>(`${PATH}/on`, {
+  const body = {
     ...binding,
     ...(ca !== undefined && { Authority: ca, AuthorityRoot: "" }),
     ...(caRoot !== undefined && { AuthorityRoot: readText(caRoot) }),
     ...(email !== undefined && { Email: email }),
     ...(nodes.length > 0 && { Constraints: nodes.filter(constraint => constraint !== "") }),
-  });
+  };
+  const view = await context.client().own("POST /swarmd/v1/edge/on", { body });
   // COMPAT(0.2): managers of release 0.2 ignore the binding.
   if (binding !== null && view.warning === undefined) {
     throw new CliError(
@@ -84,7 +83,7 @@ async function start(context: CliContext, flags: StartFlags): Promise<void> {
 async function readBinding(
   context: CliContext,
   { eabKid, eabKeyFile }: StartFlags,
-): Promise<object | null> {
+): Promise<Record<"EabKeyID" | "EabKey", string> | null> {
   if (eabKid === undefined && eabKeyFile === undefined) return null;
   if (eabKid === undefined || eabKeyFile === undefined) {
     throw new CliError("--eab-kid and --eab-key-file must be used together");
@@ -98,10 +97,13 @@ async function importCertificate(
   name: string,
   flags: { readonly cert: string; readonly key: string },
 ): Promise<void> {
-  await context.client().post(`${PATH}/certificates/${encodeURIComponent(name)}`, {
+  const body = {
     Certificate: readText(flags.cert),
     Key: readText(flags.key),
-  });
+  };
+  await context
+    .client()
+    .own("POST /swarmd/v1/edge/certificates/{name}", { params: { name }, body });
   context.out(`${name}\n`);
 }
 
@@ -127,9 +129,10 @@ interface LogFlags {
  * the hosts differ, and one may not answer at once, so each question overlaps the last one.
  */
 async function printRequests(context: CliContext, name: string, flags: LogFlags): Promise<void> {
-  const path = `${PATH}/requests/${encodeURIComponent(name)}`;
   const ask = (after: number, count: number): Promise<readonly SeenRequest[]> =>
-    context.client().get<readonly SeenRequest[]>(path, { after, count });
+    context
+      .client()
+      .own("GET /swarmd/v1/edge/requests/{name}", { params: { name }, query: { after, count } });
   const tail = flags.tail === "all" ? OLDEST_TAIL : parseCount("tail", flags.tail);
   // Without any, the newest one says where the following begins.
   const first = await ask(0, Math.max(1, tail));
@@ -207,7 +210,7 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
     .command("off")
     .description("Serve host names no longer. Certificates are kept")
     .action(async () => {
-      await context.client().post(`${PATH}/off`, {});
+      await context.client().own("POST /swarmd/v1/edge/off");
       context.out("The edge is off\n");
     });
   edge
@@ -222,7 +225,9 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
     .description("Order the certificate of a name now")
     .argument("<name>")
     .action(async (name: string) => {
-      await context.client().post(`${PATH}/certificates/${encodeURIComponent(name)}/retry`, {});
+      await context
+        .client()
+        .own("POST /swarmd/v1/edge/certificates/{name}/retry", { params: { name } });
       context.out(`${name}\n`);
     });
   edge

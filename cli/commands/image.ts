@@ -4,8 +4,6 @@ import type { CliContext } from "../context.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { pushImage } from "../image-push.ts";
 
-const IMAGES_PATH = "/swarmd/v1/images";
-
 const COLUMNS: readonly Column<ClusterImageView>[] = [
   { name: "Name", title: "IMAGE", of: image => image.name },
   { name: "Services", title: "SERVICES", of: image => image.services.join(", ") },
@@ -13,13 +11,12 @@ const COLUMNS: readonly Column<ClusterImageView>[] = [
 ];
 
 async function list(context: CliContext, flags: ListFlags): Promise<void> {
-  const images = await context.client().get<readonly ClusterImageView[]>(IMAGES_PATH);
+  const images = await context.client().own("GET /swarmd/v1/images");
   printList(context, images, COLUMNS, flags, ({ name }) => name);
 }
 
 async function prune(context: CliContext): Promise<void> {
-  const path = `${IMAGES_PATH}/prune`;
-  const removed = await context.client().post<readonly ClusterImageView[]>(path);
+  const removed = await context.client().own("POST /swarmd/v1/images/prune");
   for (const { name, nodes } of removed) context.out(`${name}: ${nodes.join(", ")}\n`);
 }
 

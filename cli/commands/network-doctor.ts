@@ -17,7 +17,7 @@ export async function networkDoctor(
 ): Promise<void> {
   const report = await context
     .client()
-    .call<DoctorReport>("POST", "/swarmd/v1/network-doctor", { signal: context.signal });
+    .own("POST /swarmd/v1/network-doctor", { signal: context.signal });
   const failed = report.findings.length + report.moreFindings;
   if (flags.json === true) context.out(`${JSON.stringify(report)}\n`);
   else context.out(doctorText(report));

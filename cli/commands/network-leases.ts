@@ -5,8 +5,6 @@ import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { eachOf } from "./shared.ts";
 
-const LEASES_PATH = "/swarmd/v1/leases";
-
 const columns = (nowMs: number): readonly Column<LeaseView>[] => [
   { name: "ID", title: "LEASE", of: lease => lease.id },
   { name: "Network", title: "NETWORK", of: lease => lease.network },
@@ -20,7 +18,7 @@ const columns = (nowMs: number): readonly Column<LeaseView>[] => [
 ];
 
 async function list(context: CliContext, flags: ListFlags): Promise<void> {
-  const leases = await context.client().get<readonly LeaseView[]>(LEASES_PATH);
+  const leases = await context.client().own("GET /swarmd/v1/leases");
   const keyOf = ({ network, hostname, address }: LeaseView): string =>
     `${network} ${hostname} ${address}`;
   const inOrder = [...leases].sort((a, b) =>
@@ -44,7 +42,7 @@ export function addLeaseCommands(group: Command, context: CliContext): void {
     .argument("<lease...>")
     .action((refs: string[]) =>
       eachOf(context, refs, async ref => {
-        await context.client().call("DELETE", `${LEASES_PATH}/${encodeURIComponent(ref)}`);
+        await context.client().own("DELETE /swarmd/v1/leases/{ref}", { params: { ref } });
         context.out(`${ref}\n`);
       }),
     );

@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import type { NetworkStatus } from "../../src/model/answers/data-path-status.ts";
 import { offSwitch } from "../argv.ts";
 import { filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -100,8 +99,8 @@ async function inspected(
   const client = context.client();
   const network = await client.get<ApiNetwork>(`/networks/${encodeURIComponent(ref)}`, { verbose });
   if (network.Scope !== "swarm" || network.Driver !== "overlay") return network;
-  const path = `/swarmd/v1/networks/${encodeURIComponent(network.Id)}`;
-  return { ...network, DataPath: await client.get<NetworkStatus>(path) };
+  const params = { ref: network.Id };
+  return { ...network, DataPath: await client.own("GET /swarmd/v1/networks/{ref}", { params }) };
 }
 
 function addCreateCommand(group: Command, context: CliContext): void {

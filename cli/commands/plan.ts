@@ -34,8 +34,8 @@ async function planUpdate(context: CliContext, ref: string, flags: Flags): Promi
 type AnyPlan = TasksPlan & Pick<ServicePlan, "nextRunMs" | "waits">;
 
 async function planDrain(context: CliContext, ref: string, flags: Flags): Promise<void> {
-  const path = `/swarmd/v1/nodes/${encodeURIComponent(ref)}/plan`;
-  tellPlan(context, await context.client().post<TasksPlan>(path), flags);
+  const plan = await context.client().own("POST /swarmd/v1/nodes/{ref}/plan", { params: { ref } });
+  tellPlan(context, plan, flags);
 }
 
 /** Prints the plan. The exit code is 1 if a task would find no node. */
@@ -45,7 +45,7 @@ async function tell(
   query: { readonly service?: string },
   flags: Flags,
 ): Promise<void> {
-  const plan = await context.client().post<ServicePlan>("/swarmd/v1/plan", draft, query);
+  const plan = await context.client().own("POST /swarmd/v1/plan", { body: draft, query });
   if (!isSet(flags, "json")) tellContainerOptions(context, draft);
   tellPlan(context, plan, flags);
 }

@@ -1,4 +1,3 @@
-import type { MeshStatus } from "../../src/model/answers/data-path-status.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 
@@ -12,14 +11,14 @@ export async function rotateKeys(
   flags: { readonly detach?: boolean },
 ): Promise<void> {
   const client = context.client();
-  const { generation } = await client.post<MeshStatus>("/swarmd/v1/mesh/rotate");
+  const { generation } = await client.own("POST /swarmd/v1/mesh/rotate");
   if (flags.detach === true) {
     context.out(`generation ${generation} of the keys is on its way\n`);
     return;
   }
   const untilMs = context.nowMs() + TIMEOUT_MS;
   for (;;) {
-    const status = await client.get<MeshStatus>("/swarmd/v1/mesh");
+    const status = await client.own("GET /swarmd/v1/mesh");
     if (status.generation > generation || status.settled) break;
     if (context.nowMs() >= untilMs || context.signal.aborted) {
       const waits = status.waitingFor.join(", ") || "the leader";

@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import type { SpecAuthor } from "../../src/model/state/rows.ts";
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { type ApiClient, filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -93,7 +92,9 @@ async function fetchService(client: ApiClient, ref: string, pretty: boolean): Pr
   if (!pretty) return service;
   const cronJob = await cronJobOf(client, service);
   // COMPAT(0.1): a daemon of release 0.1 does not know the author.
-  const author = await orNull(client.get<SpecAuthor | null>(`/swarmd/v1${path}/author`));
+  const author = await orNull(
+    client.own("GET /swarmd/v1/services/{ref}/author", { params: { ref } }),
+  );
   return { ...service, ...(cronJob && { cronJob }), ...(author && { author }) };
 }
 

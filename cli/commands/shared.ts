@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { keyValue } from "../../src/base/text.ts";
-import { ApiError } from "../client.ts";
+import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { ListFlags } from "../format/list.ts";
@@ -93,7 +93,7 @@ export async function againIfOutdated<T>(change: () => Promise<T>): Promise<T> {
     return await change();
   } catch (error) {
     // Docker's API has no status of its own for this refusal, so only the text tells it.
-    const outdated = error instanceof ApiError && error.message.includes("update out of sequence");
+    const outdated = isRefusal(error, "outdated");
     if (!outdated) throw error;
     return change();
   }

@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import type { PrivilegedSetting } from "../../src/model/service/privileged.ts";
 import { offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -147,16 +146,14 @@ async function update(context: CliContext, flags: UpdateFlags): Promise<void> {
 
 async function understandLabels(context: CliContext, names: string): Promise<void> {
   const Foreign = names === "none" ? [] : names.split(",");
-  const { note } = await context
-    .client()
-    .post<{ readonly note: string }>("/swarmd/v1/labels", { Foreign });
+  const { note } = await context.client().own("POST /swarmd/v1/labels", { body: { Foreign } });
   if (note !== "") context.warn(note);
 }
 
 async function setPrivileged(context: CliContext, Allowed: boolean): Promise<void> {
   const { services } = await context
     .client()
-    .post<PrivilegedSetting>("/swarmd/v1/privileged", { Allowed });
+    .own("POST /swarmd/v1/privileged", { body: { Allowed } });
   if (Allowed || services.length === 0) return;
   const list = services.map(({ name, options }) => `${name} (${options.join(", ")})`).join(", ");
   context.warn(`services that keep their power over hosts until you change them: ${list}`);

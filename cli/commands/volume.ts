@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import type { SlotTie, VolumeView } from "../../src/model/answers/slot-views.ts";
+import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { capitalize } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { replicaOf, VOLUMES_PATH } from "../volumes.ts";
+import { replicaOf } from "../volumes.ts";
 import { eachOf } from "./shared.ts";
 
 const COLUMNS: readonly Column<VolumeView>[] = [
@@ -19,7 +19,7 @@ const COLUMNS: readonly Column<VolumeView>[] = [
 const refOf = ({ hostname, name }: VolumeView): string => `${hostname}/${name}`;
 
 async function list(context: CliContext, flags: ListFlags): Promise<void> {
-  const volumes = await context.client().get<readonly VolumeView[]>(VOLUMES_PATH);
+  const volumes = await context.client().own("GET /swarmd/v1/volumes");
   const inOrder = [...volumes].sort((a, b) => {
     const [left, right] = [a, b].map(one => `${replicaOf(one)} ${refOf(one)}`);
     return (left ?? "").localeCompare(right ?? "", "en", { numeric: true });
@@ -29,7 +29,7 @@ async function list(context: CliContext, flags: ListFlags): Promise<void> {
 
 /** Finds a volume by its name, or as `NODE/NAME` if several nodes have one of that name. */
 async function findVolume(client: ApiClient, ref: string): Promise<VolumeView> {
-  const volumes = await client.get<readonly VolumeView[]>(VOLUMES_PATH);
+  const volumes = await client.own("GET /swarmd/v1/volumes");
   const found = volumes.filter(one => {
     return [one.name, refOf(one), `${one.nodeId}/${one.name}`].includes(ref);
   });
@@ -43,8 +43,7 @@ async function remove(context: CliContext, refs: readonly string[]): Promise<voi
   const client = context.client();
   await eachOf(context, refs, async ref => {
     const { nodeId, name } = await findVolume(client, ref);
-    const path = [nodeId, name].map(encodeURIComponent).join("/");
-    await client.call("DELETE", `${VOLUMES_PATH}/${path}`);
+    await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node: nodeId, name } });
     context.out(`${ref}\n`);
   });
 }
@@ -56,14 +55,17 @@ async function release(
 ): Promise<void> {
   const client = context.client();
   await eachOf(context, refs, async ref => {
-    const path = `/swarmd/v1/replicas/${encodeURIComponent(ref)}`;
-    const { volumes, hostname } = await client.get<SlotTie>(`${path}/tie`);
+    const params = { ref };
+    const { volumes, hostname } = await client.own("GET /swarmd/v1/replicas/{ref}/tie", { params });
     for (const name of volumes) {
       context.warn(
         `volume ${name} of ${ref} stays on node ${hostname}, and ${ref} starts without it`,
       );
     }
-    await client.post(`${path}/release`, {}, { force: flags.force === true });
+    await client.own("POST /swarmd/v1/replicas/{ref}/release", {
+      params,
+      query: { force: flags.force === true },
+    });
     context.out(`${ref}\n`);
   });
 }

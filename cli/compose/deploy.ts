@@ -1,4 +1,5 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
+import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
 import { addressesAt, portsByReach } from "../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../src/model/service/options/schedule.ts";
@@ -57,16 +58,6 @@ interface StoredObject {
 }
 
 type ObjectKind = "secret" | "config";
-
-/** The daemon's text if the content of a secret or config has changed. */
-const ONLY_LABELS = "only updates to Labels are allowed";
-/** The daemon's text if a service should get another mode. */
-const KEEPS_MODE = "service mode change is not allowed";
-
-/** Docker's API has no status of its own for this refusal, so only the text tells it. */
-function isOutdated(error: unknown): boolean {
-  return error instanceof Error && error.message.includes("update out of sequence");
-}
 
 interface ReadObject extends PlannedObject {
   readonly data: string;
@@ -234,19 +225,19 @@ class Deployment {
     const advice =
       `The content of ${kind} ${name} has changed, and a ${kind} keeps its content. Give it ` +
       `a new name in the file (name: ${name}-2), and deploy again`;
-    await this.#advising(ONLY_LABELS, advice, () =>
+    await this.#advising("only-labels", advice, () =>
       saying(`failed to update ${kind} ${name}`, () =>
         api.post(`/${kind}s/${ID}/update`, spec, { version: Version.Index }),
       ),
     );
   }
 
-  /** Says what to do if the daemon refuses a request with this text. */
-  async #advising<T>(refusal: string, advice: string, work: () => Promise<T>): Promise<T> {
+  /** Says what to do if the daemon refuses a request in this way. */
+  async #advising<T>(refusal: Refusal, advice: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
-      if (error instanceof Error && error.message.includes(refusal)) this.#deps.warn(advice);
+      if (isRefusal(error, refusal)) this.#deps.warn(advice);
       throw error;
     }
   }
@@ -343,7 +334,7 @@ class Deployment {
         this.#deps.api.post("/swarmd/v1/services/ports", { Services, HostNames: true }),
       );
     } catch (error) {
-      if (isOutdated(error)) return false;
+      if (isRefusal(error, "outdated")) return false;
       throw error;
     }
     this.#deps.out(`Exchanged ${what} of services ${names}\n`);
@@ -366,7 +357,7 @@ class Deployment {
       try {
         return await this.#deps.api.post(`${path}/update`, spec, { version }, headers);
       } catch (error) {
-        const present = isOutdated(error) ? await this.#deps.api.get(path) : null;
+        const present = isRefusal(error, "outdated") ? await this.#deps.api.get(path) : null;
         const { Version, Spec } = (present ?? known) as ServiceObject;
         if (Version.Index === version || !deepEqual(Spec, known.Spec)) throw error;
         version = Version.Index;
@@ -421,7 +412,7 @@ class Deployment {
       ? `Label ${CRON_LABEL} makes a job of service ${name}, but it was none. To change that, ${remove}`
       : `Service ${name} keeps its mode. Say so in the file (deploy: {mode: ${mode}}), or ${remove}`;
     const answer = dictOf(
-      await this.#advising(KEEPS_MODE, advice, () =>
+      await this.#advising("keeps-mode", advice, () =>
         saying(`failed to update service ${name}`, () =>
           this.#sendUpdate(known, ready, authHeader(auth)),
         ),
@@ -438,7 +429,7 @@ async function saying<T>(what: string, work: () => Promise<T>): Promise<T> {
     return await work();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    throw composeError(`${what}: ${error.message}`);
+    throw composeError(`${what}: ${error.message}`, error);
   }
 }
 

@@ -86,7 +86,7 @@ function namesOf(nodes: readonly ApiNode[]): string {
 /** Tests the network between all hosts. Prints what is blocked, and returns whether anything is. */
 export async function checkNetwork(context: CliContext, manager: ApiClient): Promise<boolean> {
   const test = (): Promise<DoctorReport> =>
-    manager.call("POST", "/swarmd/v1/network-doctor", { signal: context.interrupt });
+    manager.own("POST /swarmd/v1/network-doctor", { signal: context.interrupt });
   const untilMs = context.nowMs() + RECONNECT_MS;
   let report = await test();
   while (report.findings.some(({ what }) => what === "node") && context.nowMs() < untilMs) {

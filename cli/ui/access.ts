@@ -1,42 +1,24 @@
 import { createHash, timingSafeEqual } from "node:crypto";
+import type { RouteTraits } from "../../src/api/route.ts";
+import { API_ROUTES } from "../../src/api/routes/table.ts";
 
 /** The requests that the page's server passes to the daemon. All others are refused. */
 
 const REF = "[A-Za-z0-9][A-Za-z0-9_.-]{0,254}";
 
-/** The doctor counts as a read, because it sends test packets and stores nothing. */
-const READS = [
-  "GET /swarmd/v1/watch",
-  "GET /swarmd/v1/status",
-  "GET /swarmd/v1/managers",
-  "GET /swarmd/v1/cron",
-  "GET /swarmd/v1/edge",
-  "GET /swarmd/v1/usage",
-  "GET /swarmd/v1/volumes",
-  "GET /events",
-  `GET /swarmd/v1/networks/${REF}`,
-  "POST /swarmd/v1/network-doctor",
-  `GET /services/${REF}`,
-  `GET /services/${REF}/logs`,
-  `GET /tasks/${REF}`,
-  `GET /tasks/${REF}/logs`,
-  `GET /nodes/${REF}`,
-];
-/** The page's server implements terminals with several requests to the daemon. */
+/** The page's server implements terminals and stacks with several requests to the daemon. */
 const TERMINAL = new RegExp(`^/terminal/(${REF})$`);
-const WRITES = [
-  `GET /terminal/${REF}`,
-  "POST /swarmd/v1/plan",
-  `POST /stacks/${REF}/(?:plan|deploy|remove)`,
-  `POST /swarmd/v1/nodes/${REF}/plan`,
-  `POST /services/${REF}/update`,
-  `POST /nodes/${REF}/update`,
-  `POST /swarmd/v1/cron/${REF}/(?:run|suspend|resume)`,
-];
+const OWN_WRITES = [`GET /terminal/${REF}`, `POST /stacks/${REF}/(?:plan|deploy|remove)`];
+
+function openTo(mode: RouteTraits["page"]): readonly string[] {
+  return API_ROUTES.filter(({ page }: RouteTraits) => page === mode).map(
+    ({ method, pattern }) => `${method} ${pattern.replaceAll("{ref}", REF)}`,
+  );
+}
 
 const oneOf = (requests: readonly string[]): RegExp => new RegExp(`^(?:${requests.join("|")})$`);
-const READ = oneOf(READS);
-const WRITE = oneOf(WRITES);
+const READ = oneOf(openTo("read"));
+const WRITE = oneOf([...openTo("write"), ...OWN_WRITES]);
 
 export function isAllowed(method: string, path: string, mayWrite: boolean): boolean {
   const request = `${method} ${path}`;

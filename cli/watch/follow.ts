@@ -55,12 +55,8 @@ const UNAVAILABLE = 503;
 /** A manager that has restarted reads its state before it answers for the cluster. */
 async function isStarting(context: CliContext, { status }: ApiError): Promise<boolean> {
   if (status !== UNAVAILABLE) return false;
-  const { node } = await context.client().get<DaemonStatus>("/swarmd/v1/status");
+  const { node } = await context.client().own("GET /swarmd/v1/status");
   return node.localNodeState === "active" && node.isManager;
-}
-
-interface DaemonStatus {
-  readonly node: { readonly localNodeState: string; readonly isManager: boolean };
 }
 
 async function* linesOf(source: Readable): AsyncGenerator<string, void> {

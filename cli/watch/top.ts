@@ -2,12 +2,7 @@ import { once } from "node:events";
 import { emitKeypressEvents } from "node:readline";
 import { aborted } from "../../src/base/async.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import {
-  type ClusterUsage,
-  UNKNOWN_USAGE,
-  type UsageById,
-  usageById,
-} from "../../src/model/node/usage.ts";
+import { UNKNOWN_USAGE, type UsageById, usageById } from "../../src/model/node/usage.ts";
 import { rollback, scale, update } from "../commands/service-write.ts";
 import { execInTask } from "../container/exec.ts";
 import type { CliContext } from "../context.ts";
@@ -72,7 +67,7 @@ export async function runTop(context: CliContext, flags: TopFlags): Promise<void
 /** Returns the load of hosts and tasks. Those that do not answer are missing. */
 async function readUsage(context: CliContext): Promise<UsageById> {
   try {
-    return usageById(await context.client().get<ClusterUsage>("/swarmd/v1/usage"));
+    return usageById(await context.client().own("GET /swarmd/v1/usage", { isQuiet: true }));
   } catch {
     // The load is unknown while there is no leader, while the daemon restarts, or if the leader is of
     // an older version. The tables stay useful without it.

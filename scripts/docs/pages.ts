@@ -2,8 +2,7 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { exampleOf } from "../../cli/help/help.ts";
 import { addCommands, newContext, newProgram } from "../../cli/program.ts";
-import type { ApiRoute } from "../../src/api/exchange.ts";
-import { API_ROUTES } from "../../src/api/routes/table.ts";
+import { KNOWN_ROUTES } from "../../src/api/access/known-requests.ts";
 import { SETTINGS, variableOf } from "../../src/daemon/config.ts";
 import type { Family } from "../../src/metrics/core/exposition.ts";
 import { LABEL_ROWS } from "../../src/model/service/labels.ts";
@@ -96,21 +95,13 @@ function metrics(families: readonly Family[]): string {
   return intro + table(["metric", "type", "labels", "meaning"], rows);
 }
 
-/** This is a plain connection, which the table of routes cannot describe. */
-const PORT_ROUTE = {
-  method: "POST",
-  pattern: "/swarmd/v1/tasks/{ref}/ports/{port}",
-  help: "Becomes a connection to that port in the task's container (`Upgrade: tcp`).",
-};
-
 function api(): string {
-  const all: readonly Pick<ApiRoute, "method" | "pattern" | "help">[] = [...API_ROUTES, PORT_ROUTE];
-  const rows = all
-    .filter(({ pattern }) => pattern.startsWith("/swarmd/"))
-    .map(({ method, pattern, help = "" }) => {
+  const rows = KNOWN_ROUTES.filter(({ pattern }) => pattern.startsWith("/swarmd/")).map(
+    ({ method, pattern, help = "" }) => {
       if (help === "") throw new Error(`${method} ${pattern} has no help`);
       return [code(`${method} ${pattern}`), text(help)];
-    });
+    },
+  );
   const intro =
     "The daemon's socket answers these requests beside Docker's API. Errors are as in [errors.md](../errors.md).\n\n";
   return intro + table(["request", "what it does"], rows);

@@ -5,6 +5,8 @@ import { withoutPins } from "../model/service/options/cluster-image.ts";
 export interface HttpError {
   readonly status: number;
   readonly message: string;
+  /** As in `answer-notes.ts`. */
+  readonly refusal?: string;
 }
 
 /**
@@ -50,12 +52,17 @@ const RPC_STATUS: Readonly<Record<string, number>> = {
  */
 export function toHttpError(thrown: unknown): HttpError {
   const error = toSwarmError(thrown);
-  const { rpc, http } = error.details;
+  const { rpc, http, refusal } = error.details;
+  const named = typeof refusal === "string" && { refusal };
   const text = withoutPins(error.message);
   if (typeof rpc === "string") {
     const message = `rpc error: code = ${rpc} desc = ${text}`;
-    return { status: typeof http === "number" ? http : (RPC_STATUS[rpc] ?? 500), message };
+    return {
+      status: typeof http === "number" ? http : (RPC_STATUS[rpc] ?? 500),
+      message,
+      ...named,
+    };
   }
   const status = typeof http === "number" ? http : HTTP_STATUS[error.code];
-  return { status, message: text };
+  return { status, message: text, ...named };
 }

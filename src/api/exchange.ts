@@ -3,19 +3,29 @@ import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
-import type { ControlClient } from "../control/operations.ts";
+import { shortened } from "../base/text.ts";
+import type {
+  ControlClient,
+  OperationArgs,
+  OperationName,
+  OperationResult,
+} from "../control/operations.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
 import type { Person } from "../model/access/person.ts";
 import { isLimited } from "../model/access/projects.ts";
+import { WARNING_HEADER } from "../model/api/answer-notes.ts";
 import type { ApiVersion } from "../model/api/version.ts";
 import type { Caller } from "./access/caller.ts";
 import { onlyAdmins } from "./access/refusals.ts";
 import type { EngineProxy } from "./engine/proxy.ts";
 import type { SharedNetworks } from "./engine/shared-networks.ts";
 import { jsonKind, parseJson, readBody } from "./http/json-body.ts";
-import type { Params, Route } from "./http/router.ts";
+import type { Params } from "./http/router.ts";
 import { noManager } from "./node-state.ts";
 import type { NodeLifecycle, RequestStore } from "./ports.ts";
+
+/** Clients accept 16 KB of headers. */
+const WARNING_CHARS_MAX = 150;
 
 /** What every route can use. */
 export interface ApiDeps {
@@ -48,6 +58,8 @@ export class Exchange {
   readonly params: Params;
   readonly query: URLSearchParams;
   readonly version: ApiVersion;
+  /** The newest version of the API that this daemon offers. */
+  readonly newestVersion: ApiVersion;
   readonly caller: Caller;
   /** Null if the request gets no line in the log. */
   readonly note: BodyReader | null;
@@ -61,6 +73,7 @@ export class Exchange {
       readonly params: Params;
       readonly query: URLSearchParams;
       readonly version: ApiVersion;
+      readonly newestVersion: ApiVersion;
       readonly caller: Caller;
       readonly note: BodyReader | null;
       readonly signal: AbortSignal;
@@ -73,6 +86,7 @@ export class Exchange {
     this.params = parts.params;
     this.query = parts.query;
     this.version = parts.version;
+    this.newestVersion = parts.newestVersion;
     this.caller = parts.caller;
     this.note = parts.note;
     this.signal = parts.signal;
@@ -93,6 +107,16 @@ export class Exchange {
     const control = this.controlOrNull();
     if (control === null) throw noManager(this.deps.lifecycle.state());
     return control;
+  }
+
+  /** Runs an operation for the caller. Its warnings become headers of the answer. */
+  run<K extends OperationName>(op: K, args: OperationArgs<K>): Promise<OperationResult<K>> {
+    return this.control().call(op, args, this.signal, text => {
+      // A text of a node may have a lone surrogate, which cannot be encoded.
+      const whole = Buffer.from(shortened(text, WARNING_CHARS_MAX)).toString();
+      if (!this.response.headersSent)
+        this.response.appendHeader(WARNING_HEADER, encodeURIComponent(whole));
+    });
   }
 
   controlOrNull(): ControlClient | null {
@@ -147,11 +171,3 @@ export class Exchange {
 }
 
 export type Handler = (exchange: Exchange) => Promise<void>;
-
-export interface ApiRoute extends Route<Handler> {
-  /**
-   * Describes the route in the reference (`npm run docs`). Every route that Docker does not have
-   * needs it.
-   */
-  readonly help?: string;
-}

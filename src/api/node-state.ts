@@ -32,7 +32,8 @@ export function noManager(state: LocalNodeInfo): SwarmError {
   if (state.localNodeState === "error" && !state.isManager) {
     return unavailable(NODE_STATE_TEXT.inactive);
   }
-  return unavailable(state.isManager ? NODE_STATE_TEXT.preparing : NODE_STATE_TEXT.worker);
+  if (state.isManager) return unavailable(NODE_STATE_TEXT.preparing);
+  return new SwarmError("unavailable", NODE_STATE_TEXT.worker, { refusal: "worker" });
 }
 
 /** The value of the `Swarm` header of `/_ping`. */

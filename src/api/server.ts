@@ -10,6 +10,7 @@ import type { Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
 import type { Rng } from "../base/rng.ts";
 import { EngineClient } from "../engine/engine-client.ts";
+import { REFUSAL_HEADER } from "../model/api/answer-notes.ts";
 import {
   atLeast,
   checkVersion,
@@ -240,12 +241,22 @@ export class ApiServer {
     response.setHeader("Ostype", identity.osType);
     response.setHeader("Server", `swarmd/${this.#options.productVersion} (linux)`);
     checkVersion(version, { min: identity.minApiVersion, max: identity.apiVersion });
-    const parts = { request, response, params: match.params, query, version, caller, note, signal };
+    const parts = {
+      request,
+      response,
+      params: match.params,
+      query,
+      version,
+      newestVersion: identity.apiVersion,
+      caller,
+      note,
+      signal,
+    };
     await match.handler(new Exchange(parts, this.#deps));
   }
 
   #fail(request: http.IncomingMessage, response: http.ServerResponse, error: unknown): void {
-    const { status, message } = toHttpError(error);
+    const { status, message, refusal } = toHttpError(error);
     const fields = { method: request.method, path: request.url, status, error: message };
     if (status === 500 && !(error instanceof SwarmError)) {
       this.#deps.logger.error("request failed", { ...fields, stack: stackOf(error) });
@@ -261,6 +272,7 @@ export class ApiServer {
     response.writeHead(status, {
       "Content-Type": isText ? "text/plain; charset=utf-8" : "application/json",
       "Content-Length": body.length,
+      ...(refusal && { [REFUSAL_HEADER]: refusal }),
     });
     response.end(request.method === "HEAD" ? undefined : body);
   }

@@ -80,7 +80,7 @@ export class ControlService {
     try {
       return showResult(ctx, access, await run(ctx, allowed));
     } catch (error) {
-      throw showError(ctx, error);
+      throw showError(ctx, error, args);
     }
   }
 

@@ -1,9 +1,8 @@
 import { useState } from "preact/hooks";
 import type { ApiNode } from "../../cli/types.ts";
 import type { FeedNode } from "../../src/feed/core/objects.ts";
-import type { TasksPlan } from "../../src/model/answers/service-plan.ts";
 import type { Availability, NodeRole } from "../../src/model/state/rows.ts";
-import { call } from "../access.ts";
+import { call, callOwn } from "../access.ts";
 import { quorumText } from "../core/quorum.ts";
 import { type Change, ChangePane, Plan } from "./change-pane.tsx";
 
@@ -23,8 +22,8 @@ export function HostActions({ node, managers }: Props) {
     setChange({
       title: next === "drain" ? `Drain ${node.name}` : `Let ${node.name} take tasks`,
       plan: async () => {
-        const path = `/swarmd/v1/nodes/${node.id}/plan?availability=${next}`;
-        return <Plan plan={await call<TasksPlan>("POST", path)} />;
+        const input = { params: { ref: node.id }, query: { availability: next } };
+        return <Plan plan={await callOwn("POST /swarmd/v1/nodes/{ref}/plan", input)} />;
       },
       make: () => update(node.id, { Availability: next }),
     });

@@ -1,6 +1,6 @@
 import type { ClusterView } from "../core/cluster.ts";
 import { mayFail } from "../core/quorum.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useOwnAnswer } from "../use-answer.ts";
 import { Commands, Fact, HostLink } from "./parts.tsx";
 
 const ASK_EVERY_MS = 2_000;
@@ -16,16 +16,6 @@ interface ManagerInfo {
   readonly lagEntries?: number;
 }
 
-interface DaemonStatus {
-  readonly version: string;
-  readonly raft: {
-    readonly nodeId: string;
-    readonly term: number;
-    readonly commit: number;
-    readonly applied: number;
-  } | null;
-}
-
 interface Props {
   readonly view: ClusterView;
   readonly nowMs: number;
@@ -33,8 +23,8 @@ interface Props {
 
 export function ManagersPage({ view, nowMs }: Props) {
   const turn = Math.floor(nowMs / ASK_EVERY_MS);
-  const { value: managers, error } = useAnswer<readonly ManagerInfo[]>("/swarmd/v1/managers", turn);
-  const { value: status } = useAnswer<DaemonStatus>("/swarmd/v1/status", turn);
+  const { value: managers, error } = useOwnAnswer("GET /swarmd/v1/managers", {}, turn);
+  const { value: status } = useOwnAnswer("GET /swarmd/v1/status", {}, turn);
   const voters = (managers ?? []).filter(({ voter }) => voter);
   const reachable = voters.filter(manager => manager.reachable).length;
   const left = mayFail(voters.length) - (voters.length - reachable);

@@ -5,10 +5,10 @@ import type {
   NetworkStatus,
   NodeOnNetwork,
 } from "../../src/model/answers/data-path-status.ts";
-import { call } from "../access.ts";
+import { callOwn } from "../access.ts";
 import { doctorMatrix, PROBED } from "../core/doctor.ts";
 import { duration, plural } from "../core/text.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useOwnAnswer } from "../use-answer.ts";
 import { Commands, Fact } from "./parts.tsx";
 
 /** The leader asks every node of the network. */
@@ -59,7 +59,7 @@ function Doctor() {
   const [state, setState] = useState("");
   const probe = (): void => {
     setState("The hosts probe each other. This takes up to 20 s.");
-    call<DoctorReport>("POST", "/swarmd/v1/network-doctor").then(
+    callOwn("POST /swarmd/v1/network-doctor").then(
       answer => {
         setReport(answer);
         setState("");
@@ -144,8 +144,12 @@ interface NetworkProps {
 }
 
 export function NetworkPage({ network, nowMs }: NetworkProps) {
-  const path = `/swarmd/v1/networks/${network.id}`;
-  const { value, error } = useAnswer<NetworkStatus>(path, Math.floor(nowMs / ASK_EVERY_MS));
+  const params = { ref: network.id };
+  const { value, error } = useOwnAnswer(
+    "GET /swarmd/v1/networks/{ref}",
+    { params },
+    Math.floor(nowMs / ASK_EVERY_MS),
+  );
   return (
     <>
       <h1>{network.name}</h1>

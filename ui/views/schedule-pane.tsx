@@ -1,13 +1,11 @@
 import { useState } from "preact/hooks";
 import type { FeedService, FeedTask } from "../../src/feed/core/objects.ts";
 import type { CronJob } from "../../src/model/answers/cron-job.ts";
-import { call, mayWrite } from "../access.ts";
+import { callOwn, mayWrite } from "../access.ts";
 import { duration, time } from "../core/text.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useOwnAnswer } from "../use-answer.ts";
 import { type Change, ChangePane } from "./change-pane.tsx";
 import { Fact } from "./parts.tsx";
-
-const PATH = "/swarmd/v1/cron";
 
 interface Props {
   readonly service: FeedService;
@@ -19,7 +17,11 @@ interface Props {
 export function SchedulePane({ service, tasks, nowMs }: Props) {
   // A run changes the tasks, and each of their changes may end it.
   const version = [service.updatedAtMs, ...tasks.map(({ id, state }) => id + state)].join();
-  const { value, error } = useAnswer<readonly CronJob[]>(`${PATH}?service=${service.id}`, version);
+  const { value, error } = useOwnAnswer(
+    "GET /swarmd/v1/cron",
+    { query: { service: service.id } },
+    version,
+  );
   const job = value?.[0];
   if (job === undefined) return error === "" ? null : <p class="card urgent">{error}</p>;
   const { expression, timezone, last, nextMs, note } = job;
@@ -62,7 +64,8 @@ function ScheduleActions({ job }: { readonly job: CronJob }) {
           setChange({
             title,
             plan: () => Promise.resolve(<p>{effect}</p>),
-            make: () => call("POST", `${PATH}/${job.id}/${action}`),
+            make: () =>
+              callOwn(`POST /swarmd/v1/cron/{ref}/${action}`, { params: { ref: job.id } }),
           });
         return (
           <button key={action} type="button" onClick={propose}>

@@ -1,10 +1,9 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
-import type { ServicePlan } from "../../src/model/answers/service-plan.ts";
 import { restarted, withImage, withReplicas } from "../../src/model/service/edit-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
-import { call } from "../access.ts";
+import { call, callOwn } from "../access.ts";
 import { imageName } from "../core/text.ts";
 import { type Change, ChangePane, Plan } from "./change-pane.tsx";
 
@@ -77,7 +76,7 @@ function changeOf(service: ApiService, title: string, next: ServiceSpec, query: 
   return {
     title,
     plan: async () => {
-      const plan = await call<ServicePlan>("POST", `/swarmd/v1/plan?service=${id}`, next);
+      const plan = await callOwn("POST /swarmd/v1/plan", { query: { service: id }, body: next });
       return <Plan plan={plan} />;
     },
     make: () => call("POST", `/services/${id}/update?version=${Version.Index}&${query}`, body),

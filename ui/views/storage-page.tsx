@@ -1,8 +1,7 @@
 import type { FeedNamed } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import { byName } from "../core/text.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useOwnAnswer } from "../use-answer.ts";
 import { Commands } from "./parts.tsx";
 
 /** Lists secrets, configs and volumes. The page never asks for the content of secrets. */
@@ -43,7 +42,7 @@ function Names({ title, objects }: NamesProps) {
 }
 
 function Volumes() {
-  const { value, error } = useAnswer<readonly VolumeView[]>("/swarmd/v1/volumes");
+  const { value, error } = useOwnAnswer("GET /swarmd/v1/volumes", {});
   return (
     <section>
       <h2>

@@ -1,63 +1,9 @@
 import { isSwarmError } from "../../base/errors.ts";
-import { type Route, Router } from "../http/router.ts";
-import { API_ROUTES } from "../routes/table.ts";
+import type { Router } from "../http/router.ts";
+import type { RouteTraits } from "../route.ts";
+import { KNOWN_REQUESTS, KNOWN_ROUTES, routerOf } from "./known-requests.ts";
 
-/** Reads with a line in the log: they show logs, files, or what must stay secret. */
-const READS: ReadonlySet<string> = new Set([
-  "GET /services/{ref}/logs",
-  "GET /tasks/{ref}/logs",
-  "GET /containers/{ref}/logs",
-  "GET /containers/{ref}/archive",
-  "GET /containers/{ref}/export",
-  "GET /containers/{ref}/attach/ws",
-  "GET /secrets",
-  "GET /secrets/{ref}",
-  "GET /swarm",
-  "GET /swarm/unlockkey",
-  "GET /swarmd/v1/backup",
-]);
-
-/** Other requests without a line: they change nothing, or follow one that has a line. */
-const QUIET: ReadonlySet<string> = new Set([
-  "POST /auth",
-  "POST /session",
-  "POST /grpc",
-  "POST /containers/{ref}/wait",
-  "POST /containers/{ref}/resize",
-  "POST /exec/{ref}/start",
-  "POST /exec/{ref}/resize",
-  "POST /swarmd/v1/plan",
-  "POST /swarmd/v1/nodes/{ref}/plan",
-  "POST /swarmd/v1/network-doctor",
-]);
-
-/** Requests with an object that the Engine answers, and those that leave HTTP. */
-const ENGINE_ROUTES: readonly string[] = [
-  ...["attach", "exec", "kill", "pause", "rename", "stop", "unpause", "update"].map(
-    action => `POST /containers/{ref}/${action}`,
-  ),
-  "PUT /containers/{ref}/archive",
-  "DELETE /containers/{ref}",
-  "POST /images/{ref...}/push",
-  "POST /images/{ref...}/tag",
-  "DELETE /images/{ref...}",
-  "DELETE /volumes/{ref}",
-  "POST /swarmd/v1/tasks/{ref}/ports/{port}",
-];
-
-/** Routes by names such as "GET /secrets". */
-function routesOf(names: Iterable<string>): readonly Route<string>[] {
-  return [...names].map(name => {
-    const [method = "", pattern = ""] = name.split(" ");
-    return { method, pattern, handler: pattern };
-  });
-}
-
-const READ_ROUTES = new Router<string>(routesOf(READS));
-const ROUTES = new Router<string>([
-  ...API_ROUTES.map(({ method, pattern }) => ({ method, pattern, handler: pattern })),
-  ...routesOf([...READS, ...QUIET, ...ENGINE_ROUTES]),
-]);
+const READ_ROUTES = routerOf(KNOWN_ROUTES.filter(({ isLogged }) => isLogged === true));
 
 const isRead = (method: string): boolean => method === "GET" || method === "HEAD";
 
@@ -76,23 +22,22 @@ export interface LoggedRoute {
 
 /** @param path - without version and query. */
 export function loggedRoute(method: string, path: string): LoggedRoute {
-  const match = matchOf(ROUTES, method, path);
-  const route = match?.handler ?? path;
+  const match = matchOf(KNOWN_REQUESTS, method, path);
+  const route = match?.handler.pattern ?? path;
   const { ref, name = "" } = match?.params ?? {};
-  const request = `${method} ${route}`;
   return {
     route,
     ref: ref ?? name,
-    isLogged: isRead(method) ? READS.has(request) : !QUIET.has(request),
+    isLogged: match?.handler.isLogged ?? !isRead(method),
   };
 }
 
 /** Null also for a path that the API refuses because of a wrong escape. */
 function matchOf(
-  routes: Router<string>,
+  routes: Router<RouteTraits>,
   method: string,
   path: string,
-): ReturnType<Router<string>["match"]> {
+): ReturnType<Router<RouteTraits>["match"]> {
   try {
     return routes.match(method, path);
   } catch (error) {

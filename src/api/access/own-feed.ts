@@ -8,6 +8,9 @@ import {
   roleOn,
 } from "../../model/access/projects.ts";
 
+/** The fields of the feed that have sentences. */
+const REASON_FIELDS: ReadonlySet<string> = new Set(["message", "err", "waits"]);
+
 /** Selects the lines of the feed that a person may see. It reads the feed from the beginning. */
 export class OwnFeed {
   readonly #person: Person;
@@ -48,8 +51,13 @@ export class OwnFeed {
 
   /** Reasons why something waits can name services of others. */
   #textOf(line: FeedLine): string {
-    const text = `${JSON.stringify(line)}\n`;
-    return hideServices(this.#person, text, name => this.#hidden.has(name));
+    const isService = (name: string): boolean => this.#hidden.has(name);
+    const shown = JSON.stringify(line, (field, value: unknown) =>
+      typeof value === "string" && REASON_FIELDS.has(field)
+        ? hideServices(this.#person, value, isService)
+        : value,
+    );
+    return `${shown}\n`;
   }
 
   #sees(line: Extract<FeedLine, { readonly kind: "put" }>): boolean {

@@ -3,19 +3,8 @@ import type { Person } from "../../model/access/person.ts";
 import { isAtLeast, isLimited, roleAnywhere } from "../../model/access/projects.ts";
 import { FALLBACK_API_VERSION, splitVersion } from "../../model/api/version.ts";
 import { reachableRequest } from "../../model/node/container-requests.ts";
-import { Router } from "../http/router.ts";
+import { KNOWN_REQUESTS } from "./known-requests.ts";
 import { onlyAdmins } from "./refusals.ts";
-import { ENGINE_RULES, type RequestRule, ROUTE_RULES } from "./table.ts";
-
-/** `swarmd forward`. It has no route, because it leaves HTTP. */
-const PORT_REQUEST = /^POST \/swarmd\/v1\/tasks\/[^/]+\/ports\/\d+$/;
-
-const RULES = new Router<RequestRule>(
-  Object.entries({ ...ROUTE_RULES, ...ENGINE_RULES }).map(([name, rule]) => {
-    const [method = "", pattern = ""] = name.split(" ");
-    return { method, pattern, handler: rule };
-  }),
-);
 
 /**
  * Throws permission_denied if the person may not send such a request. `url` is as the client sent it.
@@ -25,8 +14,8 @@ export function checkRequest(person: Person | null, method: string, url: string)
   if (!isLimited(person)) return;
   const { path } = splitVersion(url.split("?", 1)[0] ?? "", FALLBACK_API_VERSION);
   // `RemoteContainers` asks the cluster about the container.
-  if (reachableRequest(method, path) !== null || PORT_REQUEST.test(`${method} ${path}`)) return;
-  const rule = RULES.match(method, path)?.handler ?? "admin";
+  if (reachableRequest(method, path) !== null) return;
+  const rule = KNOWN_REQUESTS.match(method, path)?.handler.access ?? "admin";
   if (rule === "operations") return;
   if (rule === "unknown") throw new SwarmError("not_found", `${path}: not found`);
   if (rule === "admin") throw onlyAdmins(person, `${method} ${path}`);

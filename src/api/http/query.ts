@@ -9,6 +9,20 @@ export function boolParam(query: URLSearchParams, name: string): boolean {
   return !FALSE_WORDS.has((query.get(name) ?? "").trim().toLowerCase());
 }
 
+/** Returns the reader of a string parameter. */
+export function textParam(otherwise = ""): (query: URLSearchParams, name: string) => string {
+  return (query, name) => query.get(name) ?? otherwise;
+}
+
+/** Returns the reader of a number that is not negative, such as a time in milliseconds. */
+export function countParam(otherwise: number): (query: URLSearchParams, name: string) => number {
+  return (query, name) => {
+    const text = query.get(name) || `${otherwise}`;
+    if (/^\d{1,15}$/.test(text)) return Number(text);
+    throw new SwarmError("invalid_argument", `${name} must be a whole number, not '${text}'`);
+  };
+}
+
 const TRUE_WORDS = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const NOT_TRUE_WORDS = new Set(["0", "f", "F", "FALSE", "false", "False", ""]);
 

@@ -1,7 +1,8 @@
 import { SwarmError } from "../../base/errors.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { boolParam } from "../http/query.ts";
 import { writeChunk } from "../http/stream.ts";
+import type { ApiRoute } from "../route.ts";
 
 /** The passphrase in UTF-8 and base64. It must not be part of a URL. */
 const PASSPHRASE_HEADER = "x-swarmd-passphrase";
@@ -48,12 +49,15 @@ export const BACKUP_ROUTES = [
   {
     method: "GET",
     pattern: "/swarmd/v1/backup",
+    access: "admin",
+    isLogged: true,
     handler: backup,
     help: "Returns the whole cluster as a file. The header `X-Swarmd-Passphrase` (base64) encrypts it.",
   },
   {
     method: "POST",
     pattern: "/swarmd/v1/restore",
+    access: "admin",
     handler: restore,
     help:
       "Makes a cluster of this node from a backup in the body. " +

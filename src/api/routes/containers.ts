@@ -6,9 +6,10 @@ import { roleOn } from "../../model/access/projects.ts";
 import { type AttachedNetwork, withoutNdots } from "../../model/node/name-resolution.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { filtersParam, withParams } from "../http/query.ts";
+import type { ApiRoute } from "../route.ts";
 
 /** A container may take long to start. Its client decides how long it waits. */
 const START_TIMEOUT_MS = 600_000;
@@ -252,11 +253,11 @@ function objectAt(value: Json | null, key: string): Json {
 }
 
 export const CONTAINER_ROUTES = [
-  { method: "GET", pattern: "/containers/json", handler: list },
-  { method: "GET", pattern: "/containers/{ref}/json", handler: show },
-  { method: "POST", pattern: "/containers/create", handler: create },
-  { method: "POST", pattern: "/containers/{ref}/start", handler: start },
-  { method: "POST", pattern: "/containers/{ref}/restart", handler: start },
-  { method: "POST", pattern: "/networks/{ref}/connect", handler: connect },
-  { method: "POST", pattern: "/networks/{ref}/disconnect", handler: disconnect },
+  { method: "GET", pattern: "/containers/json", access: "view", handler: list },
+  { method: "GET", pattern: "/containers/{ref}/json", access: "admin", handler: show },
+  { method: "POST", pattern: "/containers/create", access: "admin", handler: create },
+  { method: "POST", pattern: "/containers/{ref}/start", access: "admin", handler: start },
+  { method: "POST", pattern: "/containers/{ref}/restart", access: "admin", handler: start },
+  { method: "POST", pattern: "/networks/{ref}/connect", access: "admin", handler: connect },
+  { method: "POST", pattern: "/networks/{ref}/disconnect", access: "admin", handler: disconnect },
 ] as const satisfies readonly ApiRoute[];

@@ -6,9 +6,10 @@ import type { Filters } from "../../control/views.ts";
 import { seesEngineEvent, seesEvent } from "../access/sight.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { filtersParam, withParams } from "../http/query.ts";
 import { writeChunk } from "../http/stream.ts";
+import type { ApiRoute } from "../route.ts";
 
 /** Limit of lines for a slow reader. Above it the stream ends, as with the Engine. */
 const MAX_QUEUED_LINES = 10_000;
@@ -278,5 +279,5 @@ async function follow(
 }
 
 export const EVENT_ROUTES = [
-  { method: "GET", pattern: "/events", handler: events },
+  { method: "GET", pattern: "/events", access: "view", page: "read", handler: events },
 ] as const satisfies readonly ApiRoute[];

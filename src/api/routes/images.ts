@@ -2,7 +2,8 @@ import { CheckedArchive } from "../../images/checked-archive.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import { checkPush, offersOf } from "../access/images.ts";
 import { askRegistry } from "../engine/distribution.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
+import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function distribution(exchange: Exchange): Promise<void> {
   const name = exchange.param("name");
@@ -31,23 +32,26 @@ async function load(exchange: Exchange): Promise<void> {
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
 }
 
-async function list(exchange: Exchange, prune: boolean): Promise<void> {
-  exchange.reply(200, await exchange.control().call("image.list", { prune }, exchange.signal));
-}
-
 export const IMAGE_ROUTES = [
-  { method: "GET", pattern: "/distribution/{name...}/json", handler: distribution },
-  { method: "POST", pattern: "/images/load", handler: load },
   {
     method: "GET",
-    pattern: "/swarmd/v1/images",
-    handler: exchange => list(exchange, false),
-    help: "Returns the images that no registry has, with the services that need them, and the nodes.",
+    pattern: "/distribution/{name...}/json",
+    access: "operate",
+    handler: distribution,
   },
-  {
+  { method: "POST", pattern: "/images/load", access: "deploy", handler: load },
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/images",
+    operation: "image.list",
+    args: () => ({ prune: false }),
+    help: "Returns the images that no registry has, with the services that need them, and the nodes.",
+  }),
+  operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/images/prune",
-    handler: exchange => list(exchange, true),
+    operation: "image.list",
+    args: () => ({ prune: true }),
     help: "Removes those that no service needs from all nodes, and returns them.",
-  },
+  }),
 ] as const satisfies readonly ApiRoute[];

@@ -8,9 +8,10 @@ import { readService } from "../../model/service/read-service.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { batchesOf } from "../../rpc/log-lines.ts";
 import { toHttpError } from "../errors.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { boolParam } from "../http/query.ts";
 import { writeChunk } from "../http/stream.ts";
+import type { ApiRoute } from "../route.ts";
 
 /** Numbers of the streams in Docker's format for several streams (pkg/stdcopy). */
 const STREAM_ID = { stdout: 1, stderr: 2, systemError: 3 } as const;
@@ -164,6 +165,20 @@ function detailsText(message: LogMessage, serviceId: string): string {
 }
 
 export const LOG_ROUTES = [
-  { method: "GET", pattern: "/services/{ref}/logs", handler: logsOf(ofService) },
-  { method: "GET", pattern: "/tasks/{ref}/logs", handler: logsOf(ofTask) },
+  {
+    method: "GET",
+    pattern: "/services/{ref}/logs",
+    access: "operations",
+    isLogged: true,
+    page: "read",
+    handler: logsOf(ofService),
+  },
+  {
+    method: "GET",
+    pattern: "/tasks/{ref}/logs",
+    access: "operations",
+    isLogged: true,
+    page: "read",
+    handler: logsOf(ofTask),
+  },
 ] as const satisfies readonly ApiRoute[];

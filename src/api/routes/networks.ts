@@ -7,10 +7,11 @@ import { refusal as modelRefusal, oddlyInternal } from "../../model/api/validate
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";
 import { dressNetwork, sharedIdOf, withFilter } from "../engine/shared-networks.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { filtersParam, strictBoolParam } from "../http/query.ts";
 import { NODE_STATE_TEXT, noManager } from "../node-state.ts";
+import type { ApiRoute } from "../route.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -46,7 +47,7 @@ async function list(exchange: Exchange): Promise<void> {
 
 /** Without the Engine's own networks. */
 async function listForPeople(exchange: Exchange): Promise<void> {
-  const known = await exchange.control().call("network.list", {}, exchange.signal);
+  const known = await exchange.run("network.list", {});
   const filters = filtersParam(exchange.query);
   const shown = known.filter(view => matches(view, filters));
   exchange.reply(
@@ -398,9 +399,9 @@ async function pruneShared(exchange: Exchange, control: ControlClient): Promise<
 }
 
 export const NETWORK_ROUTES = [
-  { method: "GET", pattern: "/networks", handler: list },
-  { method: "POST", pattern: "/networks/create", handler: create },
-  { method: "POST", pattern: "/networks/prune", handler: prune },
-  { method: "GET", pattern: "/networks/{ref}", handler: inspect },
-  { method: "DELETE", pattern: "/networks/{ref}", handler: remove },
+  { method: "GET", pattern: "/networks", access: "operations", handler: list },
+  { method: "POST", pattern: "/networks/create", access: "operations", handler: create },
+  { method: "POST", pattern: "/networks/prune", access: "admin", handler: prune },
+  { method: "GET", pattern: "/networks/{ref}", access: "operations", handler: inspect },
+  { method: "DELETE", pattern: "/networks/{ref}", access: "operations", handler: remove },
 ] as const satisfies readonly ApiRoute[];

@@ -1,7 +1,8 @@
 import { nodeDto } from "../dto/node.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
 import { badVersion, boolParam, filtersParam, versionParam } from "../http/query.ts";
+import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function list(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
@@ -38,24 +39,26 @@ async function update(exchange: Exchange): Promise<void> {
 
 async function remove(exchange: Exchange): Promise<void> {
   const args = { ref: exchange.param("ref"), force: boolParam(exchange.query, "force") };
-  await exchange.control().call("node.remove", args, exchange.signal);
+  await exchange.run("node.remove", args);
   exchange.replyEmpty(200);
 }
 
-/** A route of swarmd. Returns the managers as the leader knows them. */
-async function managers(exchange: Exchange): Promise<void> {
-  exchange.reply(200, await exchange.control().call("manager.list", {}, exchange.signal));
-}
-
 export const NODE_ROUTES = [
-  { method: "GET", pattern: "/nodes", handler: list },
-  { method: "GET", pattern: "/nodes/{ref}", handler: inspect },
-  { method: "POST", pattern: "/nodes/{ref}/update", handler: update },
-  { method: "DELETE", pattern: "/nodes/{ref}", handler: remove },
+  { method: "GET", pattern: "/nodes", access: "operations", handler: list },
+  { method: "GET", pattern: "/nodes/{ref}", access: "operations", page: "read", handler: inspect },
   {
+    method: "POST",
+    pattern: "/nodes/{ref}/update",
+    access: "operations",
+    page: "write",
+    handler: update,
+  },
+  { method: "DELETE", pattern: "/nodes/{ref}", access: "operations", handler: remove },
+  operationRoute({
     method: "GET",
     pattern: "/swarmd/v1/managers",
-    handler: managers,
+    page: "read",
+    operation: "manager.list",
     help: "Returns the managers as the leader knows them.",
-  },
+  }),
 ] as const satisfies readonly ApiRoute[];

@@ -1,22 +1,9 @@
-import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { isSwarmError } from "../../base/errors.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { RequestFilter, RequestLogPage } from "../../model/access/request-log.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
-
-async function list(exchange: Exchange): Promise<void> {
-  const { query, signal } = exchange;
-  const since = query.get("since") || "0";
-  if (!/^\d{1,15}$/.test(since)) {
-    throw new SwarmError("invalid_argument", "since must be a time in milliseconds since 1970");
-  }
-  const filter = {
-    sinceMs: Number(since),
-    person: query.get("person") ?? "",
-    project: query.get("project") ?? "",
-  };
-  const answer = exchange.control().call("access.log", filter, signal);
-  exchange.reply(200, await answer.catch(error => ownRequests(exchange, filter, error)));
-}
+import type { Exchange } from "../exchange.ts";
+import { countParam, textParam } from "../http/query.ts";
+import { type ApiRoute, ownRoute } from "../route.ts";
 
 /** Without a leader, a manager knows only its own requests. */
 async function ownRequests(
@@ -42,13 +29,20 @@ async function ownRequests(
 }
 
 export const REQUEST_ROUTES = [
-  {
+  ownRoute({
     method: "GET",
     pattern: "/swarmd/v1/requests",
-    handler: list,
+    access: "operations",
+    query: { since: countParam(0), person: textParam(), project: textParam() },
+    answer: ({ query: { since: sinceMs, ...others } }, exchange) => {
+      const filter = { sinceMs, ...others };
+      return exchange
+        .run("access.log", filter)
+        .catch(error => ownRequests(exchange, filter, error));
+    },
     help:
       "Returns the changes, shells, reads of logs and secrets, and refusals that the managers have " +
       "logged, in order of time. `?since=MS&person=NAME&project=NAME` selects some. If `until` is not " +
       "null, ask again from the next millisecond on. `silent` names managers whose requests are missing.",
-  },
+  }),
 ] as const satisfies readonly ApiRoute[];

@@ -1,7 +1,8 @@
 import { configDto, secretDto } from "../dto/secret.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
 import { filtersParam, versionParam } from "../http/query.ts";
+import type { ApiRoute } from "../route.ts";
 
 async function listSecrets(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
@@ -12,7 +13,7 @@ async function listSecrets(exchange: Exchange): Promise<void> {
 
 async function inspectSecret(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
-  const secret = await exchange.control().call("secret.get", { ref }, exchange.signal);
+  const secret = await exchange.run("secret.get", { ref });
   exchange.reply(200, secretDto(secret));
 }
 
@@ -37,7 +38,7 @@ async function updateSecret(exchange: Exchange): Promise<void> {
 
 async function removeSecret(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
-  await exchange.control().call("secret.remove", { ref }, exchange.signal);
+  await exchange.run("secret.remove", { ref });
   exchange.replyEmpty(204);
 }
 
@@ -50,7 +51,7 @@ async function listConfigs(exchange: Exchange): Promise<void> {
 
 async function inspectConfig(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
-  const config = await exchange.control().call("config.get", { ref }, exchange.signal);
+  const config = await exchange.run("config.get", { ref });
   exchange.reply(200, configDto(config));
 }
 
@@ -75,19 +76,31 @@ async function updateConfig(exchange: Exchange): Promise<void> {
 
 async function removeConfig(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
-  await exchange.control().call("config.remove", { ref }, exchange.signal);
+  await exchange.run("config.remove", { ref });
   exchange.replyEmpty(204);
 }
 
 export const SECRET_ROUTES = [
-  { method: "GET", pattern: "/secrets", handler: listSecrets },
-  { method: "POST", pattern: "/secrets/create", handler: createSecret },
-  { method: "GET", pattern: "/secrets/{ref}", handler: inspectSecret },
-  { method: "POST", pattern: "/secrets/{ref}/update", handler: updateSecret },
-  { method: "DELETE", pattern: "/secrets/{ref}", handler: removeSecret },
-  { method: "GET", pattern: "/configs", handler: listConfigs },
-  { method: "POST", pattern: "/configs/create", handler: createConfig },
-  { method: "GET", pattern: "/configs/{ref}", handler: inspectConfig },
-  { method: "POST", pattern: "/configs/{ref}/update", handler: updateConfig },
-  { method: "DELETE", pattern: "/configs/{ref}", handler: removeConfig },
+  {
+    method: "GET",
+    pattern: "/secrets",
+    access: "operations",
+    isLogged: true,
+    handler: listSecrets,
+  },
+  { method: "POST", pattern: "/secrets/create", access: "operations", handler: createSecret },
+  {
+    method: "GET",
+    pattern: "/secrets/{ref}",
+    access: "operations",
+    isLogged: true,
+    handler: inspectSecret,
+  },
+  { method: "POST", pattern: "/secrets/{ref}/update", access: "operations", handler: updateSecret },
+  { method: "DELETE", pattern: "/secrets/{ref}", access: "operations", handler: removeSecret },
+  { method: "GET", pattern: "/configs", access: "operations", handler: listConfigs },
+  { method: "POST", pattern: "/configs/create", access: "operations", handler: createConfig },
+  { method: "GET", pattern: "/configs/{ref}", access: "operations", handler: inspectConfig },
+  { method: "POST", pattern: "/configs/{ref}/update", access: "operations", handler: updateConfig },
+  { method: "DELETE", pattern: "/configs/{ref}", access: "operations", handler: removeConfig },
 ] as const satisfies readonly ApiRoute[];

@@ -1,6 +1,6 @@
-import { SwarmError } from "../../base/errors.ts";
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import { rawImage } from "../../model/api/raw-spec.ts";
+import { BOOL, list, STRING, struct, UINT64 } from "../../model/api/shape.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { unusedFields } from "../../model/api/validate-decode.ts";
 import { atLeast } from "../../model/api/version.ts";
@@ -12,13 +12,14 @@ import { checkImages } from "../access/images.ts";
 import { optional } from "../dto/common.ts";
 import { serviceDto } from "../dto/service.ts";
 import { pinImage } from "../engine/image-digest.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
 import { badVersion, filtersParam, strictBoolParam, versionParam } from "../http/query.ts";
 import { randomName } from "../names.ts";
+import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 import { specOfVersion } from "../service-fields.ts";
 
-async function list(exchange: Exchange): Promise<void> {
+async function listServices(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query, true);
   // Before API 1.41, clients count the tasks themselves.
   const status = atLeast(exchange.version, 41) && strictBoolParam(exchange.query, "status");
@@ -30,14 +31,8 @@ async function list(exchange: Exchange): Promise<void> {
 async function inspect(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
   const insertDefaults = strictBoolParam(exchange.query, "insertDefaults");
-  const service = await exchange.control().call("service.get", { ref }, exchange.signal);
+  const service = await exchange.run("service.get", { ref });
   exchange.reply(200, serviceDto({ service, status: null }, { insertDefaults }));
-}
-
-async function author(exchange: Exchange): Promise<void> {
-  const ref = exchange.param("ref");
-  const service = await exchange.control().call("service.get", { ref }, exchange.signal);
-  exchange.reply(200, authorOf(service));
 }
 
 /** Docker's X-Registry-Auth: credentials for the image in base64. They are stored unchanged. */
@@ -47,10 +42,9 @@ function registryAuth(exchange: Exchange): string {
 }
 
 /** Reads a spec from the body, with the fields that exist in the client's version of the API. */
-export async function readServiceSpec(exchange: Exchange): Promise<object> {
+async function readServiceSpec(exchange: Exchange): Promise<object> {
   const spec = await exchange.jsonObject("swarm.ServiceSpec");
-  const { apiVersion } = await exchange.deps.engine.identity();
-  return specOfVersion(spec, exchange.version, apiVersion);
+  return specOfVersion(spec, exchange.version, exchange.newestVersion);
 }
 
 /** Returns a warning for each field that has no effect. */
@@ -125,45 +119,56 @@ async function update(exchange: Exchange): Promise<void> {
   exchange.reply(200, { Warnings: all.length > 0 ? all : null });
 }
 
-/** `{"Services": [{"ID": …, "Version": …, "Spec": …}]}` */
-async function changePorts(exchange: Exchange): Promise<void> {
-  const { Services: sent, HostNames } = await exchange.jsonObject("services");
-  const services = (Array.isArray(sent) ? sent : []).map((one: unknown) => {
-    const { ID: ref, Version: version, Spec: spec } = Object(one) as Record<string, unknown>;
-    if (typeof ref === "string" && typeof version === "number") return { ref, version, spec };
-    throw new SwarmError("invalid_argument", "each service needs an ID and a Version");
-  });
-  await exchange
-    .control()
-    .call("service.ports", { services, withHostNames: HostNames === true }, exchange.signal);
-  exchange.reply(200, {});
-}
-
 async function remove(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
-  await exchange.control().call("service.remove", { ref }, exchange.signal);
+  await exchange.run("service.remove", { ref });
   exchange.replyEmpty(200);
 }
 
 export const SERVICE_ROUTES = [
-  { method: "GET", pattern: "/services", handler: list },
-  { method: "POST", pattern: "/services/create", handler: create },
-  { method: "GET", pattern: "/services/{ref}", handler: inspect },
-  { method: "POST", pattern: "/services/{ref}/update", handler: update },
-  { method: "DELETE", pattern: "/services/{ref}", handler: remove },
+  { method: "GET", pattern: "/services", access: "operations", handler: listServices },
+  { method: "POST", pattern: "/services/create", access: "operations", handler: create },
   {
     method: "GET",
-    pattern: "/swarmd/v1/services/{ref}/author",
-    handler: author,
-    help: "Returns who set the present spec of the service, and when. `null` if that is not known.",
+    pattern: "/services/{ref}",
+    access: "operations",
+    page: "read",
+    handler: inspect,
   },
   {
     method: "POST",
+    pattern: "/services/{ref}/update",
+    access: "operations",
+    page: "write",
+    handler: update,
+  },
+  { method: "DELETE", pattern: "/services/{ref}", access: "operations", handler: remove },
+  ownRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/services/{ref}/author",
+    access: "operations",
+    answer: async ({ params }, exchange) => authorOf(await exchange.run("service.get", params)),
+    help: "Returns who set the present spec of the service, and when. `null` if that is not known.",
+  }),
+  operationRoute({
+    method: "POST",
     pattern: "/swarmd/v1/services/ports",
-    handler: changePorts,
+    operation: "service.ports",
+    body: struct("services", {
+      Services: list(struct("service", { ID: STRING, Version: UINT64, Spec: SERVICE_SPEC_SHAPE })),
+      HostNames: BOOL,
+    }),
+    args: ({ body: { Services = [], HostNames = false } }) => ({
+      services: Services.map(({ ID, Version, Spec }) => ({
+        ref: required(ID, "ID"),
+        version: required(Version, "Version"),
+        spec: Spec,
+      })),
+      withHostNames: HostNames,
+    }),
     help:
       'Takes `{"Services": [{"ID": …, "Version": …, "Spec": …}]}` and gives the services the ' +
       "published ports of these specs, all at once, so that they can exchange ports. Everything " +
       'else of the services stays. With `"HostNames": true`, the label `swarmd.host` changes too.',
-  },
+  }),
 ] as const satisfies readonly ApiRoute[];

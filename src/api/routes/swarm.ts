@@ -1,8 +1,9 @@
 import { SwarmError } from "../../base/errors.ts";
 import { swarmDto } from "../dto/swarm.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { badVersion, boolParam, strictBoolParam, versionParam } from "../http/query.ts";
 import { NODE_STATE_TEXT, noManager } from "../node-state.ts";
+import type { ApiRoute } from "../route.ts";
 import {
   decodeInitRequest,
   decodeJoinRequest,
@@ -11,7 +12,7 @@ import {
 } from "../swarm-requests.ts";
 
 async function inspect(exchange: Exchange): Promise<void> {
-  exchange.reply(200, swarmDto(await exchange.control().call("swarm.get", {}, exchange.signal)));
+  exchange.reply(200, swarmDto(await exchange.run("swarm.get", {})));
 }
 
 function refuseIfInSwarm(exchange: Exchange): void {
@@ -123,11 +124,17 @@ async function unlock(exchange: Exchange): Promise<void> {
 }
 
 export const SWARM_ROUTES = [
-  { method: "GET", pattern: "/swarm", handler: inspect },
-  { method: "POST", pattern: "/swarm/init", handler: init },
-  { method: "POST", pattern: "/swarm/join", handler: join },
-  { method: "POST", pattern: "/swarm/leave", handler: leave },
-  { method: "POST", pattern: "/swarm/update", handler: update },
-  { method: "GET", pattern: "/swarm/unlockkey", handler: unlockKey },
-  { method: "POST", pattern: "/swarm/unlock", handler: unlock },
+  { method: "GET", pattern: "/swarm", access: "operations", isLogged: true, handler: inspect },
+  { method: "POST", pattern: "/swarm/init", access: "admin", handler: init },
+  { method: "POST", pattern: "/swarm/join", access: "admin", handler: join },
+  { method: "POST", pattern: "/swarm/leave", access: "admin", handler: leave },
+  { method: "POST", pattern: "/swarm/update", access: "operations", handler: update },
+  {
+    method: "GET",
+    pattern: "/swarm/unlockkey",
+    access: "admin",
+    isLogged: true,
+    handler: unlockKey,
+  },
+  { method: "POST", pattern: "/swarm/unlock", access: "admin", handler: unlock },
 ] as const satisfies readonly ApiRoute[];

@@ -1,13 +1,16 @@
 import { availableParallelism, hostname, totalmem } from "node:os";
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
+import type { LoopHealth } from "../../base/loop-health.ts";
 import type { OperationResult } from "../../control/operations.ts";
+import type { RaftView } from "../../control/views.ts";
 import { formatApiVersion } from "../../model/api/version.ts";
 import { swarmInfoDto, swarmWarnings } from "../dto/swarm.ts";
 import { toHttpError } from "../errors.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { parseJson } from "../http/json-body.ts";
 import { swarmHeader } from "../node-state.ts";
 import type { LocalNodeInfo } from "../ports.ts";
+import { type ApiRoute, ownRoute } from "../route.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -107,26 +110,35 @@ async function version(exchange: Exchange): Promise<void> {
   });
 }
 
+interface DaemonStatus {
+  readonly version: string;
+  readonly node: LocalNodeInfo;
+  readonly raft: RaftView | null;
+  readonly eventLoop: LoopHealth | null;
+}
+
 /** Returns the state of this daemon. Works without a quorum and outside a cluster. */
-async function status(exchange: Exchange): Promise<void> {
+async function statusOf(exchange: Exchange): Promise<DaemonStatus> {
   const { lifecycle, productVersion, loopHealth } = exchange.deps;
   const control = exchange.controlOrNull();
   const raft = control === null ? null : await control.call("system.status", {}, exchange.signal);
   const eventLoop = loopHealth?.() ?? null;
-  exchange.reply(200, { version: productVersion, node: lifecycle.state(), raft, eventLoop });
+  return { version: productVersion, node: lifecycle.state(), raft, eventLoop };
 }
 
 export const SYSTEM_ROUTES = [
-  { method: "GET", pattern: "/_ping", handler: ping },
-  { method: "HEAD", pattern: "/_ping", handler: ping },
-  { method: "GET", pattern: "/info", handler: info },
-  { method: "GET", pattern: "/version", handler: version },
-  {
+  { method: "GET", pattern: "/_ping", access: "view", handler: ping },
+  { method: "HEAD", pattern: "/_ping", access: "view", handler: ping },
+  { method: "GET", pattern: "/info", access: "view", handler: info },
+  { method: "GET", pattern: "/version", access: "view", handler: version },
+  ownRoute({
     method: "GET",
     pattern: "/swarmd/v1/status",
-    handler: status,
+    access: "view",
+    page: "read",
+    answer: (_, exchange) => statusOf(exchange),
     help:
       "Returns the state of this daemon, its Raft member and its event loop. " +
       "Answers without a quorum and outside a cluster.",
-  },
+  }),
 ] as const satisfies readonly ApiRoute[];

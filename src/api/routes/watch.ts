@@ -1,8 +1,9 @@
 import { SwarmError } from "../../base/errors.ts";
 import { OwnFeed } from "../access/own-feed.ts";
-import type { ApiRoute, Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { writeChunk } from "../http/stream.ts";
 import { noManager } from "../node-state.ts";
+import type { ApiRoute } from "../route.ts";
 
 const INDEX = /^\d{1,15}$/;
 
@@ -31,6 +32,8 @@ export const WATCH_ROUTES = [
   {
     method: "GET",
     pattern: "/swarmd/v1/watch",
+    access: "view",
+    page: "read",
     handler: watch,
     help:
       "Sends the whole state and then every change, one JSON object a line. " +

@@ -42,11 +42,14 @@ export function showResult<Args, Result>(
   return rule.show?.(limited, result) ?? result;
 }
 
-/** Returns the error of an operation without the names of services that the person may not see. */
-export function showError(ctx: OperationContext, error: unknown): unknown {
+/**
+ * Returns the error of an operation without the names of services that the person may not see. A name
+ * that the person has sent stays, or its absence would show that the service exists.
+ */
+export function showError(ctx: OperationContext, error: unknown, args: unknown): unknown {
   const limited = asked(ctx);
   if (limited === null || !isSwarmError(error)) return error;
-  const text = shownText(limited, error.message);
+  const text = shownText(limited, error.message, new Set(JSON.stringify(args).match(/[\w-]+/g)));
   return text === error.message ? error : new SwarmError(error.code, text, error.details, error);
 }
 

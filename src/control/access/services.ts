@@ -13,7 +13,7 @@ import { parseImageReference } from "../../model/text/reference.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { findService } from "../core/lookup.ts";
 import { previousSpecAfter } from "../core/previous-spec.ts";
-import { readSpec } from "../ops/services.ts";
+import { readSpec, type SentSpec } from "../read-spec.ts";
 import type { Ref } from "../views.ts";
 import { checkClaims } from "./claims.ts";
 import { checkNetworks } from "./networks.ts";
@@ -22,12 +22,7 @@ import { needsAdmin, needsRole, outside } from "./refusals.ts";
 
 /** Which services people may create, and what they may change of them. */
 
-interface Sent {
-  readonly spec: unknown;
-  readonly fallbackName: string;
-}
-
-export function checkNewService(asked: Asked, args: Sent): void {
+export function checkNewService(asked: Asked, args: SentSpec): void {
   checkNetworks(asked, args.spec);
   const spec = readSpec(asked.view, args);
   const { name } = readService(spec);
@@ -37,7 +32,7 @@ export function checkNewService(asked: Asked, args: Sent): void {
   checkClaims(asked, spec, {}, "deploy");
 }
 
-type Update = Sent & Ref & { readonly registryAuth?: string };
+type Update = SentSpec & Ref & { readonly registryAuth?: string };
 
 /** Docker's X-Registry-Auth for nobody: `{}` in base64. */
 const ANONYMOUS = "e30=";

@@ -29,8 +29,16 @@ function seesCluster({ person }: Asked): boolean {
 }
 
 /** An error, or the reason why something waits: it can name services of others. */
-export function shownText({ view, person }: Asked, text: string): string {
-  return hideServices(person, text, name => view.serviceByName(name) !== undefined);
+export function shownText(
+  { view, person }: Asked,
+  text: string,
+  known?: ReadonlySet<string>,
+): string {
+  return hideServices(
+    person,
+    text,
+    name => !known?.has(name) && view.serviceByName(name) !== undefined,
+  );
 }
 
 function shownSpec({ view, person }: Asked, spec: ServiceSpec): ServiceSpec {

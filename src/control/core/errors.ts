@@ -1,4 +1,5 @@
 import { type ErrorCode, SwarmError } from "../../base/errors.ts";
+import type { Refusal } from "../../model/api/answer-notes.ts";
 
 /** gRPC code names as Docker prints them. Codes that are missing here print as "Unknown". */
 const RPC_NAMES: Partial<Record<ErrorCode, string>> = {
@@ -21,13 +22,16 @@ const RPC_NAMES: Partial<Record<ErrorCode, string>> = {
  * An error whose text comes from Docker's control API. Clients see it after `rpc error: code = …`
  * (SwarmKit manager/controlapi). Only the HTTP edge adds that prefix.
  */
-export function rpcError(code: ErrorCode, message: string): SwarmError {
-  return new SwarmError(code, message, { rpc: RPC_NAMES[code] ?? "Unknown" });
+export function rpcError(code: ErrorCode, message: string, refusal?: Refusal): SwarmError {
+  return new SwarmError(code, message, {
+    rpc: RPC_NAMES[code] ?? "Unknown",
+    ...(refusal && { refusal }),
+  });
 }
 
 /** Docker's error for an outdated version. Clients look for its text. */
 export function outOfSequence(): SwarmError {
-  return rpcError("out_of_sequence", "update out of sequence");
+  return rpcError("out_of_sequence", "update out of sequence", "outdated");
 }
 
 /** Docker's text if no manager leads, because the quorum is lost or an election is going on. */
@@ -36,5 +40,10 @@ export const NO_LEADER_TEXT =
   "Make sure more than half of the managers are online.";
 
 export function noLeader(cause?: unknown): SwarmError {
-  return new SwarmError("unavailable", NO_LEADER_TEXT, { rpc: "Unknown" }, cause);
+  return new SwarmError(
+    "unavailable",
+    NO_LEADER_TEXT,
+    { rpc: "Unknown", refusal: "no-leader" },
+    cause,
+  );
 }

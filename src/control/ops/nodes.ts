@@ -145,7 +145,11 @@ function checkRemoval(ctx: OperationContext, node: Node, force: boolean): void {
     );
   }
   if (!force && node.status.state === "ready") {
-    throw rpcError("failed_precondition", `node ${node.id} is not down and can't be removed`);
+    throw rpcError(
+      "failed_precondition",
+      `node ${node.id} is not down and can't be removed`,
+      "node-not-down",
+    );
   }
 }
 

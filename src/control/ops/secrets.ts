@@ -121,7 +121,7 @@ async function removeConfig(ctx: OperationContext, args: Ref): Promise<None> {
 function checkOnlyLabels(row: Secret | Config, sent: Secret["spec"] | Config["spec"]): void {
   const dataChanges = (sent.Data ?? "") !== "" && sent.Data !== row.spec.Data;
   if (sent.Name === row.spec.Name && !dataChanges) return;
-  throw rpcError("invalid_argument", "only updates to Labels are allowed");
+  throw rpcError("invalid_argument", "only updates to Labels are allowed", "only-labels");
 }
 
 export const SECRET_OPERATIONS = {

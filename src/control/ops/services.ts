@@ -1,16 +1,12 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
-import {
-  normalizeServiceSpec,
-  validateServiceSpec,
-  validateServiceUpdate,
-} from "../../model/api/validate-service.ts";
-import { withRegistryAuth, withStoredContent } from "../../model/service/edit-spec.ts";
+import { validateServiceUpdate } from "../../model/api/validate-service.ts";
+import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { hostAccess } from "../../model/service/options/container-options.ts";
 import { findPortConflict, portConflictMessage } from "../../model/service/published-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { knownSchedule, scheduleIn } from "../../model/service/schedule.ts";
+import { scheduleIn } from "../../model/service/schedule.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { servicesAfter } from "../../model/service/start-order.ts";
 import type { Service } from "../../model/state/rows.ts";
@@ -27,7 +23,7 @@ import { sees, shownPlan, shownService } from "../access/sight.ts";
 import { ofAnyProject, ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkNewPorts } from "../core/cluster-ports.ts";
-import { checkCompanions, withMainService } from "../core/companions.ts";
+import { checkCompanions } from "../core/companions.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { serviceTest } from "../core/filters.ts";
 import { checkFixedAddresses } from "../core/fixed-addresses.ts";
@@ -36,7 +32,7 @@ import { checkHostNames } from "../core/host-names.ts";
 import { checkImagePlatform } from "../core/image-platform.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
 import { checkPayloads } from "../core/payloads.ts";
-import { checkReferences, resolveNetworks } from "../core/references.ts";
+import { checkReferences } from "../core/references.ts";
 import { refuseLarge, rehearse, rehearsedSpec } from "../core/rehearsal.ts";
 import {
   checkNetworksKept,
@@ -48,6 +44,7 @@ import { checkSlotVolumes } from "../core/slot-volumes.ts";
 import { checkStartOrder } from "../core/start-order.ts";
 import { serviceStatus } from "../core/status.ts";
 import { operation } from "../operation.ts";
+import { readSpec } from "../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned } from "../views.ts";
 import { createOnce } from "./creation.ts";
 import { HOST_NAMES_LOCK } from "./edge.ts";
@@ -87,33 +84,6 @@ function lockKeys(spec: ServiceSpec): readonly string[] {
     ...service.configs.map(ref => `config/${ref.ConfigID}`),
     ...service.networks.map(ref => `network/${ref.Target}`),
   ];
-}
-
-/**
- * Checks in Docker's order: form, networks, the service to update, rules. The caller checks references.
- * `ref` is empty for a new service.
- */
-export function readSpec(
-  view: StateView,
-  { spec: input, fallbackName }: Pick<CreateServiceArgs, "spec" | "fallbackName">,
-  ref = "",
-): ServiceSpec {
-  const given = normalizeServiceSpec(input);
-  const named = (given.Name ?? "") === "" ? { ...given, Name: fallbackName } : given;
-  const sent = withMainService(view, resolveNetworks(view, named), input);
-  const present = ref === "" ? undefined : findService(view, ref).spec;
-  const spec = present === undefined ? sent : withStoredContent(sent, present);
-  validateServiceSpec(spec, present);
-  checkDueTimes(view, spec);
-  return spec;
-}
-
-/**
- * Checks these labels even while the tool swarm-cronjob runs, because swarmd uses them afterwards.
- */
-function checkDueTimes(view: StateView, spec: ServiceSpec): void {
-  const schedule = knownSchedule(view, spec);
-  if (schedule !== null) readDueTimes(schedule.expression, schedule.timezone);
 }
 
 function checkPorts(view: StateView, spec: ServiceSpec, serviceId: string): void {

@@ -53,20 +53,20 @@ export function ownerNameOf(image: string): string {
   return path.replace(/^library\//, "").split("/", 1)[0] ?? "";
 }
 
-/** As in "port 80 is already in use by service 'web'". */
-const NAMED_SERVICE = /(\bservice '?)([\w-]+)/g;
+/** A name, perhaps of a task (`web.1`), that is not a part of an image, a path or an address. */
+const NAME = /(?<![\w./:@-])[a-zA-Z0-9][\w-]*(?![\w/@-]|:\S|\.[a-zA-Z])/g;
 
 /**
- * A text for users without the names of services that the person may not see. `exists` tells these names
- * from other words.
+ * A text for users without the names of services that the person may not see. Texts are stored, also by
+ * earlier releases, so only the names count, wherever they stand. A word that is such a name goes too.
  */
 export function hideServices(
   person: Person,
   text: string,
-  exists: (name: string) => boolean,
+  isService: (name: string) => boolean,
 ): string {
-  return text.replace(NAMED_SERVICE, (all, start: string, name: string) =>
-    exists(name) && roleOn(person, name) === null ? `${start}(hidden)` : all,
+  return text.replace(NAME, name =>
+    isService(name) && roleOn(person, name) === null ? "(hidden)" : name,
   );
 }
 

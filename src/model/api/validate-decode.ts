@@ -1,4 +1,4 @@
-import type { SwarmError } from "../../base/errors.ts";
+import { SwarmError } from "../../base/errors.ts";
 import { base64Problem } from "../text/base64.ts";
 import type { Shape, ShapeOf } from "./shape.ts";
 import { badRequest } from "./validate-errors.ts";
@@ -166,5 +166,8 @@ function jsonKind(value: unknown): string {
 /** Go's json.UnmarshalTypeError. */
 function mismatch(shape: Shape, found: string, { struct: owner, path }: Place): SwarmError {
   const target = path.length === 0 ? "Go value" : `Go struct field ${owner}.${path.join(".")}`;
-  return badRequest(`json: cannot unmarshal ${found} into ${target} of type ${shape.go}`);
+  const { code, message, details } = badRequest(
+    `json: cannot unmarshal ${found} into ${target} of type ${shape.go}`,
+  );
+  return new SwarmError(code, message, { ...details, field: path.join("."), expected: shape.kind });
 }

@@ -1,4 +1,4 @@
-import { SwarmError } from "../../base/errors.ts";
+import { type ErrorDetails, SwarmError } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
 import { validateOptions, validateServiceLabels } from "../service/labels.ts";
 import { CRON_LABEL } from "../service/options/schedule.ts";
@@ -291,11 +291,11 @@ function validatePortNumber(what: "published" | "target", port: number): void {
  */
 export function validateServiceUpdate(current: ServiceSpec, next: ServiceSpec): void {
   if (readService(current).mode !== readService(next).mode) {
-    throw unimplemented("service mode change is not allowed");
+    throw unimplemented("service mode change is not allowed", { refusal: "keeps-mode" });
   }
   if (current.Name !== next.Name) throw unimplemented("renaming services is not supported");
 }
 
-function unimplemented(message: string): SwarmError {
-  return new SwarmError("unimplemented", message, { rpc: "Unimplemented" });
+function unimplemented(message: string, details: ErrorDetails = {}): SwarmError {
+  return new SwarmError("unimplemented", message, { ...details, rpc: "Unimplemented" });
 }

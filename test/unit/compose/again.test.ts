@@ -1,4 +1,5 @@
 import t, { type Test } from "tap";
+import { ApiError } from "../../../cli/client.ts";
 import { addStackFileCommands } from "../../../cli/commands/stack-deploy.ts";
 import type { StackApi } from "../../../cli/compose/api.ts";
 import { deployStack } from "../../../cli/compose/deploy.ts";
@@ -203,7 +204,7 @@ t.test("an update is sent again if only the version of the service has changed",
       find: async () => null,
       post: async (path, _body, query) => {
         if (path.startsWith("/services")) sent.push(query?.["version"]);
-        if (query?.["version"] === 1) throw new Error("update out of sequence");
+        if (query?.["version"] === 1) throw new ApiError(500, "update out of sequence");
         return {};
       },
       remove: async () => undefined,

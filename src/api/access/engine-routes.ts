@@ -1,0 +1,44 @@
+import type { RouteTraits } from "../route.ts";
+
+const ADMINS = { access: "admin" } as const;
+
+/**
+ * Requests that an Engine answers, and those that leave HTTP. Others are for admins, too. These are
+ * listed for another rule, or so that the audit log names their object. Requests about the container of
+ * a task have their roles in `model/node/container-requests.ts`.
+ */
+export const ENGINE_ROUTES: readonly RouteTraits[] = [
+  // `docker login`, before `--with-registry-auth`.
+  { method: "POST", pattern: "/auth", access: "operate", isLogged: false },
+  ...["/images/{name...}/json", "/volumes/{name}", "/plugins/{name...}/json"].map(
+    pattern => ({ method: "GET", pattern, access: "unknown" }) as const,
+  ),
+  // They show logs or files.
+  ...["logs", "archive", "export", "attach/ws"].map(action => {
+    return { ...ADMINS, method: "GET", pattern: `/containers/{ref}/${action}`, isLogged: true };
+  }),
+  // They change nothing, or follow a request that has a line.
+  ...[
+    "/session",
+    "/grpc",
+    "/containers/{ref}/wait",
+    "/containers/{ref}/resize",
+    "/exec/{ref}/start",
+    "/exec/{ref}/resize",
+  ].map(pattern => ({ ...ADMINS, method: "POST", pattern, isLogged: false })),
+  ...["attach", "exec", "kill", "pause", "rename", "stop", "unpause", "update"].map(action => {
+    return { ...ADMINS, method: "POST", pattern: `/containers/{ref}/${action}` };
+  }),
+  { ...ADMINS, method: "PUT", pattern: "/containers/{ref}/archive" },
+  { ...ADMINS, method: "DELETE", pattern: "/containers/{ref}" },
+  { ...ADMINS, method: "POST", pattern: "/images/{ref...}/push" },
+  { ...ADMINS, method: "POST", pattern: "/images/{ref...}/tag" },
+  { ...ADMINS, method: "DELETE", pattern: "/images/{ref...}" },
+  { ...ADMINS, method: "DELETE", pattern: "/volumes/{ref}" },
+  {
+    method: "POST",
+    pattern: "/swarmd/v1/tasks/{ref}/ports/{port}",
+    access: "operations",
+    help: "Becomes a connection to that port in the task's container (`Upgrade: tcp`).",
+  },
+];

@@ -1,0 +1,151 @@
+import { isSwarmError, SwarmError } from "../base/errors.ts";
+import type { OperationArgs, OperationName, OperationResult } from "../control/operations.ts";
+import type { None } from "../control/views.ts";
+import type { Role } from "../model/access/person.ts";
+import type { Shape } from "../model/api/shape.ts";
+import { decodeJson } from "../model/api/validate-decode.ts";
+import type { Exchange, Handler } from "./exchange.ts";
+import type { Route } from "./http/router.ts";
+
+/**
+ * Who may send a request. Admins of the cluster and users of the socket may send all.
+ *
+ * - `operations`: the operations that the route runs decide.
+ * - a role: people who have it in some project, and for `admin` nobody else. The route shows only what
+ *   belongs to them.
+ * - `unknown`: the object does not exist for people. `docker inspect` asks for every kind of object.
+ */
+export type RequestRule = Role | "operations" | "unknown";
+
+/** What the other parts of swarmd need to know about a kind of request. */
+export interface RouteTraits {
+  readonly method: string;
+  readonly pattern: string;
+  readonly access: RequestRule;
+  /** Whether accepted requests get a line in the audit log. By default all but GET and HEAD do. */
+  readonly isLogged?: boolean;
+  /** The page of `swarmd ui` may send it: always, or only with `--write`. */
+  readonly page?: "read" | "write";
+  /** For the reference (`npm run docs`). Every route that Docker does not have needs it. */
+  readonly help?: string;
+}
+
+export interface ApiRoute extends RouteTraits, Route<Handler> {}
+
+/** The names in braces, such as `ref` of `/nodes/{ref}/plan`. */
+type ParamsOf<Pattern extends string> = Pattern extends `${string}{${infer Name}}${infer Rest}`
+  ? Readonly<Record<Name, string>> & ParamsOf<Rest>
+  : None;
+
+/** For each parameter of the query, the function that reads it. */
+type QueryReaders<Query> = {
+  readonly [Name in keyof Query]: (query: URLSearchParams, name: string) => Query[Name];
+};
+
+interface Input<Pattern extends string, Query, Body> {
+  readonly params: ParamsOf<Pattern>;
+  readonly query: Query;
+  readonly body: Body;
+}
+
+interface Declared<Method extends string, Pattern extends string, Query, Body>
+  extends Omit<RouteTraits, "access"> {
+  readonly method: Method;
+  readonly pattern: Pattern;
+  readonly help: string;
+  readonly query?: QueryReaders<Query>;
+  /** A struct. Without one, the body is not read. */
+  readonly body?: Shape<Body>;
+  /** Default: 200. With 204 the answer is empty. */
+  readonly status?: number;
+}
+
+/** One of swarmd's own routes with a JSON answer. Clients take their types from it (`own-request.ts`). */
+export interface OwnRoute<Method extends string, Pattern extends string, Query, Body, Result>
+  extends ApiRoute {
+  readonly method: Method;
+  readonly pattern: Pattern;
+  /** Only the compiler knows this property. */
+  readonly types?: Input<Pattern, Query, Body> & { readonly result: Result };
+}
+
+/** A route that makes its answer itself. */
+export function ownRoute<
+  const Method extends string,
+  const Pattern extends string,
+  Result,
+  Query = None,
+  Body = None,
+>(
+  route: Declared<Method, Pattern, Query, Body> & {
+    readonly access: RequestRule;
+    readonly answer: (input: Input<Pattern, Query, Body>, exchange: Exchange) => Promise<Result>;
+  },
+): OwnRoute<NoInfer<Method>, NoInfer<Pattern>, Query, Body, Result> {
+  const { query: readers = {}, body: shape, status = 200, answer, ...traits } = route;
+  const handler: Handler = async exchange => {
+    const query = Object.entries(readers as QueryReaders<Record<string, unknown>>).map(
+      ([name, read]) => [name, read(exchange.query, name)],
+    );
+    const body = shape === undefined ? {} : await readBody(exchange, shape);
+    const input = { params: exchange.params, query: Object.fromEntries(query), body };
+    const result = await answer(input as Input<Pattern, Query, Body>, exchange);
+    if (status === 204) exchange.replyEmpty(status);
+    else exchange.reply(status, result);
+  };
+  return { ...traits, handler };
+}
+
+/** A route that runs one operation and answers with its result. */
+export function operationRoute<
+  const Method extends string,
+  const Pattern extends string,
+  K extends OperationName,
+  Query = None,
+  Body = None,
+>(
+  route: Declared<Method, Pattern, Query, Body> & {
+    readonly operation: K;
+    readonly args?: (
+      input: Input<Pattern, Query, Body>,
+      exchange: Exchange,
+    ) => NoInfer<OperationArgs<K>>;
+  } & (None extends OperationArgs<K> ? unknown : { readonly args: unknown }),
+): OwnRoute<NoInfer<Method>, NoInfer<Pattern>, Query, Body, OperationResult<K>> {
+  const { operation, args } = route;
+  return ownRoute({
+    ...route,
+    access: "operations",
+    answer: (input, exchange) =>
+      exchange.run(operation, args?.(input, exchange) ?? ({} as OperationArgs<K>)),
+  });
+}
+
+const KINDS: Readonly<Record<Shape["kind"], string>> = {
+  string: "a string",
+  bytes: "a string in base64",
+  bool: "true or false",
+  float: "a number",
+  integer: "an integer",
+  list: "a list",
+  map: "an object",
+  struct: "an object",
+};
+
+/** Clients of these routes expect no errors of Go. */
+async function readBody<T>(exchange: Exchange, shape: Shape<T>): Promise<unknown> {
+  try {
+    return decodeJson(shape, await exchange.json()) ?? {};
+  } catch (error) {
+    const { field, expected } = isSwarmError(error) ? error.details : {};
+    const kind = Object.entries(KINDS).find(([name]) => name === expected)?.[1];
+    if (kind === undefined) throw error;
+    throw new SwarmError("invalid_argument", `${field || "the body"} must be ${kind}`);
+  }
+}
+
+/** Returns a field that the body must have. */
+export function required<T>(value: T | undefined, name: string): T {
+  if (value !== undefined) return value;
+  throw new SwarmError("invalid_argument", `${name} is required`);
+}

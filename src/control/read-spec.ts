@@ -1,0 +1,43 @@
+import { normalizeServiceSpec, validateServiceSpec } from "../model/api/validate-service.ts";
+import { withStoredContent } from "../model/service/edit-spec.ts";
+import { knownSchedule } from "../model/service/schedule.ts";
+import type { ServiceSpec } from "../model/service/service-spec.ts";
+import type { StateView } from "../model/state/view.ts";
+import { readDueTimes } from "../orchestrator/due-times.ts";
+import { withMainService } from "./core/companions.ts";
+import { findService } from "./core/lookup.ts";
+import { resolveNetworks } from "./core/references.ts";
+
+export interface SentSpec {
+  /** Docker's JSON, not validated yet. */
+  readonly spec: unknown;
+  /** Used when the spec has no name. */
+  readonly fallbackName: string;
+}
+
+/**
+ * Checks in Docker's order: form, networks, the service to update, rules. The caller checks references.
+ * `ref` is empty for a new service.
+ */
+export function readSpec(
+  view: StateView,
+  { spec: input, fallbackName }: SentSpec,
+  ref = "",
+): ServiceSpec {
+  const given = normalizeServiceSpec(input);
+  const named = (given.Name ?? "") === "" ? { ...given, Name: fallbackName } : given;
+  const sent = withMainService(view, resolveNetworks(view, named), input);
+  const present = ref === "" ? undefined : findService(view, ref).spec;
+  const spec = present === undefined ? sent : withStoredContent(sent, present);
+  validateServiceSpec(spec, present);
+  checkDueTimes(view, spec);
+  return spec;
+}
+
+/**
+ * Checks these labels even while the tool swarm-cronjob runs, because swarmd uses them afterwards.
+ */
+function checkDueTimes(view: StateView, spec: ServiceSpec): void {
+  const schedule = knownSchedule(view, spec);
+  if (schedule !== null) readDueTimes(schedule.expression, schedule.timezone);
+}

@@ -1,0 +1,34 @@
+/** What an answer says in headers, because the JSON of Docker's API has no field for it. */
+
+/** What is missing in the result. The value is percent-encoded, and the header may be repeated. */
+export const WARNING_HEADER = "swarmd-warning";
+/** The refusal, for clients that react to it. Servers set it from `details.refusal` of the error. */
+export const REFUSAL_HEADER = "swarmd-refusal";
+
+/**
+ * Refusals that share their status with others, each with a part of its text in Docker.
+ * COMPAT(0.2): managers of release 0.2 send only the text.
+ */
+const DOCKER_TEXTS = {
+  outdated: "update out of sequence",
+  "no-leader": "The swarm does not have a leader",
+  worker: "Worker nodes can't be used",
+  "node-not-down": "is not down and can't be removed",
+  "only-labels": "only updates to Labels are allowed",
+  "keeps-mode": "service mode change is not allowed",
+} as const;
+
+export type Refusal = keyof typeof DOCKER_TEXTS;
+
+const REFUSALS = Object.keys(DOCKER_TEXTS) as readonly Refusal[];
+
+export function readRefusal(header: unknown, message: string): Refusal | null {
+  if (header !== undefined) return REFUSALS.find(refusal => refusal === header) ?? null;
+  return REFUSALS.find(refusal => message.includes(DOCKER_TEXTS[refusal])) ?? null;
+}
+
+/** Whether the error of a client, or one of its causes, has this refusal. */
+export function isRefusal(error: unknown, refusal: Refusal): boolean {
+  if (!(error instanceof Error)) return false;
+  return ("refusal" in error && error.refusal === refusal) || isRefusal(error.cause, refusal);
+}
