@@ -73,6 +73,13 @@ module.exports = {
       to: { path: "^src/(worker|api|daemon)/" },
     },
     {
+      name: "dockerode-with-deadlines",
+      comment: "Clients come from DockerEngine, which ends each call. Others import only types.",
+      severity: "error",
+      from: { path: "^(src|cli)/", pathNot: "^src/engine/" },
+      to: { path: "node_modules/dockerode/", dependencyTypesNot: ["type-only"] },
+    },
+    {
       name: "cron-expressions-in-one-place",
       severity: "error",
       from: { path: "^(src|cli)/", pathNot: "^src/orchestrator/due-times\\.ts$" },

@@ -1,6 +1,6 @@
-import http from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
+import Docker from "dockerode";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { startDeadline, withDeadline } from "../base/deadline.ts";
@@ -13,6 +13,7 @@ import {
 } from "../model/api/version.ts";
 import { engineError, refusalError } from "./engine-error.ts";
 import { readJsonLines } from "./json-lines.ts";
+import { type EngineRequest, Modem } from "./modem.ts";
 
 /**
  * The API versions that swarmd uses: from that of Engine 20.10 to the newest one with options for
@@ -21,8 +22,6 @@ import { readJsonLines } from "./json-lines.ts";
 const OLDEST_API: ApiVersion = { major: 1, minor: 41 };
 const NEWEST_API: ApiVersion = { major: 1, minor: 52 };
 const NO_API: ApiVersion = { major: 0, minor: 0 };
-/** Each followed log uses one socket. Further calls wait for a free one. */
-const MAX_SOCKETS = 4096;
 const NEGOTIATE_TIMEOUT_MS = 10_000;
 /** For most calls. The Engine may call a plugin before it answers. */
 const CALL_TIMEOUT_MS = 30_000;
@@ -36,17 +35,8 @@ export interface EngineBody {
   pipe(request: Writable): unknown;
 }
 
-export interface EngineCall {
-  readonly method: "GET" | "POST" | "DELETE" | "PUT" | "HEAD";
-  /** Without the version prefix. */
-  readonly path: string;
-  readonly query?: Readonly<Record<string, string>>;
-  readonly body?: object;
-  /** A tar archive as the body. */
-  readonly archive?: EngineBody;
-  /** For `X-Registry-Auth`, base64url; empty = none. */
-  readonly registryAuth?: string;
-}
+/** Makes one request with dockerode. */
+export type Ask = (docker: Docker) => Promise<unknown>;
 
 /** The version of the Engine, from its answer to `GET /version`. */
 interface EngineVersion {
@@ -59,47 +49,45 @@ interface EngineVersion {
 }
 
 /**
- * The Docker Engine's HTTP API on its unix socket, for the worker. It throws the errors that Executor
+ * dockerode on the Docker Engine's unix socket, for the worker. Its calls throw the errors that Executor
  * documents: `unavailable` if the Engine does not answer, else the Engine's text. The API's proxy
  * needs status and headers of answers instead, and has `EngineClient`.
  */
 export class DockerEngine {
   readonly socketPath: string;
   readonly #clock: Clock;
-  /**
-   * Opens a new connection for each request. An Engine that shuts down still answers on old
-   * connections, and reports containers that it stops as if they had ended by themselves. It refuses
-   * new connections.
-   */
-  readonly #agent = new http.Agent({ keepAlive: false, maxSockets: MAX_SOCKETS });
+  readonly #modem: Modem;
   #version: Promise<EngineVersion> | null = null;
 
   constructor(options: { readonly socketPath: string }, deps: { readonly clock: Clock }) {
     this.socketPath = options.socketPath;
     this.#clock = deps.clock;
+    this.#modem = new Modem(options.socketPath);
   }
 
   /**
-   * Returns the JSON of the answer; undefined if it has none. Rejects with `deadline_exceeded` if
-   * the whole answer is not here within `limitMs`.
+   * A client whose calls end with the signal, and in the API version that both sides support. They reject
+   * with `deadline_exceeded` if the whole answer is not here within `limitMs`. For streams, see `stream`.
    */
-  call<T>(call: EngineCall, signal: AbortSignal, limitMs = CALL_TIMEOUT_MS): Promise<T> {
-    return withDeadline(this.#clock, nameOf(call), limitMs, signal, inner =>
-      this.#attempt(inner, ({ prefix }) => this.#read<T>(prefix, call, inner)),
+  docker(signal: AbortSignal, limitMs = CALL_TIMEOUT_MS): Docker {
+    return clientOf(request =>
+      withDeadline(this.#clock, nameOf(request), limitMs, signal, inner =>
+        this.#attempt(inner, ({ prefix }) => this.#read(prefix, request, inner)),
+      ),
     );
   }
 
   /**
-   * Returns the body as a stream. The caller must read it to its end or destroy it.
+   * Returns the body of the answer as a stream. The caller must read it to its end or destroy it.
    *
    * @param limitMs - until the answer begins. Absent: an answer may begin with its first content,
    *   such as the first line of a log.
    */
-  async stream(
-    call: EngineCall,
-    signal: AbortSignal,
-    limitMs = Number.POSITIVE_INFINITY,
-  ): Promise<Readable> {
+  stream(ask: Ask, signal: AbortSignal, limitMs = Number.POSITIVE_INFINITY): Promise<Readable> {
+    return ask(clientOf(request => this.#open(request, signal, limitMs))) as Promise<Readable>;
+  }
+
+  async #open(call: EngineRequest, signal: AbortSignal, limitMs: number): Promise<Readable> {
     const never = new AbortController().signal;
     const deadline = startDeadline(this.#clock, nameOf(call), limitMs, never);
     // The stream listens to this signal for as long as it is open.
@@ -116,11 +104,11 @@ export class DockerEngine {
    * when the answer begins.
    */
   async messages(
-    call: EngineCall,
+    ask: Ask,
     signal: AbortSignal,
     limitMs?: number,
   ): Promise<AsyncGenerator<unknown, void>> {
-    return this.#messagesOf(await this.stream(call, signal, limitMs), signal);
+    return this.#messagesOf(await this.stream(ask, signal, limitMs), signal);
   }
 
   async *#messagesOf(stream: Readable, signal: AbortSignal): AsyncGenerator<unknown, void> {
@@ -170,7 +158,7 @@ export class DockerEngine {
     // All callers share the request, so no caller may abort it.
     const own = new AbortController().signal;
     const ask = (signal: AbortSignal): Promise<VersionAnswer> =>
-      withSignal(this.#read("", { method: "GET", path: "/version" }, signal), signal);
+      withSignal(clientOf(request => this.#read("", request, signal)).version(), signal);
     try {
       const answer = await withDeadline(
         this.#clock,
@@ -196,41 +184,31 @@ export class DockerEngine {
     }
   }
 
-  async #read<T>(prefix: string, call: EngineCall, signal: AbortSignal): Promise<T> {
-    const body = await text(await this.#request(prefix, call, signal));
-    return (body === "" ? undefined : JSON.parse(body)) as T;
+  /** The JSON of the answer; undefined if it has none. */
+  async #read(prefix: string, request: EngineRequest, signal: AbortSignal): Promise<unknown> {
+    const body = await text(await this.#request(prefix, request, signal));
+    return body === "" ? undefined : JSON.parse(body);
   }
 
   /** Resolves when a successful answer begins. */
-  async #request(prefix: string, call: EngineCall, signal: AbortSignal): Promise<Readable> {
-    const { method, path, query, body, archive } = call;
-    const request = http.request({
-      ...{ socketPath: this.socketPath, agent: this.#agent, method, signal },
-      path: `${prefix}${path}${query === undefined ? "" : `?${new URLSearchParams(query)}`}`,
-      headers: headersOf(call),
-    });
-    const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
-      request.on("response", resolve).on("error", reject);
-      archive?.on("error", error => request.destroy(error));
-      if (archive === undefined) request.end(body && JSON.stringify(body));
-      else archive.pipe(request);
-    });
+  async #request(prefix: string, request: EngineRequest, signal: AbortSignal): Promise<Readable> {
+    const answer = await this.#modem.send(prefix, request, signal);
     const { statusCode = 0 } = answer;
     if (SUCCESS.has(statusCode)) return answer;
     throw refusalError(statusCode, await text(answer));
   }
 }
 
-function headersOf({ body, archive, registryAuth }: EngineCall): http.OutgoingHttpHeaders {
-  return {
-    ...(body && { "Content-Type": "application/json" }),
-    ...(archive && { "Content-Type": "application/tar" }),
-    ...(registryAuth && { "X-Registry-Auth": registryAuth }),
+/** A dockerode whose requests `answer` carries out. */
+function clientOf(answer: (request: EngineRequest) => Promise<unknown>): Docker {
+  const dial = (request: EngineRequest, done: (error: unknown, value?: unknown) => void): void => {
+    answer(request).then(value => done(null, value), done);
   };
+  return new Docker({ modem: { dial } } as Docker.DockerOptions);
 }
 
-function nameOf({ method, path }: EngineCall): string {
-  return `${method} ${path} of the Docker Engine`;
+function nameOf({ method, path }: EngineRequest): string {
+  return `${method} ${path.replace(/\?$/, "")} of the Docker Engine`;
 }
 
 /** The part of `GET /version` that is read. */

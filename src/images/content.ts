@@ -1,21 +1,23 @@
 import { createHash } from "node:crypto";
 import { CONTENT_ALGORITHM } from "../model/service/options/cluster-image.ts";
 
+interface ImageManifest {
+  readonly Available: boolean;
+  readonly ImageData?: { readonly Platform: object } | undefined;
+}
+
 /** The fields of `GET /images/NAME/json` that are read. */
 export interface ImageAnswer {
   readonly Id: string;
-  readonly RepoTags?: readonly string[] | null;
+  readonly RepoTags?: readonly string[] | null | undefined;
   readonly RepoDigests?: readonly string[] | null;
   readonly Architecture: string;
   readonly Os: string;
   readonly Size: number;
-  readonly RootFS: { readonly Layers?: readonly string[] | null };
+  readonly RootFS: { readonly Layers?: readonly string[] | null | undefined };
   readonly Config: Readonly<Record<string, unknown>> | null;
   /** With `manifests=1`, in containerd's store. */
-  readonly Manifests?: readonly {
-    readonly Available: boolean;
-    readonly ImageData?: { readonly Platform: object };
-  }[];
+  readonly Manifests?: readonly ImageManifest[] | undefined;
   readonly GraphDriver?: {
     readonly Name: string;
     readonly Data: Readonly<Record<string, string>> | null;

@@ -1,4 +1,6 @@
+import type { ContainerInfo } from "dockerode";
 import { isSwarmError } from "../base/errors.ts";
+import { createContainer } from "../engine/create-container.ts";
 import type { DockerEngine } from "../engine/docker-engine.ts";
 import { contentHexOf, nameOnNode } from "../model/service/options/cluster-image.ts";
 import type { ImageAnswer } from "./content.ts";
@@ -6,20 +8,14 @@ import type { ImageAnswer } from "./content.ts";
 const LABEL = "swarmd.keeps-image";
 const NAME_DIGITS = 24;
 
-interface Hold {
-  readonly Id: string;
-  readonly ImageID: string;
-  readonly Labels: Readonly<Record<string, string>>;
-}
-
 /**
  * Containers that never start, and only keep images from being pruned. `docker image prune -a` removes
  * all others, such as the image of a schedule or of a rollback.
  */
 export class ImageHolds {
-  readonly #engine: Pick<DockerEngine, "call">;
+  readonly #engine: Pick<DockerEngine, "docker">;
 
-  constructor(engine: Pick<DockerEngine, "call">) {
+  constructor(engine: Pick<DockerEngine, "docker">) {
     this.#engine = engine;
   }
 
@@ -54,23 +50,16 @@ export class ImageHolds {
       HostConfig: { NetworkMode: "none", Tmpfs: emptied("Volumes") },
     };
     await this.#remove(name, signal);
-    await this.#engine.call(
-      { method: "POST", path: "/containers/create", query: { name }, body },
-      signal,
-    );
+    await createContainer(this.#engine.docker(signal), name, body);
   }
 
-  #list(label: string, signal: AbortSignal): Promise<readonly Hold[]> {
-    const query = { all: "1", filters: JSON.stringify({ label: [label] }) };
-    return this.#engine.call({ method: "GET", path: "/containers/json", query }, signal);
+  #list(label: string, signal: AbortSignal): Promise<readonly ContainerInfo[]> {
+    return this.#engine.docker(signal).listContainers({ all: true, filters: { label: [label] } });
   }
 
   async #remove(ref: string, signal: AbortSignal): Promise<void> {
     try {
-      await this.#engine.call(
-        { method: "DELETE", path: `/containers/${ref}`, query: { v: "1" } },
-        signal,
-      );
+      await this.#engine.docker(signal).getContainer(ref).remove({ v: true });
     } catch (error) {
       if (!isSwarmError(error, "not_found")) throw error;
     }

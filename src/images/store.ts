@@ -1,10 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { connect } from "node:net";
-import { dirname } from "node:path";
-import type { Clock } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
-import type { Logger } from "../base/logger.ts";
-import { ContainerdContent } from "../engine/containerd.ts";
+import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import { type LoadMessage, loadFailure } from "../model/answers/load-messages.ts";
 import { type AnswerTo, IMAGES_PAGE, type Question } from "../model/node/questions.ts";
@@ -14,13 +11,13 @@ import {
   nameOnNode,
   shortDigestOf,
 } from "../model/service/options/cluster-image.ts";
-import { parseImageReference } from "../model/text/reference.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
-import { filesOfBlobs, layerBlobs, repositoriesOf } from "./blob-files.ts";
-import { hasDigest, type ImageAnswer } from "./content.ts";
+import { filesOfBlobs, layerBlobs } from "./blob-files.ts";
+import type { ImageAnswer } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
+import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
 import { filesOfImage } from "./layer-files.ts";
 
@@ -31,20 +28,6 @@ const SPACE_FACTOR = 2;
 /** Left for containers and everything else on the disk. */
 const SPACE_RESERVE_BYTES = 256 * 1024 * 1024;
 const MB = 1_000_000;
-/** The `driver-type` of an Engine with containerd's store. */
-const SNAPSHOTTER = "io.containerd.snapshotter.v1";
-const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
-
-/** The fields of `GET /info` that are read. */
-interface EngineInfo {
-  readonly DockerRootDir: string;
-  readonly DriverStatus?: readonly (readonly string[])[] | null;
-  readonly Containerd?: {
-    readonly Address?: string;
-    readonly Namespaces?: { readonly Containers?: string };
-  };
-}
-
 /** An image of this node for the whole cluster. */
 export interface OfferedImage {
   /** `app:2@sha384:…` */
@@ -60,28 +43,21 @@ export interface ImageArchive extends EngineBody {
   destroy(): void;
 }
 
-export interface ImageStoreDeps {
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
 /** The cluster's images on this node's Engine. */
 export class ImageStore {
-  readonly #engine: Pick<DockerEngine, "call" | "messages" | "socketPath">;
-  readonly #deps: ImageStoreDeps;
-  #content: ContainerdContent | null = null;
+  readonly #engine: DockerEngine;
+  readonly #deps: EngineImagesDeps;
+  readonly #images: EngineImages;
 
-  constructor(
-    engine: Pick<DockerEngine, "call" | "messages" | "socketPath">,
-    deps: ImageStoreDeps,
-  ) {
+  constructor(engine: DockerEngine, deps: EngineImagesDeps) {
     this.#engine = engine;
     this.#deps = deps;
+    this.#images = new EngineImages(engine, deps);
   }
 
   /** Whether this node has an image of that name which need not be in a registry. */
   async mayOffer(name: string, signal: AbortSignal): Promise<boolean> {
-    const found = await this.#inspect(name, signal);
+    const found = await this.#images.inspect(name, signal);
     return found !== null && (hasContainerdStore(found) || !found.RepoDigests?.length);
   }
 
@@ -97,21 +73,21 @@ export class ImageStore {
     digestOf: (found: ImageAnswer) => string,
     signal: AbortSignal,
   ): Promise<OfferedImage | null> {
-    const found = await this.#inspect(name, signal);
+    const found = await this.#images.inspect(name, signal);
     if (found === null) return null;
     const digest = digestOf(found);
     const image = `${name}@${digest}`;
-    const isOffered = (await this.#inspect(nameOnNode(image), signal))?.Id === found.Id;
-    if (!isOffered && (await this.#isInRegistry(found, name, signal))) return null;
-    await this.#tag(found.Id, nameOnNode(image), signal);
+    const isOffered = (await this.#images.inspect(nameOnNode(image), signal))?.Id === found.Id;
+    if (!isOffered && (await this.#images.isInRegistry(found, name, signal))) return null;
+    await this.#images.tag(found.Id, nameOnNode(image), signal);
     const { Size: sizeBytes, Architecture: architecture, Os: os } = found;
     return { image, digest, sizeBytes, architecture, os };
   }
 
   /** Whether this node has an image of that name from its registry. */
   async isPulled(name: string, signal: AbortSignal): Promise<boolean> {
-    const found = await this.#inspect(name, signal);
-    return found !== null && this.#isInRegistry(found, name, signal);
+    const found = await this.#images.inspect(name, signal);
+    return found !== null && this.#images.isInRegistry(found, name, signal);
   }
 
   /**
@@ -120,57 +96,26 @@ export class ImageStore {
    */
   async find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
     const [own, hex] = [nameOnNode(image), contentHexOf(image)];
-    const tagged = await this.#withDigest(own, hex, signal);
+    const tagged = await this.#images.withDigest(own, hex, signal);
     if (tagged !== null) return tagged;
     const keptId = await new ImageHolds(this.#engine).imageIdOf(image, signal);
     for (const name of keptId === null ? [givenName(image)] : [keptId, givenName(image)]) {
-      const found = await this.#withDigest(name, hex, signal);
+      const found = await this.#images.withDigest(name, hex, signal);
       if (found === null) continue;
-      await this.#tag(found.Id, own, signal);
+      await this.#images.tag(found.Id, own, signal);
       return found;
     }
     return null;
   }
 
-  /**
-   * The image if its digest begins with `hex`. Of an image for several platforms, the Engine shows that of
-   * this host, and the digest may be of another one.
-   */
-  async #withDigest(name: string, hex: string, signal: AbortSignal): Promise<ImageAnswer | null> {
-    const found = await this.#inspect(name, signal);
-    if (found === null || hasDigest(found, hex)) return found;
-    if (!hasContainerdStore(found)) return null;
-    const { Manifests = [] } = (await this.#inspect(name, signal, { manifests: "1" })) ?? {};
-    for (const { Available, ImageData } of Manifests) {
-      if (!Available || ImageData === undefined) continue;
-      const other = await this.#inspect(name, signal, {
-        platform: JSON.stringify(ImageData.Platform),
-      });
-      if (other !== null && hasDigest(other, hex)) return { ...other, Id: found.Id };
-    }
-    return null;
-  }
-
-  /** The size of an image with its layers unpacked. containerd's store may report the packed size. */
-  async sizeOf(found: ImageAnswer, signal: AbortSignal): Promise<number> {
-    if (!hasContainerdStore(found)) return found.Size;
-    const call = { method: "GET", path: `/images/${found.Id}/history` } as const;
-    try {
-      const steps = await this.#engine.call<readonly { readonly Size: number }[]>(call, signal);
-      return Math.max(
-        found.Size,
-        steps.reduce((sum, { Size }) => sum + Size, 0),
-      );
-    } catch (error) {
-      // An image for another platform is not unpacked.
-      if (!isSwarmError(error) || error.details["status"] === undefined) throw error;
-      return found.Size;
-    }
+  /** The size for `checkSpace` on other nodes. */
+  sizeOf(found: ImageAnswer, signal: AbortSignal): Promise<number> {
+    return this.#images.sizeOf(found, signal);
   }
 
   /** Throws `resource_exhausted` if the disk with the images has no room for one of this size. */
   async checkSpace(image: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
-    const folder = await this.#imageFolder(signal);
+    const folder = await this.#images.folder(signal);
     const { bavail, bsize } = await statfs(folder);
     const needed = sizeBytes * SPACE_FACTOR + SPACE_RESERVE_BYTES;
     if (bavail * bsize >= needed) return;
@@ -178,21 +123,6 @@ export class ImageStore {
     const room = `it needs ${needs} in ${folder}, ${has} are free`;
     const text = `no room for the image ${givenName(image)}: ${room}`;
     throw new SwarmError("resource_exhausted", text);
-  }
-
-  /** containerd has a folder of its own, which may be on another disk than the Engine's. */
-  async #imageFolder(signal: AbortSignal): Promise<string> {
-    const info = await this.#info(signal);
-    if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;
-    try {
-      // The folder of blobs does not exist before the first image.
-      return dirname(await this.#containerd(info).folder());
-    } catch (error) {
-      this.#deps.logger.info("cannot tell where containerd keeps images", {
-        error: errorMessage(error),
-      });
-      return info.DockerRootDir;
-    }
   }
 
   /**
@@ -206,10 +136,10 @@ export class ImageStore {
     signal: AbortSignal,
   ): Promise<number> {
     let known = 0;
-    for (const { Id } of await this.#list(signal)) {
-      const found = await this.#inspect(Id, signal);
+    for (const { Id } of await this.#images.list(signal)) {
+      const found = await this.#images.inspect(Id, signal);
       if (found === null) continue;
-      const content = await this.#contentOf(found, signal);
+      const content = await this.#images.contentOf(found, signal);
       if (content !== null) return this.#countHeld(content, blobs);
       const own = found.RootFS.Layers ?? [];
       const other = layers.findIndex((layer, i) => layer !== own[i]);
@@ -231,7 +161,7 @@ export class ImageStore {
 
   /** The digests of an image's layers in its archive. In containerd's store, layers are compressed. */
   async blobsOf(found: ImageAnswer, signal: AbortSignal): Promise<readonly string[]> {
-    const content = await this.#contentOf(found, signal);
+    const content = await this.#images.contentOf(found, signal);
     if (content === null) return found.RootFS.Layers ?? [];
     // `archive` reports the error, and the Engine then exports the whole image.
     return layerBlobs(content, found).catch(() => []);
@@ -239,11 +169,12 @@ export class ImageStore {
 
   /** The names of the cluster's images on this node, whether or not anything needs them. */
   async held(signal: AbortSignal): Promise<readonly string[]> {
-    const names = (await this.#list(signal)).flatMap(({ RepoTags }) => RepoTags ?? []);
+    const names = (await this.#images.list(signal)).flatMap(({ RepoTags }) => RepoTags ?? []);
     const held: string[] = [];
     for (const name of names) {
       const hex = shortDigestOf(name);
-      if (hex !== "" && (await this.#withDigest(name, hex, signal)) !== null) held.push(name);
+      if (hex !== "" && (await this.#images.withDigest(name, hex, signal)) !== null)
+        held.push(name);
     }
     return held;
   }
@@ -269,9 +200,8 @@ export class ImageStore {
    * containers use it.
    */
   async release(name: string, signal: AbortSignal): Promise<boolean> {
-    const path = `/images/${encodeURI(name)}`;
     try {
-      await this.#engine.call({ method: "DELETE", path }, signal);
+      await this.#images.remove(name, signal);
       return true;
     } catch (error) {
       if (isSwarmError(error, "already_exists") || isSwarmError(error, "not_found")) return false;
@@ -290,7 +220,7 @@ export class ImageStore {
   ): Promise<ImageArchive> {
     const name = nameOnNode(image);
     try {
-      const content = await this.#contentOf(found, signal);
+      const content = await this.#images.contentOf(found, signal);
       const files = await (content === null
         ? filesOfImage(found, name, skip)
         : filesOfBlobs(content, found, name, skip));
@@ -323,9 +253,14 @@ export class ImageStore {
     throw new SwarmError("unavailable", `the Docker Engine answers ${status}`);
   }
 
+  /** Loads images with the names that the archive has, and returns what the Engine says. */
+  loadAny(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
+    return this.#images.load(archive, signal);
+  }
+
   /** Loads an image of the cluster. Throws `data_loss` if the archive has another one. */
   async load(image: string, archive: EngineBody, signal: AbortSignal): Promise<void> {
-    for (const message of await this.loadAny(archive, signal)) {
+    for (const message of await this.#images.load(archive, signal)) {
       const failure = loadFailure(message);
       if (failure === null) continue;
       if (message.errorDetail !== undefined) throw new SwarmError("failed_precondition", failure);
@@ -337,78 +272,4 @@ export class ImageStore {
     await this.release(nameOnNode(image), signal);
     throw new SwarmError("data_loss", `a manager sent another image than ${givenName(image)}`);
   }
-
-  /** Loads the images of an archive with the names that it has, and returns what the Engine says. */
-  async loadAny(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
-    const call = { method: "POST", path: "/images/load", query: { quiet: "1" }, archive } as const;
-    const messages: LoadMessage[] = [];
-    for await (const message of await this.#engine.messages(call, signal)) {
-      messages.push(message as LoadMessage);
-    }
-    return messages;
-  }
-
-  /** Whether the image was pulled from the registry of its name, or pushed there. */
-  async #isInRegistry(found: ImageAnswer, name: string, signal: AbortSignal): Promise<boolean> {
-    const { domain, path } = parseImageReference(name);
-    const digests = (found.RepoDigests ?? []).filter(known => {
-      const other = parseImageReference(known);
-      return other.domain === domain && other.path === path;
-    });
-    const content = await this.#contentOf(found, signal);
-    if (content === null) return digests.length > 0;
-    const host = domain.replace(/:\d+$/, "");
-    return (await repositoriesOf(content, found)).includes(`${host}/${path}`);
-  }
-
-  /** containerd's store, if the Engine has this image there. */
-  async #contentOf(found: ImageAnswer, signal: AbortSignal): Promise<ContainerdContent | null> {
-    if (!hasContainerdStore(found)) return null;
-    return this.#content ?? this.#containerd(await this.#info(signal));
-  }
-
-  #containerd({ Containerd }: EngineInfo): ContainerdContent {
-    // Engines before 27 do not say it.
-    const { Address: address = CONTAINERD_SOCKET, Namespaces } = Containerd ?? {};
-    const namespace = Namespaces?.Containers ?? "moby";
-    this.#content ??= new ContainerdContent({ address, namespace }, this.#deps);
-    return this.#content;
-  }
-
-  #info(signal: AbortSignal): Promise<EngineInfo> {
-    return this.#engine.call({ method: "GET", path: "/info" }, signal);
-  }
-
-  #list(signal: AbortSignal): Promise<readonly Pick<ImageAnswer, "Id" | "RepoTags">[]> {
-    return this.#engine.call({ method: "GET", path: "/images/json" }, signal);
-  }
-
-  async #inspect(
-    name: string,
-    signal: AbortSignal,
-    query?: Readonly<Record<string, string>>,
-  ): Promise<ImageAnswer | null> {
-    const path = `/images/${encodeURI(name)}/json`;
-    try {
-      return await this.#engine.call<ImageAnswer>(
-        { method: "GET", path, ...(query && { query }) },
-        signal,
-      );
-    } catch (error) {
-      if (isSwarmError(error, "not_found")) return null;
-      throw error;
-    }
-  }
-
-  async #tag(id: string, name: string, signal: AbortSignal): Promise<void> {
-    const colon = name.lastIndexOf(":");
-    const query = { repo: name.slice(0, colon), tag: name.slice(colon + 1) };
-    const path = `/images/${encodeURIComponent(id)}/tag`;
-    await this.#engine.call({ method: "POST", path, query }, signal);
-  }
-}
-
-/** containerd's store gives each image with a name a digest as in a registry, which is also its id. */
-function hasContainerdStore({ Id, RepoDigests }: ImageAnswer): boolean {
-  return (RepoDigests ?? []).some(digest => digest.endsWith(`@${Id}`));
 }

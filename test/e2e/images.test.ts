@@ -223,7 +223,6 @@ t.test("an image that one manager has built", { skip }, async t => {
       { Architecture: OTHER },
       "it has the digest of each platform",
     );
-    await t.rejects(store.checkSpace(other, 1e15, signal), { message: /MB in \S+containerd/ });
     const unpacked = (await readFile(await findBusybox())).length;
     t.ok(
       (await store.sizeOf(own, signal)) >= unpacked,
@@ -325,18 +324,38 @@ t.test("an image that one manager has built", { skip }, async t => {
   });
 
   await t.test("is refused by a host whose disk is full, which runs on", async t => {
-    const [manager, full] = [lab.host("m3"), lab.host("w2")];
-    await full.stopEngine();
-    await full.exec(["sh", "-ec", SMALL_DISK, "sh", full.paths.docker]);
-    await full.startEngine();
+    const [manager, full] = [lab.host("m3"), [lab.host("w1"), lab.host("w2")]];
+    await Promise.all(
+      full.map(async host => {
+        await host.stopEngine();
+        await host.exec(["sh", "-ec", SMALL_DISK, "sh", host.paths.docker]);
+        await host.startEngine();
+      }),
+    );
     await untilRunning(manager, "one", 1);
-    const before = await census([full]);
+    const before = await census(full.slice(1));
     await build(manager, "app:4", "fourth");
     const create = ["service", "create", "-d", "--name", "late", "--restart-condition", "none"];
-    await must(manager, ...create, "--constraint", "node.hostname==w2", "app:4");
+    await must(
+      manager,
+      ...create,
+      "--mode",
+      "global",
+      "--constraint",
+      "node.role==worker",
+      "app:4",
+    );
     const errors = ["service", "ps", "--no-trunc", "--format", "{{.Error}}", "late"];
-    const reason = /^"no room for the image app:4: it needs \d+ MB in .*, \d+ MB are free"$/m;
-    await until("the task says why", async () => reason.test(await must(manager, ...errors)));
+    const reason = /^"no room for the image app:4: it needs \d+ MB in (.*), \d+ MB are free"$/gm;
+    const folders = async (): Promise<string[]> =>
+      [...(await must(manager, ...errors)).matchAll(reason)].map(([, folder = ""]) => folder);
+    await until("the tasks say why", async () => (await folders()).length === full.length);
+    const ofContainerd = (await folders()).filter(folder => folder.includes("containerd"));
+    t.equal(
+      ofContainerd.length,
+      isPrepared(NEWEST_RELEASE) ? 1 : 0,
+      "containerd's own folder counts",
+    );
     t.same(await disturbances(lab, before), []);
   });
 });

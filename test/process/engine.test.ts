@@ -92,11 +92,7 @@ t.test("the list of networks is filtered, as stack rm needs it", async t => {
   const engine = new DockerEngine({ socketPath }, { clock: realClock });
   const signal = new AbortController().signal;
   const names = async (filters: object): Promise<readonly string[]> => {
-    const query = { filters: JSON.stringify(filters) };
-    const found = await engine.call<readonly { readonly Name: string }[]>(
-      { method: "GET", path: "/networks", query },
-      signal,
-    );
+    const found = await engine.docker(signal).listNetworks({ filters: JSON.stringify(filters) });
     return found.map(({ Name }) => Name);
   };
   t.same(await names({ label: ["com.docker.stack.namespace=s"] }), []);

@@ -22,19 +22,16 @@ export async function removeLeftContainers(
 ): Promise<void> {
   const engine = new DockerEngine({ socketPath: engineSocket }, { clock });
   const label = [`${CLUSTER_LABEL}=${node.clusterId}`, `${NODE_LABEL}=${node.nodeId}`];
-  const query = { all: "true", filters: JSON.stringify({ label }) };
   const remove = async (id: string, inner: AbortSignal): Promise<void> => {
-    const path = `/containers/${id}`;
     try {
-      await engine.call({ method: "DELETE", path, query: { force: "true", v: "true" } }, inner);
+      await engine.docker(inner).getContainer(id).remove({ force: true, v: true });
     } catch (error) {
       if (!isSwarmError(error, "not_found")) throw error;
     }
   };
   try {
     await withDeadline(clock, "removing containers", REMOVE_TIMEOUT_MS, signal, async inner => {
-      const list = { method: "GET", path: "/containers/json", query } as const;
-      const found = await engine.call<readonly { readonly Id: string }[]>(list, inner);
+      const found = await engine.docker(inner).listContainers({ all: true, filters: { label } });
       await Promise.all(found.map(({ Id }) => remove(Id, inner)));
     });
   } catch (error) {

@@ -21,7 +21,7 @@ export interface InspectAnswer {
     readonly OOMKilled: boolean;
     readonly Error: string;
     readonly FinishedAt: string;
-    readonly Health?: { readonly Status: string };
+    readonly Health?: { readonly Status: string } | undefined;
   };
   readonly Config: {
     readonly Labels: Readonly<Record<string, string>> | null;
@@ -123,7 +123,7 @@ export function belongsTo(
 }
 
 /** One item of `GET /containers/json`. */
-export interface ListItem {
+interface ListItem {
   readonly Id: string;
   readonly Names: readonly string[] | null;
   readonly State: string;

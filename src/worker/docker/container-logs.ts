@@ -1,4 +1,5 @@
-import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
+import type { ContainerLogsOptions } from "dockerode";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { engineError } from "../../engine/engine-error.ts";
 import { LogDecoder, type LogRecord } from "../core/log-frames.ts";
 import type { LogReadOptions } from "../executor.ts";
@@ -67,12 +68,13 @@ async function lastLinesSince(
 async function* read(
   engine: DockerEngine,
   { containerId, tty }: LogSource,
-  query: Readonly<Record<string, string>>,
+  query: ContainerLogsOptions,
   signal: AbortSignal,
 ): AsyncGenerator<LogRecord, void> {
-  const path = `/containers/${encodeURIComponent(containerId)}/logs`;
-  const call: EngineCall = { method: "GET", path, query };
-  const stream = await engine.stream(call, signal);
+  const id = encodeURIComponent(containerId);
+  // `stream` returns a stream with or without `follow`. dockerode's types have a method for each.
+  const logs = query as ContainerLogsOptions & { readonly follow: true };
+  const stream = await engine.stream(docker => docker.getContainer(id).logs(logs), signal);
   const decoder = new LogDecoder({ tty });
   try {
     for await (const chunk of stream as AsyncIterable<Uint8Array>) yield* decoder.push(chunk);
@@ -84,15 +86,15 @@ async function* read(
   }
 }
 
-function logQuery(options: LogReadOptions): Readonly<Record<string, string>> {
+function logQuery({ stdout, stderr, follow, tail, sinceMs }: LogReadOptions): ContainerLogsOptions {
   return {
-    stdout: options.stdout ? "1" : "0",
-    stderr: options.stderr ? "1" : "0",
-    follow: options.follow ? "1" : "0",
-    tail: options.tail < 0 ? "all" : String(options.tail),
-    ...(options.sinceMs > 0 && { since: String(options.sinceMs / MS_PER_S) }),
-    timestamps: "1",
-    details: "1",
+    stdout,
+    stderr,
+    follow,
+    ...(tail >= 0 && { tail }),
+    ...(sinceMs > 0 && { since: String(sinceMs / MS_PER_S) }),
+    timestamps: true,
+    details: true,
   };
 }
 

@@ -82,26 +82,21 @@ export class ContainerReach {
   /** The API version of this Engine that is nearest to the client's. */
   async #spoken(asked: string, signal: AbortSignal): Promise<string> {
     if (asked === "") return asked;
-    const { ApiVersion, MinAPIVersion } = await this.#deps.engine.call<VersionAnswer>(
-      { method: "GET", path: "/version" },
-      signal,
-    );
+    const { ApiVersion, MinAPIVersion } = await this.#deps.engine.docker(signal).version();
     if (minorOf(asked) > minorOf(ApiVersion)) return ApiVersion;
     return minorOf(asked) < minorOf(MinAPIVersion) ? MinAPIVersion : asked;
   }
 
   async #containerOfExec(execId: string, signal: AbortSignal): Promise<string> {
-    const path = `/exec/${encodeURIComponent(execId)}/json`;
-    const answer = await this.#deps.engine.call<{ readonly ContainerID: string }>(
-      { method: "GET", path },
-      signal,
-    );
-    return answer.ContainerID;
+    const exec = this.#deps.engine.docker(signal).getExec(encodeURIComponent(execId));
+    return (await exec.inspect()).ContainerID;
   }
 
   async #taskContainer(id: string, signal: AbortSignal): Promise<InspectAnswer> {
-    const path = `/containers/${encodeURIComponent(id)}/json`;
-    const answer = await this.#deps.engine.call<InspectAnswer>({ method: "GET", path }, signal);
+    const answer = await this.#deps.engine
+      .docker(signal)
+      .getContainer(encodeURIComponent(id))
+      .inspect();
     if (answer.Config.Labels?.[CLUSTER_LABEL] === this.#clusterId) return answer;
     throw new SwarmError("permission_denied", `container ${id} is no task of this cluster`);
   }
@@ -109,11 +104,6 @@ export class ContainerReach {
 
 const CONNECTION = /^connection[ \t]*:/i;
 const UPGRADE = /^upgrade[ \t]*:/i;
-
-interface VersionAnswer {
-  readonly ApiVersion: string;
-  readonly MinAPIVersion: string;
-}
 
 function minorOf(version: string): number {
   return Number(version.split(".")[1] ?? 0);

@@ -40,6 +40,6 @@ export class EngineInfo {
   }
 
   #ask(signal: AbortSignal): Promise<InfoAnswer> {
-    return this.#deps.engine.call<InfoAnswer>({ method: "GET", path: "/info" }, signal, TIMEOUT_MS);
+    return this.#deps.engine.docker(signal, TIMEOUT_MS).info();
   }
 }

@@ -1,6 +1,6 @@
 import { withSignal } from "../../base/async.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 import {
   byFamily,
   type EngineEndpoint,
@@ -31,31 +31,7 @@ interface NetworkAnswer {
   readonly Name: string;
   readonly Driver?: string;
   readonly Internal?: boolean;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-}
-
-interface ConnectedAnswer {
-  /** By id. */
-  readonly Containers?: Readonly<Record<string, unknown>> | null;
-}
-
-interface NetworkDetails {
-  /** By the container's id. Only running containers have an entry. */
-  readonly Containers?: Readonly<
-    Record<
-      string,
-      {
-        readonly EndpointID: string;
-        readonly MacAddress: string;
-        readonly IPv4Address: string;
-        readonly IPv6Address: string;
-      }
-    >
-  > | null;
-}
-
-interface SandboxAnswer {
-  readonly NetworkSettings: { readonly SandboxKey: string };
+  readonly Labels?: Readonly<Record<string, string>> | null | undefined;
 }
 
 interface ContainerAnswer {
@@ -93,11 +69,10 @@ export class EngineNetworks {
    * Plain containers keep running.
    */
   async clear(engineId: string, signal: AbortSignal): Promise<void> {
-    const path = `/networks/${engineId}`;
-    const network = await this.#attempt<ConnectedAnswer>({ method: "GET", path }, signal);
-    for (const Container of Object.keys(network?.Containers ?? {})) {
-      const body = { Container, Force: true };
-      await this.#attempt({ method: "POST", path: `${path}/disconnect`, body }, signal);
+    const network = this.#engine.docker(signal).getNetwork(engineId);
+    const details = await unlessRefused(network.inspect());
+    for (const Container of Object.keys(details?.Containers ?? {})) {
+      await unlessRefused(network.disconnect({ Container, Force: true }));
     }
     await this.#remove(engineId, signal);
   }
@@ -105,23 +80,12 @@ export class EngineNetworks {
   /** Removes a network by the Engine's id. Returns false if it has containers. */
   async #remove(engineId: string, signal: AbortSignal): Promise<boolean> {
     try {
-      await this.#engine.call({ method: "DELETE", path: `/networks/${engineId}` }, signal);
+      await this.#engine.docker(signal).getNetwork(engineId).remove();
       return true;
     } catch (error) {
       if (isSwarmError(error, "unavailable")) throw error;
       if (isSwarmError(error, "deadline_exceeded")) throw error;
       return isSwarmError(error, "not_found");
-    }
-  }
-
-  /** Undefined if the Engine refuses. Throws if it does not answer. */
-  async #attempt<T>(call: EngineCall, signal: AbortSignal): Promise<T | undefined> {
-    try {
-      return await this.#engine.call<T>(call, signal);
-    } catch (error) {
-      if (isSwarmError(error, "unavailable")) throw error;
-      if (isSwarmError(error, "deadline_exceeded")) throw error;
-      return undefined;
     }
   }
 
@@ -131,23 +95,21 @@ export class EngineNetworks {
    * network is gone.
    */
   async removeUnused(engineId: string, signal: AbortSignal): Promise<boolean> {
-    const query = { all: "true", filters: JSON.stringify({ network: [engineId] }) };
-    const call: EngineCall = { method: "GET", path: "/containers/json", query };
-    const containers = await this.#engine.call<readonly ContainerAnswer[]>(call, signal);
+    const filters = { network: [engineId] };
+    const containers = await this.#engine.docker(signal).listContainers({ all: true, filters });
     const isTask = ({ Labels }: ContainerAnswer): boolean => Labels?.[TASK_LABEL] !== undefined;
     return containers.every(isTask) && (await this.#remove(engineId, signal));
   }
 
   async records(signal: AbortSignal): Promise<readonly EngineRecord[]> {
+    const docker = this.#engine.docker(signal);
     const records: EngineRecord[] = [];
     for (const { Id: id, Internal, Labels } of await this.#list(signal)) {
-      const path = `/networks/${id}`;
-      const details = await this.#engine.call<NetworkDetails>({ method: "GET", path }, signal);
+      const details = await docker.getNetwork(id).inspect();
       const endpoints: EngineEndpoint[] = [];
       for (const [container, end] of Object.entries(details.Containers ?? {})) {
-        const path = `/containers/${container}/json`;
         // A container that has ended meanwhile has no endpoint any more.
-        const found = await this.#attempt<SandboxAnswer>({ method: "GET", path }, signal);
+        const found = await unlessRefused(docker.getContainer(container).inspect());
         const sandbox = found?.NetworkSettings.SandboxKey ?? "";
         if (sandbox === "") continue;
         const { addr, addr6 } = byFamily([end.IPv4Address, end.IPv6Address]);
@@ -166,8 +128,7 @@ export class EngineNetworks {
       label: [`${CLUSTER_LABEL}=${this.#options.clusterId}`],
       driver: [NETWORK_DRIVER],
     });
-    const call: EngineCall = { method: "GET", path: "/networks", query: { filters } };
-    return this.#engine.call<readonly NetworkAnswer[]>(call, signal);
+    return this.#engine.docker(signal).listNetworks({ filters });
   }
 
   async #ensure(network: OverlayNetwork, signal: AbortSignal): Promise<string> {
@@ -212,13 +173,21 @@ export class EngineNetworks {
         })),
       },
     };
-    const call: EngineCall = { method: "POST", path: "/networks/create", body };
     try {
-      const { Id } = await this.#engine.call<{ readonly Id: string }>(call, signal);
-      return Id;
+      return (await this.#engine.docker(signal).createNetwork(body)).id;
     } catch (error) {
       if (!errorMessage(error).includes(NO_PLUGIN)) throw error;
       throw new SwarmError("failed_precondition", BLIND_ENGINE, {}, error);
     }
+  }
+}
+
+/** Undefined if the Engine refuses. Throws if it does not answer. */
+async function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (isSwarmError(error, "unavailable") || isSwarmError(error, "deadline_exceeded")) throw error;
+    return undefined;
   }
 }

@@ -1,7 +1,9 @@
+import type Docker from "dockerode";
 import type { Clock } from "../../base/clock.ts";
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
+import { createContainer } from "../../engine/create-container.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { Question } from "../../model/node/questions.ts";
 import { taskName } from "../../model/node/task-context.ts";
 import { engineFeatures, hasFeature, lackOfFeature } from "../../model/service/engine-features.ts";
@@ -44,7 +46,6 @@ import {
   epochMs,
   foundContainer,
   type InspectAnswer,
-  type ListItem,
   type NetworkAnswer,
   nodeDescription,
   separatesFiles,
@@ -135,8 +136,8 @@ export class DockerExecutor implements Executor {
     const info = await this.#info.read(signal);
     this.#sharesFiles = !separatesFiles(info);
     this.#requirements.setRuntimes(Object.keys(info.Runtimes ?? {}));
-    const drivers = await this.#volumeDrivers.read(info, asked =>
-      this.#engine.call(asked, signal, VOLUMES_TIMEOUT_MS),
+    const drivers = await this.#volumeDrivers.read(info, () =>
+      this.#engine.docker(signal, VOLUMES_TIMEOUT_MS).listVolumes(),
     );
     return {
       ...nodeDescription(info),
@@ -156,13 +157,8 @@ export class DockerExecutor implements Executor {
   }
 
   async list(signal: AbortSignal): Promise<readonly FoundContainer[]> {
-    const filters = JSON.stringify({ label: [`${CLUSTER_LABEL}=${this.#clusterId}`] });
-    const call: EngineCall = {
-      method: "GET",
-      path: "/containers/json",
-      query: { all: "1", filters },
-    };
-    const items = await this.#engine.call<readonly ListItem[]>(call, signal);
+    const filters = { label: [`${CLUSTER_LABEL}=${this.#clusterId}`] };
+    const items = await this.#engine.docker(signal).listContainers({ all: true, filters });
     return items.flatMap(item => foundContainer(item) ?? []);
   }
 
@@ -174,8 +170,11 @@ export class DockerExecutor implements Executor {
   }
 
   async #inspect(idOrName: string, signal: AbortSignal): Promise<InspectAnswer | null> {
-    const call: EngineCall = { method: "GET", path: containerPath(idOrName, "/json") };
-    return orNull(this.#engine.call<InspectAnswer>(call, signal, INSPECT_TIMEOUT_MS));
+    return orNull(this.#container(idOrName, signal, INSPECT_TIMEOUT_MS).inspect());
+  }
+
+  #container(idOrName: string, signal: AbortSignal, limitMs?: number): Docker.Container {
+    return this.#engine.docker(signal, limitMs).getContainer(encodeURIComponent(idOrName));
   }
 
   async pull(work: TaskWork, signal: AbortSignal): Promise<void> {
@@ -258,8 +257,10 @@ export class DockerExecutor implements Executor {
       const asked = VolumeOptions?.DriverConfig;
       const isKnown = known.includes(Source);
       if (Type !== "volume" || Source === "" || (asked === undefined && !isKnown)) continue;
-      const call: EngineCall = { method: "GET", path: `/volumes/${encodeURIComponent(Source)}` };
-      const found = await orNull(this.#engine.call<VolumeAnswer>(call, signal, INSPECT_TIMEOUT_MS));
+      const docker = this.#engine.docker(signal, INSPECT_TIMEOUT_MS);
+      const found: VolumeAnswer | null = await orNull(
+        docker.getVolume(encodeURIComponent(Source)).inspect(),
+      );
       if (found === null && isKnown) notes.push(goneNote(Source));
       if (found === null || asked === undefined) continue;
       const here = { name: found.Driver, options: found.Options ?? {} };
@@ -301,12 +302,7 @@ export class DockerExecutor implements Executor {
     { body, prepared }: NewContainer,
     signal: AbortSignal,
   ): Promise<CreatedContainer> {
-    const call: EngineCall = { method: "POST", path: "/containers/create", query: { name }, body };
-    const { Id } = await this.#engine.call<{ readonly Id: string }>(
-      call,
-      signal,
-      CREATE_TIMEOUT_MS,
-    );
+    const Id = await createContainer(this.#engine.docker(signal, CREATE_TIMEOUT_MS), name, body);
     await this.#connect(Id, prepared, signal);
     this.#complete.add(Id);
     return { id: Id, existed: false };
@@ -318,12 +314,10 @@ export class DockerExecutor implements Executor {
    */
   async #connect(id: string, { endpoints }: PreparedNetworks, signal: AbortSignal): Promise<void> {
     for (const { networkId, endpoint } of endpoints.slice(1)) {
-      const call: EngineCall = {
-        method: "POST",
-        path: `/networks/${encodeURIComponent(networkId)}/connect`,
-        body: { Container: id, EndpointConfig: endpoint },
-      };
-      await this.#engine.call(call, signal, CREATE_TIMEOUT_MS);
+      const network = this.#engine
+        .docker(signal, CREATE_TIMEOUT_MS)
+        .getNetwork(encodeURIComponent(networkId));
+      await network.connect({ Container: id, EndpointConfig: endpoint });
     }
   }
 
@@ -334,9 +328,8 @@ export class DockerExecutor implements Executor {
       await this.#writeFiles(work, prepared, signal);
       await this.#connect(containerId, prepared, signal);
     }
-    const call: EngineCall = { method: "POST", path: containerPath(containerId, "/start") };
     try {
-      await this.#engine.call(call, signal, START_TIMEOUT_MS);
+      await this.#container(containerId, signal, START_TIMEOUT_MS).start();
     } catch (error) {
       await this.#requirements.learn(requirementsOf(work), error);
       throw error;
@@ -352,18 +345,13 @@ export class DockerExecutor implements Executor {
   }
 
   async stop(containerId: string, graceMs: number, signal: AbortSignal): Promise<void> {
-    const call: EngineCall = {
-      method: "POST",
-      path: containerPath(containerId, "/stop"),
-      query: { t: String(Math.ceil(graceMs / MS_PER_S)) },
-    };
-    await orNull(this.#engine.call(call, signal, graceMs + STOP_TIMEOUT_MS));
+    const container = this.#container(containerId, signal, graceMs + STOP_TIMEOUT_MS);
+    await orNull(container.stop({ t: Math.ceil(graceMs / MS_PER_S) }));
   }
 
   async kill(containerId: string, signal: AbortSignal): Promise<void> {
-    const call: EngineCall = { method: "POST", path: containerPath(containerId, "/kill") };
     try {
-      await orNull(this.#engine.call(call, signal));
+      await orNull(this.#container(containerId, signal).kill());
     } catch (error) {
       // The container is not running, which is the aim.
       if (!isSwarmError(error, "already_exists")) throw error;
@@ -383,22 +371,21 @@ export class DockerExecutor implements Executor {
   }
 
   async #remove(containerId: string, signal: AbortSignal): Promise<void> {
-    const call: EngineCall = {
-      method: "DELETE",
-      path: containerPath(containerId, ""),
-      query: { v: "1", force: "1" },
-    };
-    await orNull(this.#engine.call(call, signal, REMOVE_TIMEOUT_MS));
+    const container = this.#container(containerId, signal, REMOVE_TIMEOUT_MS);
+    await orNull(container.remove({ v: true, force: true }));
   }
 
   async *watch(signal: AbortSignal): AsyncGenerator<ExecutorEvent, void> {
     // No filter for the cluster's label: events of networks have no labels.
     const filters = JSON.stringify({ type: ["container", "network"], event: WATCHED_EVENTS });
-    const call: EngineCall = { method: "GET", path: "/events", query: { filters } };
     // The last stream may have ended because the Engine was replaced.
     if (this.#hasWatched) this.#engine.forgetVersion();
     this.#hasWatched = true;
-    const messages = await this.#engine.messages(call, signal, EVENTS_TIMEOUT_MS);
+    const messages = await this.#engine.messages(
+      docker => docker.getEvents({ filters }),
+      signal,
+      EVENTS_TIMEOUT_MS,
+    );
     this.#requirements.engineStarted();
     yield { kind: "connected", engine: await this.#engineRun(signal) };
     for await (const message of messages) {
@@ -411,8 +398,9 @@ export class DockerExecutor implements Executor {
   async #engineRun(signal: AbortSignal): Promise<EngineRun> {
     const info = await this.#info.read(signal);
     // The Engine does not say when it started, but it creates its default network anew then.
-    const call: EngineCall = { method: "GET", path: "/networks/bridge" };
-    const bridge = await orNull(this.#engine.call<NetworkAnswer>(call, signal));
+    const bridge: NetworkAnswer | null = await orNull(
+      this.#engine.docker(signal).getNetwork("bridge").inspect(),
+    );
     return {
       startedAtMs: epochMs(bridge?.Created ?? ""),
       keepsContainers: info.LiveRestoreEnabled === true,
@@ -447,10 +435,6 @@ function containerEvent(
   if (taskId === undefined || (action === "kill" && (signal ?? SIGKILL) === SIGKILL)) return null;
   const kind = action === "kill" ? "stopping" : action === "start" ? "started" : "changed";
   return { kind, taskId, containerId: actor?.ID ?? "" };
-}
-
-function containerPath(idOrName: string, rest: string): string {
-  return `/containers/${encodeURIComponent(idOrName)}${rest}`;
 }
 
 /** Null if the container does not exist. */

@@ -3,7 +3,7 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
-import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 
 /** The bridge that connects containers on overlay networks to the outside (libnetwork's name). */
 export const GATEWAY_BRIDGE = "docker_gwbridge";
@@ -11,18 +11,14 @@ export const GATEWAY_BRIDGE = "docker_gwbridge";
 const RETRY = { baseMs: 500, maxMs: 30_000 };
 
 /** As libnetwork creates it. Containers do not reach each other through it. */
-const CREATE: EngineCall = {
-  method: "POST",
-  path: "/networks/create",
-  body: {
-    Name: GATEWAY_BRIDGE,
-    Driver: "bridge",
-    CheckDuplicate: true,
-    Options: {
-      "com.docker.network.bridge.enable_icc": "false",
-      "com.docker.network.bridge.enable_ip_masquerade": "true",
-      "com.docker.network.bridge.name": GATEWAY_BRIDGE,
-    },
+const BRIDGE = {
+  Name: GATEWAY_BRIDGE,
+  Driver: "bridge",
+  CheckDuplicate: true,
+  Options: {
+    "com.docker.network.bridge.enable_icc": "false",
+    "com.docker.network.bridge.enable_ip_masquerade": "true",
+    "com.docker.network.bridge.name": GATEWAY_BRIDGE,
   },
 };
 
@@ -38,7 +34,7 @@ export async function ensureGatewayBridge(
   const backoff = new Backoff(RETRY, deps.rng);
   while (!signal.aborted) {
     try {
-      await engine.call(CREATE, signal);
+      await engine.docker(signal).createNetwork(BRIDGE);
       return;
     } catch (error) {
       if (signal.aborted || isSwarmError(error, "already_exists")) return;

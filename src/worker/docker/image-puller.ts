@@ -2,7 +2,7 @@ import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { DockerEngine, EngineCall } from "../../engine/docker-engine.ts";
+import type { Ask, DockerEngine } from "../../engine/docker-engine.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { isPinned, pullQuery, registryOf } from "./image-ref.ts";
 
@@ -113,9 +113,8 @@ export class ImagePuller {
 
   /** Null if this node does not have the image. */
   async #find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
-    const call: EngineCall = { method: "GET", path: `/images/${encodeURI(image)}/json` };
     try {
-      return await this.#deps.engine.call<ImageAnswer>(call, signal);
+      return await this.#deps.engine.docker(signal).getImage(encodeURI(image)).inspect();
     } catch (error) {
       if (isSwarmError(error, "not_found")) return null;
       throw error;
@@ -129,9 +128,11 @@ export class ImagePuller {
     signal: AbortSignal,
     patienceMs?: number,
   ): Promise<void> {
-    const query = pullQuery(image);
-    const call: EngineCall = { method: "POST", path: "/images/create", query, registryAuth };
-    for await (const message of await this.#deps.engine.messages(call, signal, patienceMs)) {
+    const authconfig = registryAuth === "" ? undefined : { base64: registryAuth };
+    // With a body that it has not read, the Engine would not notice that the pull was given up.
+    const pull: Ask = docker =>
+      docker.createImage({ _query: pullQuery(image), _body: {}, authconfig });
+    for await (const message of await this.#deps.engine.messages(pull, signal, patienceMs)) {
       const { errorDetail: failure } = message as {
         readonly errorDetail?: { readonly message?: string };
       };

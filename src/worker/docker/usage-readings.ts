@@ -26,10 +26,12 @@ export async function readContainerUsage(
 ): Promise<Reading | null> {
   const known = await readCgroupUsage(container);
   if (known !== null) return known;
-  const path = `/containers/${container.containerId}/stats`;
-  const query = { stream: "false", "one-shot": "true" };
+  const query = { stream: false, "one-shot": true } as const;
   try {
-    const stats = await engine.call<StatsAnswer>({ method: "GET", path, query }, signal);
+    const stats: StatsAnswer = await engine
+      .docker(signal)
+      .getContainer(container.containerId)
+      .stats(query);
     const { cpu_stats: cpu, memory_stats: memory } = stats;
     // An Engine answers for a stopped container with empty statistics.
     if (memory?.usage === undefined) return null;

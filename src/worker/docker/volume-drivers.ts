@@ -1,13 +1,10 @@
 import { isSwarmError } from "../../base/errors.ts";
-import type { EngineCall } from "../../engine/docker-engine.ts";
 import type { InfoAnswer } from "./answers.ts";
 
 /** `GET /volumes`, the fields that are read. */
 interface VolumesAnswer {
   readonly Volumes: readonly { readonly Driver: string; readonly Scope?: string }[] | null;
 }
-
-const VOLUMES: EngineCall = { method: "GET", path: "/volumes" };
 
 /**
  * Volume drivers whose volumes every node reaches. The Engine knows the scope of a driver by its
@@ -18,12 +15,12 @@ export class VolumeDrivers {
 
   async read(
     { Plugins }: Pick<InfoAnswer, "Plugins">,
-    call: (call: EngineCall) => Promise<VolumesAnswer>,
+    list: () => Promise<VolumesAnswer>,
   ): Promise<readonly string[]> {
     const hasOthers = (Plugins["Volume"] ?? []).some(name => name !== "local");
     if (!hasOthers) return [];
     try {
-      const volumes = (await call(VOLUMES)).Volumes ?? [];
+      const volumes = (await list()).Volumes ?? [];
       const found = volumes.filter(({ Scope }) => Scope === "global").map(({ Driver }) => Driver);
       this.#global = [...new Set(found)].sort();
     } catch (error) {

@@ -26,11 +26,11 @@ interface VolumeItem {
 /** Returns those of the volumes that this node's Engine has. */
 export async function findVolumes(
   { names }: Question<"find-volumes">,
-  { engine }: { readonly engine: Pick<DockerEngine, "call"> },
+  { engine }: { readonly engine: Pick<DockerEngine, "docker"> },
   signal: AbortSignal,
 ): Promise<{ readonly volumes: readonly FoundVolume[] }> {
   const wanted = new Set(names);
-  const { Volumes } = await engine.call<VolumesAnswer>({ method: "GET", path: "/volumes" }, signal);
+  const { Volumes }: VolumesAnswer = await engine.docker(signal).listVolumes();
   const volumes: FoundVolume[] = [];
   for (const item of Volumes ?? []) {
     if (!wanted.has(item.Name)) continue;

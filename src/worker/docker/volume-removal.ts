@@ -19,7 +19,7 @@ export async function removeVolume(
   const untilMs = clock.monoMs() + IN_USE_TIMEOUT_MS;
   for (;;) {
     try {
-      await engine.call({ method: "DELETE", path: `/volumes/${encodeURIComponent(name)}` }, signal);
+      await engine.docker(signal).getVolume(encodeURIComponent(name)).remove();
       return {};
     } catch (error) {
       if (isSwarmError(error, "not_found")) return {};

@@ -7,7 +7,7 @@ import { pack } from "tar-stream";
 import { aborted, newDeferred } from "../../../src/base/async.ts";
 import { errorMessage, SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { DockerEngine, type EngineBody } from "../../../src/engine/docker-engine.ts";
+import { type Ask, DockerEngine, type EngineBody } from "../../../src/engine/docker-engine.ts";
 import { ArchiveFlow } from "../../../src/images/archive-flow.ts";
 import type { ImageAnswer } from "../../../src/images/content.ts";
 import { ImageGiver } from "../../../src/images/giver.ts";
@@ -100,7 +100,7 @@ class FakeStore {
   async load(image: string, archive: EngineBody): Promise<void> {
     this.loads += 1;
     this.onLoad();
-    const call = { method: "POST", path: "/images/load", archive } as const;
+    const call: Ask = docker => docker.loadImage(archive as NodeJS.ReadableStream);
     for await (const message of await this.#client.messages(call, signal)) {
       t.same(message, { isWhole: true });
     }

@@ -34,12 +34,13 @@ function answerLike(lines: readonly Line[], asked: string[]): FakeEngine {
   const engine = new FakeEngine();
   engine.on("GET /containers/c/logs", (request, response) => {
     const { searchParams: query } = new URL(request.url ?? "", "http://d");
-    asked.push(query.get("tail") ?? "");
+    const said = query.get("tail") ?? "all";
+    asked.push(said);
     const sinceNs = Number((query.get("since") ?? "0.0").split(".")[1]);
-    const tail = query.get("tail") === "all" ? lines.length : Number(query.get("tail"));
+    const tail = said === "all" ? lines.length : Number(said);
     response.writeHead(200);
     for (const line of lines.slice(Math.max(0, lines.length - tail))) {
-      if (line.at >= sinceNs && query.get(line.stream) === "1") response.write(frame(line));
+      if (line.at >= sinceNs && query.get(line.stream) === "true") response.write(frame(line));
     }
     response.end();
   });

@@ -442,26 +442,26 @@ t.test("the API version follows the Engine", async t => {
   const clock = new VirtualClock();
   const signal = new AbortController().signal;
   const engine = new DockerEngine({ socketPath: fake.path }, { clock });
-  const ask = (path: string): Promise<unknown> => engine.call({ method: "GET", path }, signal);
-  t.strictSame(await ask("/info"), { ok: true });
-  await ask("/info");
-  await t.rejects(ask("/busy"), { code: "unavailable", message: "busy" });
+  const docker = engine.docker(signal);
+  t.strictSame(await docker.info(), { ok: true });
+  await docker.info();
+  await t.rejects(docker.getVolume("busy").inspect(), { code: "unavailable", message: "busy" });
   version = { ApiVersion: "1.55", MinAPIVersion: "1.44" };
-  await ask("/info");
+  await docker.info();
   t.strictSame(seen, [
     "/version",
     "/v1.41/info",
     "/v1.41/info",
-    "/v1.41/busy",
+    "/v1.41/volumes/busy",
     "/version",
     "/v1.52/info",
   ]);
   const old = new DockerEngine({ socketPath: fake.path }, { clock });
   version = { ApiVersion: "1.40", MinAPIVersion: "1.12" };
-  await t.rejects(old.call({ method: "GET", path: "/info" }, signal), {
+  await t.rejects(old.docker(signal).info(), {
     code: "failed_precondition",
     message: /speaks API 1.40, swarmd needs 1.41/,
   });
   const nowhere = new DockerEngine({ socketPath: join(fake.path, "no") }, { clock });
-  await t.rejects(nowhere.call({ method: "GET", path: "/info" }, signal), { code: "unavailable" });
+  await t.rejects(nowhere.docker(signal).info(), { code: "unavailable" });
 });

@@ -1,0 +1,80 @@
+import { dirname, join, resolve } from "node:path";
+import type { BuildOptions, Plugin } from "esbuild";
+import { SCRIPT_HEAD } from "./node-flags.ts";
+
+/**
+ * `dist/swarmd.js` is a small entry that answers at once. It loads other files when a command needs
+ * them; the daemon is one of them. Only the native packages are not bundled, because an installation
+ * by npm needs them. All others are devDependencies.
+ *
+ * Node.js keeps the text of all files in memory, on all nodes. So what swarmd never calls is left
+ * out: the reader of .proto files of grpc-js, which only its debug services need, and what dockerode
+ * needs for ssh and BuildKit.
+ */
+const withoutUnused: Plugin = {
+  name: "without-unused",
+  setup(context) {
+    context.onResolve({ filter: /^(@grpc\/proto-loader|protobufjs|ssh2)$/ }, ({ path }) => ({
+      path,
+      namespace: "left-out",
+    }));
+    context.onLoad({ filter: /.*/, namespace: "left-out" }, () => ({
+      contents: "module.exports = {};",
+    }));
+  },
+};
+
+/**
+ * `import` reads each export of a module. Two modules of Node.js load others only when such an
+ * export is read: node:http its WebSocket client (65 ms of CPU time at each start, with Node.js
+ * 24), and node:process the standard streams. `require` does not read them.
+ */
+const requiredModules: Plugin = {
+  name: "required-modules",
+  setup(context) {
+    context.onResolve({ filter: /^node:(http|process)$/ }, ({ path, kind }) =>
+      kind === "require-call" ? undefined : { path, namespace: "required" },
+    );
+    context.onLoad({ filter: /.*/, namespace: "required" }, ({ path }) => ({
+      contents: `module.exports = require("${path}");`,
+    }));
+  },
+};
+
+/**
+ * A short command spends 1 ms of CPU on each file that it loads. So all modules that every command
+ * needs go into one file: esbuild does this for modules that all files loaded later import, too.
+ */
+const oneFileForAll: Plugin = {
+  name: "one-file-for-all",
+  setup(context) {
+    const program = resolve("cli/program.ts");
+    context.onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) =>
+      kind === "dynamic-import" ? { path: join(resolveDir, path), namespace: "later" } : undefined,
+    );
+    context.onLoad({ filter: /.*/, namespace: "later" }, ({ path }) => ({
+      contents: `import "${program}"; export * from "${path}";`,
+      resolveDir: dirname(path),
+    }));
+  },
+};
+
+const REQUIRE =
+  "import { createRequire as __createRequire } from 'node:module';\nimport { dirname as __dirnameOf } from 'node:path';\nimport { fileURLToPath as __toPath } from 'node:url';\nconst require = __createRequire(import.meta.url);\nconst __filename = __toPath(import.meta.url);\nconst __dirname = __dirnameOf(__filename);";
+
+/** How esbuild bundles the program. */
+export const PROGRAM: BuildOptions = {
+  entryPoints: { swarmd: "cli/main.ts" },
+  bundle: true,
+  splitting: true,
+  platform: "node",
+  target: "node20",
+  format: "esm",
+  external: ["classic-level", "koffi"],
+  plugins: [withoutUnused, requiredModules, oneFileForAll],
+  minifySyntax: true,
+  minifyWhitespace: true,
+  legalComments: "none",
+  chunkNames: "chunk-[hash]",
+  banner: { js: SCRIPT_HEAD + REQUIRE },
+};

@@ -1,0 +1,86 @@
+import http from "node:http";
+import { inspect } from "node:util";
+import Docker from "dockerode";
+
+/** Each followed log uses one socket. Further calls wait for a free one. */
+const MAX_SOCKETS = 4096;
+const STATUS_MAX = 599;
+/** docker-modem would mix its own words into the Engine's text of a refusal. */
+const EVERY_STATUS = Object.fromEntries(
+  Array.from({ length: STATUS_MAX + 1 }, (_, i) => [i, true]),
+);
+
+/** A request as dockerode describes it to its modem. */
+export interface EngineRequest {
+  readonly method: string;
+  /** Without the version prefix. It ends with `?` if `options` are its query. */
+  readonly path: string;
+  readonly options?: object | null;
+  readonly isStream?: boolean;
+}
+
+/** The part of docker-modem that is used. */
+interface DockerModem {
+  dial(request: object, callback: (error: unknown, answer: unknown) => void): void;
+}
+
+/** Sends dockerode's requests with its docker-modem, and leaves their answers to the caller. */
+export class Modem {
+  readonly #modem: DockerModem;
+
+  constructor(socketPath: string) {
+    // A new connection for each request. An Engine that shuts down still answers on old connections, and
+    // reports containers that it stops as if they had ended by themselves. It refuses new connections.
+    const agent = new http.Agent({ keepAlive: false, maxSockets: MAX_SOCKETS });
+    const settings = { socketPath, agent };
+    const { modem } = withoutDockerHost(() => new Docker(settings));
+    const send: (options: object, ...rest: unknown[]) => void = Reflect.get(modem, "buildRequest");
+    Reflect.set(modem, "buildRequest", (options: object, ...rest: unknown[]) =>
+      send.call(modem, { ...options, ...HTTP_OPTIONS }, ...rest),
+    );
+    this.#modem = modem;
+  }
+
+  /**
+   * Resolves when the answer begins, whatever its status. If docker-modem read the answer itself, it
+   * would never call back for one that breaks off.
+   */
+  send(
+    prefix: string,
+    request: EngineRequest,
+    abortSignal: AbortSignal,
+  ): Promise<http.IncomingMessage> {
+    const { method, path, options } = request;
+    // dockerode leaves out the query of an image's inspection.
+    const mark = method === "GET" && options && !path.endsWith("?") ? "?" : "";
+    const own = {
+      path: `${prefix}${path}${mark}`,
+      statusCodes: EVERY_STATUS,
+      isStream: true,
+      abortSignal,
+    };
+    return new Promise((resolve, reject) => {
+      this.#modem.dial({ ...request, ...own }, (error, answer) =>
+        error ? reject(error) : resolve(answer as http.IncomingMessage),
+      );
+    });
+  }
+}
+
+const HTTP_OPTIONS = {
+  // The Engine redirects a path with `..`. docker-modem would follow by TCP, and crash if that fails.
+  maxRedirects: 0,
+  // It formats the options of each request for its debug log, with all sockets and the credentials.
+  [inspect.custom]: (): string => "a request",
+};
+
+/** docker-modem prefers this variable to a socket, and throws if its certificates are missing. */
+function withoutDockerHost<T>(make: () => T): T {
+  const { DOCKER_HOST: host } = process.env;
+  delete process.env["DOCKER_HOST"];
+  try {
+    return make();
+  } finally {
+    if (host !== undefined) process.env["DOCKER_HOST"] = host;
+  }
+}

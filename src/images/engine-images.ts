@@ -1,0 +1,168 @@
+import { dirname } from "node:path";
+import type { Image, ImageInspectOptions } from "dockerode";
+import type { Clock } from "../base/clock.ts";
+import { errorMessage, isSwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { ContainerdContent } from "../engine/containerd.ts";
+import type { Ask, DockerEngine, EngineBody } from "../engine/docker-engine.ts";
+import type { LoadMessage } from "../model/answers/load-messages.ts";
+import { parseImageReference } from "../model/text/reference.ts";
+import { repositoriesOf } from "./blob-files.ts";
+import { hasDigest, type ImageAnswer } from "./content.ts";
+
+/** The `driver-type` of an Engine with containerd's store. */
+const SNAPSHOTTER = "io.containerd.snapshotter.v1";
+const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
+
+/** The fields of `GET /info` that are read. */
+interface EngineInfo {
+  readonly DockerRootDir: string;
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
+  readonly Containerd?: {
+    readonly Address?: string;
+    readonly Namespaces?: { readonly Containers?: string };
+  };
+}
+
+export interface EngineImagesDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The images of this node's Engine, in either of its two stores. */
+export class EngineImages {
+  readonly #engine: DockerEngine;
+  readonly #deps: EngineImagesDeps;
+  #content: ContainerdContent | null = null;
+
+  constructor(engine: DockerEngine, deps: EngineImagesDeps) {
+    this.#engine = engine;
+    this.#deps = deps;
+  }
+
+  /**
+   * The image if its digest begins with `hex`. Of an image for several platforms, the Engine shows that of
+   * this host, and the digest may be of another one.
+   */
+  async withDigest(name: string, hex: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    const found = await this.inspect(name, signal);
+    if (found === null || hasDigest(found, hex)) return found;
+    if (!hasContainerdStore(found)) return null;
+    const { Manifests = [] } = (await this.inspect(name, signal, { manifests: true })) ?? {};
+    for (const { Available, ImageData } of Manifests) {
+      if (!Available || ImageData === undefined) continue;
+      const other = await this.inspect(name, signal, {
+        platform: JSON.stringify(ImageData.Platform),
+      });
+      if (other !== null && hasDigest(other, hex)) return { ...other, Id: found.Id };
+    }
+    return null;
+  }
+
+  /** The size of an image with its layers unpacked. containerd's store may report the packed size. */
+  async sizeOf(found: ImageAnswer, signal: AbortSignal): Promise<number> {
+    if (!hasContainerdStore(found)) return found.Size;
+    try {
+      const image = this.#image(found.Id, signal);
+      const steps: readonly { readonly Size: number }[] = await image.history();
+      const unpacked = steps.reduce((sum, { Size }) => sum + Size, 0);
+      return Math.max(found.Size, unpacked);
+    } catch (error) {
+      // An image for another platform is not unpacked.
+      if (!isSwarmError(error) || error.details["status"] === undefined) throw error;
+      return found.Size;
+    }
+  }
+
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    await this.#image(name, signal).remove();
+  }
+
+  /** Where images are stored. containerd has a folder of its own, which may be on another disk than the Engine's. */
+  async folder(signal: AbortSignal): Promise<string> {
+    const info = await this.#info(signal);
+    if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;
+    try {
+      // The folder of blobs does not exist before the first image.
+      return dirname(await this.#containerd(info).folder());
+    } catch (error) {
+      this.#deps.logger.info("cannot tell where containerd keeps images", {
+        error: errorMessage(error),
+      });
+      return info.DockerRootDir;
+    }
+  }
+
+  /** Loads the images of an archive with the names that it has, and returns what the Engine says. */
+  async load(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
+    // docker-modem uses only the two methods of a stream that the archive has.
+    const load: Ask = docker => docker.loadImage(archive as NodeJS.ReadableStream, { quiet: true });
+    const messages: LoadMessage[] = [];
+    for await (const message of await this.#engine.messages(load, signal)) {
+      messages.push(message as LoadMessage);
+    }
+    return messages;
+  }
+
+  /** Whether the image was pulled from the registry of its name, or pushed there. */
+  async isInRegistry(found: ImageAnswer, name: string, signal: AbortSignal): Promise<boolean> {
+    const { domain, path } = parseImageReference(name);
+    const digests = (found.RepoDigests ?? []).filter(known => {
+      const other = parseImageReference(known);
+      return other.domain === domain && other.path === path;
+    });
+    const content = await this.contentOf(found, signal);
+    if (content === null) return digests.length > 0;
+    const host = domain.replace(/:\d+$/, "");
+    return (await repositoriesOf(content, found)).includes(`${host}/${path}`);
+  }
+
+  /** containerd's store, if the Engine has this image there. */
+  async contentOf(found: ImageAnswer, signal: AbortSignal): Promise<ContainerdContent | null> {
+    if (!hasContainerdStore(found)) return null;
+    return this.#content ?? this.#containerd(await this.#info(signal));
+  }
+
+  #containerd({ Containerd }: EngineInfo): ContainerdContent {
+    // Engines before 27 do not say it.
+    const { Address: address = CONTAINERD_SOCKET, Namespaces } = Containerd ?? {};
+    const namespace = Namespaces?.Containers ?? "moby";
+    this.#content ??= new ContainerdContent({ address, namespace }, this.#deps);
+    return this.#content;
+  }
+
+  #info(signal: AbortSignal): Promise<EngineInfo> {
+    return this.#engine.docker(signal).info();
+  }
+
+  list(signal: AbortSignal): Promise<readonly Pick<ImageAnswer, "Id" | "RepoTags">[]> {
+    return this.#engine.docker(signal).listImages();
+  }
+
+  #image(name: string, signal: AbortSignal): Image {
+    return this.#engine.docker(signal).getImage(encodeURI(name));
+  }
+
+  async inspect(
+    name: string,
+    signal: AbortSignal,
+    options: ImageInspectOptions & { readonly platform?: string } = {},
+  ): Promise<ImageAnswer | null> {
+    try {
+      return await this.#image(name, signal).inspect(options);
+    } catch (error) {
+      if (isSwarmError(error, "not_found")) return null;
+      throw error;
+    }
+  }
+
+  async tag(id: string, name: string, signal: AbortSignal): Promise<void> {
+    const colon = name.lastIndexOf(":");
+    await this.#image(id, signal).tag({ repo: name.slice(0, colon), tag: name.slice(colon + 1) });
+  }
+}
+
+/** containerd's store gives each image with a name a digest as in a registry, which is also its id. */
+export function hasContainerdStore({ Id, RepoDigests }: ImageAnswer): boolean {
+  return (RepoDigests ?? []).some(digest => digest.endsWith(`@${Id}`));
+}
