@@ -78,7 +78,7 @@ export class EngineImages {
     await this.#image(name, signal).remove();
   }
 
-  /** Where images are stored. containerd has a folder of its own, which may be on another disk than the Engine's. */
+  /** Where images are stored. containerd has a folder of its own, which may be on another disk. */
   async folder(signal: AbortSignal): Promise<string> {
     const info = await this.#info(signal);
     if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;

@@ -1,8 +1,7 @@
 import { addTo } from "../../base/group-by.ts";
-import { neededNames } from "../../images/core/rights.ts";
+import { imagesNeededBy, neededNames } from "../../images/core/rights.ts";
 import type { ClusterImageView } from "../../model/answers/cluster-image-view.ts";
-import { isClusterImage, nameOnNode } from "../../model/service/options/cluster-image.ts";
-import { readService } from "../../model/service/read-service.ts";
+import { nameOnNode } from "../../model/service/options/cluster-image.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { sees } from "../access/sight.ts";
 import { CLUSTER } from "../access/subjects.ts";
@@ -36,13 +35,9 @@ async function listImages(
 
 function servicesByImage(view: StateView): ReadonlyMap<string, readonly string[]> {
   const services = new Map<string, string[]>();
-  for (const { spec, previousSpec, pendingDelete } of view.table("services").all()) {
-    if (pendingDelete) continue;
-    const specs = [spec, previousSpec ?? spec];
-    const images = specs.map(one => readService(one).image).filter(isClusterImage);
-    for (const name of new Set(images.map(nameOnNode))) {
-      services.set(name, [...(services.get(name) ?? []), spec.Name ?? ""]);
-    }
+  for (const service of view.table("services").all()) {
+    const names = new Set([...imagesNeededBy(view, service)].map(nameOnNode));
+    for (const name of names) addTo(services, name, service.spec.Name ?? "");
   }
   return services;
 }

@@ -1,6 +1,8 @@
 import { isClusterImage, nameOnNode } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
 import { managerWithout } from "../../model/state/state-features.ts";
+import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /** The feature of the state (state-features.ts) that a service with such an image needs. */
@@ -13,14 +15,29 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
   return tasks.some(task => readService(specOfTask(view, task)?.spec).image === image);
 }
 
-/** The images of the cluster that services need, also those to which they can roll back. */
+/**
+ * The images of the cluster that a service needs: its own, the one to which it can roll back, and those
+ * of tasks that a paused update has not reached. Their successors keep their version.
+ */
+export function imagesNeededBy(view: StateView, service: Service): ReadonlySet<string> {
+  const { id, spec, previousSpec, pendingDelete } = service;
+  if (pendingDelete) return new Set();
+  const own = [spec, previousSpec ?? spec].map(one => readService(one).image);
+  const images = new Set(own.filter(isClusterImage));
+  for (const { specVersion, spec: earlier } of view.specsOfService(id)) {
+    const { image } = readService(earlier);
+    if (images.has(image) || !isClusterImage(image)) continue;
+    const runs = (task: Task): boolean =>
+      task.specVersion === specVersion && isWanted(task.desiredState);
+    if (view.tasksOfService(id).some(runs)) images.add(image);
+  }
+  return images;
+}
+
+/** The same for all services. */
 export function neededImages(view: StateView): ReadonlySet<string> {
-  const services = view
-    .table("services")
-    .unordered()
-    .filter(({ pendingDelete }) => !pendingDelete);
-  const specs = services.flatMap(({ spec, previousSpec }) => [spec, previousSpec ?? spec]);
-  return new Set(specs.map(spec => readService(spec).image).filter(isClusterImage));
+  const services = view.table("services").unordered();
+  return new Set(services.flatMap(service => [...imagesNeededBy(view, service)]));
 }
 
 /** The same by their names on nodes (`nameOnNode`). */

@@ -1,6 +1,11 @@
 import t from "tap";
 import { pushRefusal } from "../../../src/images/core/push-rights.ts";
-import { canAllTake, chooseDigest, mayTake } from "../../../src/images/core/rights.ts";
+import {
+  canAllTake,
+  chooseDigest,
+  mayTake,
+  neededImages,
+} from "../../../src/images/core/rights.ts";
 import type { ContainerSpec } from "../../../src/model/service/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { type Node, specRowId } from "../../../src/model/state/rows.ts";
@@ -118,4 +123,20 @@ t.test("`deploy` pushes only images that are of its project, and of nobody else"
   })) {
     t.match(refusal(image), reason, image);
   }
+});
+
+t.test("an image is needed while a task that no update has reached runs it", async t => {
+  const store = new MemoryStore();
+  const task = aTask({ id: "t1", serviceId: "web", specVersion: 1, desiredState: "running" });
+  const spec = { Name: "web", TaskTemplate: { ContainerSpec: { Image: OTHER } } };
+  store.put(...service("web", { Image: IMAGE }), { op: "create", table: "tasks", row: task });
+  store.put({
+    op: "patch",
+    table: "services",
+    id: "web",
+    fields: { spec, previousSpec: spec, specVersion: 3 },
+  });
+  t.same([...neededImages(store.view)], [OTHER, IMAGE]);
+  store.put({ op: "patch", table: "tasks", id: "t1", fields: { desiredState: "shutdown" } });
+  t.same([...neededImages(store.view)], [OTHER]);
 });
