@@ -24,7 +24,9 @@ export interface Answer<T> {
  */
 export function useAnswer<T>(path: string, version: unknown = null): Answer<T> {
   const [state, setState] = useState<Answer<T> & { readonly path: string }>({
-    ...{ path, value: null, error: "" },
+    path,
+    value: null,
+    error: "",
   });
   const requests = useRef({ sent: 0, answered: 0 });
   const [failures, setFailures] = useState(0);

@@ -81,7 +81,9 @@ async function create(
   const draft = await newService(context, image, args, flags);
   const headers = await credentialsFor(context, draft, flags);
   const answer = await client.call<Written>("POST", "/services/create", {
-    ...{ body: draft, headers, query: OWN_IMAGE },
+    body: draft,
+    headers,
+    query: OWN_IMAGE,
   });
   printWarnings(context, answer);
   context.out(`${answer.ID ?? ""}\n`);

@@ -77,7 +77,8 @@ async function readRows(client: ApiClient, service: string | undefined): Promise
   const rows: Row[] = [];
   for (let i = 0; i < named.length; i += AT_ONCE) {
     const part = named.slice(i, i + AT_ONCE).map(async ({ task, name, nodeName }) => ({
-      ...{ name, node: nodeName },
+      name,
+      node: nodeName,
       stats: await readStats(client, task.Status.ContainerStatus?.ContainerID ?? ""),
     }));
     rows.push(...(await Promise.all(part)));

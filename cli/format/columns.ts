@@ -127,7 +127,8 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
   return [
     { name: "ID", title: "ID", of: ({ task }) => id(task.ID) },
     {
-      ...{ name: "Name", title: "NAME" },
+      name: "Name",
+      title: "NAME",
       of: ({ name }) => name,
       inTable: ({ indentedName }) => indentedName,
     },
@@ -150,7 +151,9 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
         `${capitalize(task.Status.State)} ${ago(options.nowMs, task.Status.Timestamp).toLowerCase()}`,
     },
     {
-      ...{ name: "Error", title: "ERROR", isLong: true },
+      name: "Error",
+      title: "ERROR",
+      isLong: true,
       of: ({ task: { Status } }) => ((Status.Err ?? "") === "" ? "" : `"${Status.Err}"`),
     },
     { name: "Ports", title: "PORTS", of: ({ task }) => hostPorts(task) },

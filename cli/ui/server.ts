@@ -77,7 +77,9 @@ export class UiServer {
   readonly #client: Client;
   readonly #server: Server;
   readonly #sockets = new WebSocketServer({
-    ...{ noServer: true, perMessageDeflate: false, maxPayload: MAX_MESSAGE_BYTES },
+    noServer: true,
+    perMessageDeflate: false,
+    maxPayload: MAX_MESSAGE_BYTES,
     handleProtocols: () => PROTOCOL,
   });
 

@@ -75,7 +75,10 @@ export async function answerStack(
       { stack, prune, resolveImage: "always" },
       {
         api: action === "plan" ? rehearsal : api,
-        ...{ out: () => undefined, warn, readBytes, lookUp: () => undefined },
+        out: () => undefined,
+        warn,
+        readBytes,
+        lookUp: () => undefined,
         authOf: () => Promise.resolve(null),
       },
     );

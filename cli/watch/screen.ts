@@ -31,8 +31,14 @@ export interface Screen {
 }
 
 export const FIRST_SCREEN: Screen = {
-  ...{ list: "services", selected: 0, filter: "", isTyping: false, sortBy: null },
-  ...{ isOfService: false, task: "", ask: null },
+  list: "services",
+  selected: 0,
+  filter: "",
+  isTyping: false,
+  sortBy: null,
+  isOfService: false,
+  task: "",
+  ask: null,
 };
 
 export type Action = "quit" | "logs" | "shell" | Change | null;
@@ -96,8 +102,11 @@ export function press(screen: Screen, key: Key, chosen: TopRow | null): Pressed 
       if (screen.list === "tasks") return to({ list: "task", task: chosen.ref, selected: 0 });
       if (screen.list !== "services") return to({});
       return to({
-        ...{ list: "tasks", filter: `${chosen.ref}.`, isOfService: true },
-        ...{ selected: 0, sortBy: null },
+        list: "tasks",
+        filter: `${chosen.ref}.`,
+        isOfService: true,
+        selected: 0,
+        sortBy: null,
       });
     case "escape":
       if (screen.list === "task") return to({ list: "tasks", selected: 0 });

@@ -21,7 +21,9 @@ export class MembershipView implements MembershipPort {
     return [...this.#store.view.table("members").all()].map(({ raftId, nodeId, addr }) => {
       const lagEntries = lags.get(raftId);
       return {
-        ...{ raftId, nodeId, addr },
+        raftId,
+        nodeId,
+        addr,
         leader: raftId === leaderId,
         voter: conf.voters.includes(raftId),
         reachable: this.#raft.reachable(raftId),

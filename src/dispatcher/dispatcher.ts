@@ -78,17 +78,25 @@ export class Dispatcher {
     const { signal } = this.#controller;
     const sessions = this.#sessions;
     const witnesses = new Witnesses({
-      ...{ self: options.nodeId, sessions, clock },
+      self: options.nodeId,
+      sessions,
+      clock,
       addrOf: nodeId => store.view.table("nodes").get(nodeId)?.status.addr ?? "",
       carrier: this,
     });
     this.#presence = new NodePresence({
-      ...{ store, clock, logger, signal, witnesses },
+      store,
+      clock,
+      logger,
+      signal,
+      witnesses,
       beatMs: () => this.#pace.beatMs(heartbeatPeriodMs(store.view)),
       onSilent: nodeId => this.#endOf(nodeId),
     });
     this.#ends = new TaskEnds({
-      ...{ clock, logger, sessions },
+      clock,
+      logger,
+      sessions,
       release: (nodeId, taskIds) => {
         sessions.get(nodeId)?.sendIncremental(store.view, taskIds, NO_NEWS);
       },
@@ -96,8 +104,13 @@ export class Dispatcher {
     const tables = this.#tables;
     const { view } = store;
     this.#feed = new AssignmentFeed({
-      ...{ view, clock, logger, sessions, tables },
-      ...{ sites: this.#sites, ends: this.#ends },
+      view,
+      clock,
+      logger,
+      sessions,
+      tables,
+      sites: this.#sites,
+      ends: this.#ends,
     });
     this.#renewals = new Renewals({
       clock,

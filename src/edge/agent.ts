@@ -10,7 +10,8 @@ export function withEdge(
   return {
     describe: async () => ({
       ...(await agent.describe()),
-      ...{ edge: proxy.problem, siteFaults: proxy.siteFaults },
+      edge: proxy.problem,
+      siteFaults: proxy.siteFaults,
     }),
     applyAssignments: async (changes, complete) => {
       // First, because the agent may fail, for example if the disk is full.

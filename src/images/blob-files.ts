@@ -71,7 +71,8 @@ export async function filesOfBlobs(
   return [
     ...indexFiles({ name, root, config, layers }),
     ...blobs.map(([digest, sizeBytes]) => ({
-      ...{ name: blobName(digest), sizeBytes },
+      name: blobName(digest),
+      sizeBytes,
       parts: () => [{ path: pathOf(folder, digest), length: sizeBytes }],
     })),
   ];

@@ -65,10 +65,13 @@ export async function filesOfImage(
   }
   const config = await readFile(join(database, "imagedb/content", ...Id.split(":")));
   const manifest = jsonOf({
-    ...{ schemaVersion: 2, mediaType: `${OCI}.manifest.v1+json` },
+    schemaVersion: 2,
+    mediaType: `${OCI}.manifest.v1+json`,
     config: { mediaType: `${OCI}.config.v1+json`, digest: Id, size: config.length },
     layers: files.map(({ sizeBytes: size }, i) => ({
-      ...{ mediaType: `${OCI}.layer.v1.tar`, digest: digests[i], size },
+      mediaType: `${OCI}.layer.v1.tar`,
+      digest: digests[i],
+      size,
     })),
   });
   const digest = `sha256:${createHash("sha256").update(manifest).digest("hex")}`;

@@ -167,14 +167,25 @@ export class Overlay implements DataPath {
     const facts = (): PlanFacts => this.#facts();
     this.#programs = new NetworkPrograms({
       ...retrying,
-      ...{ flows, namespaces, table, facts, repairs, host: this.#host },
+      flows,
+      namespaces,
+      table,
+      facts,
+      repairs,
+      host: this.#host,
       guard: this.#guard,
       inUse: networkId => state.usesNetwork(networkId),
       openDns: (networkId, gateway) => this.#naming.open(networkId, gateway),
     });
     const parts = {
       ...deps,
-      ...{ state, table, namespaces, sandboxes, repairs, local, flows },
+      state,
+      table,
+      namespaces,
+      sandboxes,
+      repairs,
+      local,
+      flows,
       host: this.#host,
       guard: this.#guard,
       programs: this.#programs,
@@ -389,7 +400,9 @@ export class Overlay implements DataPath {
     const { publicKey, publicKeys, lagging } = this.#mesh;
     const { hasAddr, ownAddrs = [] } = this.#local.underlay;
     return {
-      ...{ addr, publicKey, problem: "" },
+      addr,
+      publicKey,
+      problem: "",
       ...(!hasAddr && { translated: true, ownAddrs }),
       ...(this.#ipv6Problem() === "" && { ipv6: true }),
       ...(publicKey !== "" && { changesKeys: true }),

@@ -31,7 +31,10 @@ export function signPerson(
   const publicKey = readPublicKey(request.publicKeyPem);
   const certificatePem = signLeaf(
     {
-      ...{ publicKey, subject: request.name, use: "client", names: [] },
+      publicKey,
+      subject: request.name,
+      use: "client",
+      names: [],
       // Clients and managers may have slow clocks.
       notBeforeMs: request.nowMs - ROOT_BACKDATE_MS,
       notAfterMs: request.expiresAtMs,
@@ -61,7 +64,10 @@ export function signServer(
   const { publicKey, keyPem } = newKeyPairSync();
   const certPem = signLeaf(
     {
-      ...{ publicKey, subject: SERVER_NAME, use: "server", names: request.names },
+      publicKey,
+      subject: SERVER_NAME,
+      use: "server",
+      names: request.names,
       notBeforeMs: request.nowMs - ROOT_BACKDATE_MS,
       notAfterMs: request.expiresAtMs,
     },

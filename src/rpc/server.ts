@@ -275,8 +275,11 @@ export class RpcServer {
     }
     const streams = new Set<AbortController>();
     const connection: Connection = {
-      ...{ socket, remoteIp, ...identified },
-      ...{ streams, managerCalls: 0 },
+      socket,
+      remoteIp,
+      ...identified,
+      streams,
+      managerCalls: 0,
     };
     this.#serve(connection, protocol);
     return connection.peer !== null;

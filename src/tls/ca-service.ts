@@ -208,8 +208,11 @@ export class CaServer {
     const { publicKey, clockMs = Number.POSITIVE_INFINITY } = csr;
     const slowestClockMs = Math.min(this.#deps.slowestClockMs(), clockMs);
     const request = {
-      ...{ publicKey, name, expiryMs: backend.certExpiryMs() },
-      ...{ nowMs: clock.nowMs(), slowestClockMs },
+      publicKey,
+      name,
+      expiryMs: backend.certExpiryMs(),
+      nowMs: clock.nowMs(),
+      slowestClockMs,
     };
     return signNodeCertificate(request, root, rng) + intermediates;
   }

@@ -175,7 +175,12 @@ export class ExternalCa implements ExternalSigner {
     const { ca, cert, key } = this.#tls(target, rootPem);
     return new Promise((resolve, reject) => {
       const socket = connect({
-        ...{ host, port: Number(target.port || HTTPS_PORT), minVersion: "TLSv1.2", ca, cert, key },
+        host,
+        port: Number(target.port || HTTPS_PORT),
+        minVersion: "TLSv1.2",
+        ca,
+        cert,
+        key,
         ...(isIP(host) === 0 ? { servername: host } : {}),
       });
       const settle = (act: () => void): void => {

@@ -100,7 +100,9 @@ export class Agent implements AgentPort {
     this.#description = new DescriptionCache(deps);
     const slots = newStepSlots(options.startSlots ?? START_SLOTS);
     this.#runnerDeps = {
-      ...{ ...deps, slots, pairs: this.#pairs },
+      ...deps,
+      slots,
+      pairs: this.#pairs,
       workOf: assigned => this.#workOf(assigned),
       wasInterrupted: container => this.#engine.covers(container),
     };

@@ -105,7 +105,9 @@ export class TaskRunner implements Partner {
     this.#backoff = new Backoff(STEP_BACKOFF, deps.rng);
     const { executor, clock, rng } = deps;
     this.#checks = new TaskChecks(readService(record.assigned.spec).checks, {
-      ...{ clock, rng, onChange: () => this.poke() },
+      clock,
+      rng,
+      onChange: () => this.poke(),
       ask: (pid, target, signal) => executor.ask(pid, target, signal),
     });
   }

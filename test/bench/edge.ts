@@ -173,7 +173,8 @@ async function measure(
   for (const port of ports.values()) {
     const ask = ["curl", "-sk", "-m", "5", `https://${NAME}:${port}/`];
     await eventually(async () => (await visitors.tryExec(ask)).stdout.includes("hello"), {
-      ...{ what: `an answer at port ${port}`, timeoutMs: START_TIMEOUT_MS },
+      what: `an answer at port ${port}`,
+      timeoutMs: START_TIMEOUT_MS,
     });
   }
   const figures = new Map<string, number[]>();

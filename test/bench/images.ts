@@ -45,7 +45,9 @@ export async function benchImages(argv: readonly string[]): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), "swarmd-image-"));
   try {
     await lab.up({
-      ...{ managers: 3, workers: 2, swarmdBin: await buildSwarmd() },
+      managers: 3,
+      workers: 2,
+      swarmdBin: await buildSwarmd(),
       daemonArgs: ["--http-addr", HTTP_ADDR],
       engineArgs: ["--insecure-registry", "10.0.0.0/8"],
       ...(values.engine && { engine: values.engine }),
@@ -95,7 +97,9 @@ async function measure(lab: Lab, builder: LabHost, dir: string, name: string): P
     const args = step === "all" ? [...create, ...grace, image] : update;
     await builder.swarmDocker(["service", ...args], options);
     await eventually(() => runsEverywhere(lab, service, image), {
-      ...{ what: `${image} on all hosts`, timeoutMs: TIMEOUT_MS, everyMs: 100 },
+      what: `${image} on all hosts`,
+      timeoutMs: TIMEOUT_MS,
+      everyMs: 100,
     });
     const seconds = ((Date.now() - startedMs) / MS_PER_S).toFixed(1);
     const after = await healthOf(lab);
@@ -141,6 +145,8 @@ async function startRegistry(host: LabHost): Promise<void> {
   await host.docker(["run", "-d", "--network", "host", "registry"]);
   const ping = ["curl", "-sSf", `http://127.0.0.1:${REGISTRY_PORT}/v2/`];
   await eventually(async () => (await host.tryExec(ping)).code === 0, {
-    ...{ what: "the registry", timeoutMs: TIMEOUT_MS, everyMs: 100 },
+    what: "the registry",
+    timeoutMs: TIMEOUT_MS,
+    everyMs: 100,
   });
 }

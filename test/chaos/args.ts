@@ -23,7 +23,10 @@ export const USAGE = `usage: npm run chaos -- [--minutes N] [--seed S] [--keep] 
 /** Throws an Error that names the wrong argument. */
 export function parseChaosArgs(args: readonly string[]): ChaosOptions {
   let options: ChaosOptions = {
-    ...{ minutes: DEFAULT_MINUTES, seed: DEFAULT_SEED, keep: false, edge: false },
+    minutes: DEFAULT_MINUTES,
+    seed: DEFAULT_SEED,
+    keep: false,
+    edge: false,
   };
   const rest = [...args];
   for (let flag = rest.shift(); flag !== undefined; flag = rest.shift()) {

@@ -32,10 +32,21 @@ export class Membership {
     });
     // The labels of the old node are gone.
     this.#world.record({
-      ...{ what: "write", action: "remove", value: null, outcome: "acknowledged" },
-      ...{ id: this.#world.newRequestId(), key: node.key, client: "operator", via: "" },
-      ...{ startMs, endMs: Date.now(), status: 200, text: "" },
-      ...{ shape: null, base: 0, availability: "active" },
+      what: "write",
+      action: "remove",
+      value: null,
+      outcome: "acknowledged",
+      id: this.#world.newRequestId(),
+      key: node.key,
+      client: "operator",
+      via: "",
+      startMs,
+      endMs: Date.now(),
+      status: 200,
+      text: "",
+      shape: null,
+      base: 0,
+      availability: "active",
     });
   }
 

@@ -15,8 +15,15 @@ const CREATE_TIMEOUT_MS = 60_000;
 const ANSWER_TIMEOUT_MS = 45_000;
 
 const SHAPE: ServiceShape = {
-  ...{ image: "swarmd/app:1", generation: 0, mode: "datagrams", replicas: 2, workersOnly: false },
-  ...{ order: "stop-first", restart: "any", secretId: "", secretName: "" },
+  image: "swarmd/app:1",
+  generation: 0,
+  mode: "datagrams",
+  replicas: 2,
+  workersOnly: false,
+  order: "stop-first",
+  restart: "any",
+  secretId: "",
+  secretName: "",
 };
 
 /** Prints a line for each answer. It has one socket for its whole life. */
@@ -48,7 +55,9 @@ export class Residents {
     await this.#add("datagrams", client, SHAPE);
     await this.#add("schedule", client, {
       ...SHAPE,
-      ...{ mode: "scheduled", replicas: 0, restart: "on-failure" },
+      mode: "scheduled",
+      replicas: 0,
+      restart: "on-failure",
     });
     this.#clients = this.#lab.hosts().map(host => this.#ask(host));
   }

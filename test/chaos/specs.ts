@@ -32,7 +32,8 @@ export function serviceSpec(name: string, value: string, shape: ServiceShape): o
   return {
     Name: name,
     Labels: {
-      ...{ [WRITE_LABEL]: value, [MODE_LABEL]: mode },
+      [WRITE_LABEL]: value,
+      [MODE_LABEL]: mode,
       ...(mode === "stateful" ? { "swarmd.stateful": "true" } : {}),
       ...(mode === "scheduled" ? { "swarmd.cron": SCHEDULE } : {}),
     },

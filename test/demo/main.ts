@@ -52,7 +52,11 @@ function readOptions(): Options | "help" {
   const flag = { type: "boolean", default: false } as const;
   const { values } = parseArgs({
     options: {
-      ...{ once: flag, fast: flag, processes: flag, stateful: flag, down: flag },
+      once: flag,
+      fast: flag,
+      processes: flag,
+      stateful: flag,
+      down: flag,
       help: { ...flag, short: "h" },
       engine: { type: "string" },
       network: { type: "string" },

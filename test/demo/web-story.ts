@@ -32,8 +32,16 @@ class WebStory {
     this.#stage = stage;
     this.#traffic = traffic;
     this.#results = {
-      ...{ formedMs: stage.formedMs, deployedMs: 0, scaledMs: 0, updatedMs: 0, failoverMs: 0 },
-      ...{ restarts: 0, replacedMs: 0, lostHost: "", lostReplicas: 0, leaders: ["", ""] },
+      formedMs: stage.formedMs,
+      deployedMs: 0,
+      scaledMs: 0,
+      updatedMs: 0,
+      failoverMs: 0,
+      restarts: 0,
+      replacedMs: 0,
+      lostHost: "",
+      lostReplicas: 0,
+      leaders: ["", ""],
     };
   }
 

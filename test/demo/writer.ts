@@ -137,7 +137,11 @@ async function tell(): Promise<void> {
   const openMs = lastMs > 0 ? performance.now() - lastMs : 0;
   const store: StoreReport = { members, leader, missing, pauseMs: Math.max(pauseMs, openMs) };
   const report: ClientReport = {
-    ...{ answered, retried, failed: 0, byVersion: {}, failedTries: [] },
+    answered,
+    retried,
+    failed: 0,
+    byVersion: {},
+    failedTries: [],
     store,
   };
   [answered, retried, pauseMs] = [0, 0, 0];

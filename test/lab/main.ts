@@ -67,7 +67,8 @@ async function up(lab: Lab, { flags }: Command): Promise<number> {
   }
   const engines: LabMode = flags["engines-only"] ? "engines-only" : "cluster";
   await lab.up({
-    ...{ managers: countFlag(flags, "managers", 3), workers: countFlag(flags, "workers", 2) },
+    managers: countFlag(flags, "managers", 3),
+    workers: countFlag(flags, "workers", 2),
     mode: flags["bare"] ? "bare" : engines,
     engineArgs: listFlag(flags, "engine-arg"),
     daemonArgs: listFlag(flags, "daemon-arg"),

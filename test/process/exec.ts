@@ -30,7 +30,11 @@ function startExec(socketPath: string, id: string): Promise<Duplex> {
   };
   return new Promise((resolve, reject) => {
     const call = http.request({
-      ...{ socketPath, method: "POST", path: `/exec/${id}/start`, headers, agent: false },
+      socketPath,
+      method: "POST",
+      path: `/exec/${id}/start`,
+      headers,
+      agent: false,
     });
     call.on("upgrade", (_answer, socket, head) => {
       socket.unshift(head);

@@ -68,7 +68,10 @@ t.test("the page shows 5,000 tasks on 200 hosts", { skip: browserObstacle() }, a
 
 t.test("texts of users stay text, and a task has a shell", { skip: browserObstacle() }, async t => {
   const browser = await PageBrowser.open({
-    ...{ hosts: 5, tasks: 30, hasTrouble: true, mayWrite: true },
+    hosts: 5,
+    tasks: 30,
+    hasTrouble: true,
+    mayWrite: true,
   });
   t.teardown(() => browser.close());
   const { page, cluster } = browser;
@@ -273,7 +276,9 @@ t.test("every page fits a phone", { skip: browserObstacle() }, async t => {
   const TaskTemplate = { ...service?.spec.TaskTemplate, ContainerSpec: { Image } };
   const spec = { ...service?.spec, Name: name, TaskTemplate };
   cluster.rig.store.put({
-    ...{ op: "patch", table: "services", id: service?.id ?? "" },
+    op: "patch",
+    table: "services",
+    id: service?.id ?? "",
     fields: { spec },
   });
   for (const route of [

@@ -118,7 +118,8 @@ export class SimManager {
         raft,
         peers: () => store.members(),
         transport: deps.forward,
-        ...{ clock, logger },
+        clock,
+        logger,
       },
     );
   }

@@ -151,8 +151,12 @@ export class PageCluster {
       op: "create",
       table: "tasks",
       row: aTask({
-        ...{ id: idOf(`${name}v${version}x`, slot), serviceId: serviceId(name), serviceName: name },
-        ...{ slot, nodeId, specVersion: version },
+        id: idOf(`${name}v${version}x`, slot),
+        serviceId: serviceId(name),
+        serviceName: name,
+        slot,
+        nodeId,
+        specVersion: version,
         networks: [{ networkId: idOf("net", 1), addresses: ["10.0.1.9/24"], aliases: [name] }],
         status: aStatus(state, { timestampMs, message, containerId: CONTAINER_ID }),
       }),
@@ -203,11 +207,15 @@ export class PageCluster {
     const service = this.rig.store.view.table("services").get(serviceId(name));
     if (service === undefined) return;
     const fields = {
-      ...{ specVersion: 2, previousSpec: service.spec, previousSpecVersion: 1 },
+      specVersion: 2,
+      previousSpec: service.spec,
+      previousSpecVersion: 1,
       spec: specOf(name, service.spec.Mode?.Replicated?.Replicas ?? 0, "2.5.0"),
       updateStatus: {
-        ...{ state: "updating" as const, message: "update in progress" },
-        ...{ startedAtMs: this.#clock.nowMs(), completedAtMs: 0 },
+        state: "updating" as const,
+        message: "update in progress",
+        startedAtMs: this.#clock.nowMs(),
+        completedAtMs: 0,
       },
     } as const;
     const row = { id: specRowId(service.id, 2), serviceId: service.id, specVersion: 2 };
@@ -242,17 +250,19 @@ function hostChange({ id, name }: Place, i: number): Change {
     op: "create",
     table: "nodes",
     row: aNode({
-      ...{ id, certRole: role, spec: { Role: role, Availability: "active" }, overlayIndex: i + 1 },
+      id,
+      certRole: role,
+      spec: { Role: role, Availability: "active" },
+      overlayIndex: i + 1,
       description: description && {
-        ...{
-          ...description,
-          hostname: name,
-          overlay: { problem: "", publicKey: "", addr: `10.0.0.${i + 1}` },
-        },
+        ...description,
+        hostname: name,
+        overlay: { problem: "", publicKey: "", addr: `10.0.0.${i + 1}` },
         resources: { nanoCpus: 16e9, memoryBytes: 64 * GIB, generic: [] },
       },
       status: {
-        ...{ state: "ready", message: "" },
+        state: "ready",
+        message: "",
         addr: `10.0.${Math.floor(i / 250)}.${(i % 250) + 1}`,
       },
     }),
@@ -268,8 +278,16 @@ function memberChange({ id: nodeId }: Place, i: number): Change {
 
 function progressOf(id: number, match: number): ProgressStatus {
   return {
-    ...{ id, match, next: match + 1, state: "replicate", learner: false, recentlyActive: true },
-    ...{ paused: false, inflightMessages: 0, inflightFull: false, pendingSnapshot: 0 },
+    id,
+    match,
+    next: match + 1,
+    state: "replicate",
+    learner: false,
+    recentlyActive: true,
+    paused: false,
+    inflightMessages: 0,
+    inflightFull: false,
+    pendingSnapshot: 0,
   };
 }
 

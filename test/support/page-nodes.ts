@@ -16,7 +16,12 @@ import type { NodeUsage } from "../../src/model/node/usage.ts";
 const FULL_BYTES = 1_500;
 const TABLE: TableSummary = { services: 10, endpoints: 60, serving: 59, digest: "same" };
 const PROGRAM: ProgramSummary = {
-  ...{ hosts: 2, routes: 40, locals: 20, vips: 10, ports: 0, backends: 59 },
+  hosts: 2,
+  routes: 40,
+  locals: 20,
+  vips: 10,
+  ports: 0,
+  backends: 59,
 };
 const HOST_CPUS = 16;
 const GIB = 2 ** 30;
@@ -34,8 +39,12 @@ export class PageNodes implements NodeAsker {
     switch (question.kind) {
       case "network":
         return {
-          ...{ problem: "", told: TABLE, wanted: PROGRAM, programmed: PROGRAM },
-          ...{ auditedAtMs: Date.now() - 2_000, repairs: 1 },
+          problem: "",
+          told: TABLE,
+          wanted: PROGRAM,
+          programmed: PROGRAM,
+          auditedAtMs: Date.now() - 2_000,
+          repairs: 1,
           findings: [{ atMs: Date.now() - 3_600_000, what: "a missing route" }],
         };
       case "probe-open":
@@ -89,7 +98,9 @@ export class PageLogs implements LogSource {
       const isSlow = i % SLOW_EVERY === 0;
       const text = isSlow ? "<b>slow</b>: 1204 ms" : `\u001b[32mGET\u001b[0m /cart/${i} 200`;
       yield {
-        ...{ taskId: taskIds[0] ?? "unknown", nodeId: "unknown", attrs: {} },
+        taskId: taskIds[0] ?? "unknown",
+        nodeId: "unknown",
+        attrs: {},
         stream: isSlow ? "stderr" : "stdout",
         timestampNs: String(BigInt(Date.now() - (LOGGED - i) * LINE_EVERY_MS) * NS_PER_MS),
         data: Buffer.from(`${text}\n`),

@@ -57,7 +57,8 @@ export class TestCa {
       publicKey: createPublicKey(pair.privateKey),
       name,
       expiryMs: options.expiryMs ?? DEFAULT_CERT_EXPIRY_MS,
-      ...{ nowMs, slowestClockMs: nowMs },
+      nowMs,
+      slowestClockMs: nowMs,
     };
     const certPem = signNodeCertificate(request, this.root, testRng);
     return { ...name, certPem, keyPem: pair.keyPem, caPem: this.root.certPem };

@@ -79,7 +79,10 @@ export class LogReader {
     // A line without a time stays behind the one before it.
     if (taskId !== "") this.#time = time;
     return {
-      ...{ number: this.#count, isError, taskId, text: plain.replace(ESCAPES, "") },
+      number: this.#count,
+      isError,
+      taskId,
+      text: plain.replace(ESCAPES, ""),
       time: this.#time,
     };
   }

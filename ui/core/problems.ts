@@ -102,7 +102,9 @@ function siteProblems(sites: readonly SiteView[]): Problem[] {
   return sites
     .filter(({ problem }) => problem !== "")
     .map(({ host, path, problem, serviceId }) => ({
-      ...{ isUrgent: true, text: `${host}${path} does not work`, detail: problem },
+      isUrgent: true,
+      text: `${host}${path} does not work`,
+      detail: problem,
       link: `#/services/${serviceId}`,
     }));
 }

@@ -54,7 +54,9 @@ export function rolloutOf(
   const running = news.filter(({ state }) => state === "running");
   const left = slots.size - news.length;
   return {
-    ...{ isUnderWay, done: running.length, all: slots.size },
+    isUnderWay,
+    done: running.length,
+    all: slots.size,
     steps: isUnderWay ? stepsOf(service, news, left, policy) : [],
     policy: policyText(policy),
   };

@@ -105,7 +105,9 @@ class ServiceAllocator implements Planner {
     if (edge === null) return refused(view, key, NO_EDGE_PORT, ctx);
     const spec = service.spec.EndpointSpec ?? {};
     const endpoint = {
-      ...{ spec, ports: ports.ports, virtualIps: virtualIps.value },
+      spec,
+      ports: ports.ports,
+      virtualIps: virtualIps.value,
       ...(edge.length > 0 && { edge }),
     };
     const fields = { endpoint, allocated: true };

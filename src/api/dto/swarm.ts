@@ -36,7 +36,8 @@ function clusterInfoDto(cluster: PublicCluster): object {
 function caConfigDto(config: PublicCluster["spec"]["CAConfig"]): object {
   const { SigningCACert: _cert, SigningCAKey: _key, ExternalCAs = [], ...rest } = config;
   const authorities = ExternalCAs.map(({ Protocol, URL, Options, CACert = "" }) => ({
-    ...{ Protocol: String(Protocol ?? "").toLowerCase(), URL: URL ?? "" },
+    Protocol: String(Protocol ?? "").toLowerCase(),
+    URL: URL ?? "",
     ...optional("Options", Options),
     CACert,
   }));

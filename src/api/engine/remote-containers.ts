@@ -175,7 +175,8 @@ export class RemoteContainers {
       ...(body !== undefined && { "Content-Length": body.length }),
     };
     const answer = await askEngine(upstream.via, place.method, place.url, {
-      ...{ headers, signal },
+      headers,
+      signal,
       ...(body !== undefined && { body }),
     }).catch((error: unknown) => {
       throw upstream.down(error);
@@ -233,7 +234,9 @@ export class RemoteContainers {
     const place = `/${object}/${asked.action}`;
     const search = query.length === 0 ? "" : `?${query.join("?")}`;
     return {
-      ...{ method, nodeId: found.nodeId, url: `${version}${place}${search}` },
+      method,
+      nodeId: found.nodeId,
+      url: `${version}${place}${search}`,
       action: isExec ? "" : asked.action,
       containerId: found.containerId,
       hidesValues: found.hidesValues === true,

@@ -50,15 +50,17 @@ async function engineObject(exchange: Exchange, path: string): Promise<Json | nu
 function withoutEngine(error: unknown, { localNodeState }: LocalNodeInfo): Json {
   if (!isSwarmError(error, "unavailable") || localNodeState === "inactive") throw error;
   return {
-    ...{ ID: "", Name: hostname(), ServerVersion: "", OSType: "linux" },
-    ...{ NCPU: availableParallelism(), MemTotal: totalmem() },
-    ...{
-      Containers: 0,
-      ContainersRunning: 0,
-      ContainersPaused: 0,
-      ContainersStopped: 0,
-      Images: 0,
-    },
+    ID: "",
+    Name: hostname(),
+    ServerVersion: "",
+    OSType: "linux",
+    NCPU: availableParallelism(),
+    MemTotal: totalmem(),
+    Containers: 0,
+    ContainersRunning: 0,
+    ContainersPaused: 0,
+    ContainersStopped: 0,
+    Images: 0,
     Warnings: [`WARNING: ${error.message}`],
   };
 }

@@ -103,7 +103,9 @@ export function diagnose(
   const isProbed = (nodeId: string): boolean => typeof answers.get(nodeId)?.probe === "object";
   return {
     hosts: setup.hosts.map(({ nodeId, hostname, addr }) => ({
-      ...{ nodeId, hostname, addr },
+      nodeId,
+      hostname,
+      addr,
       probed: isProbed(nodeId),
     })),
     ways: SHOWN.flatMap(what => {

@@ -89,8 +89,14 @@ export class Sites {
             wanted === 0 ? "the service has no replicas" : this.#taskProblem(service, route),
           ];
       return {
-        ...{ host, path, service: service.spec.Name ?? "", serviceId: service.id, target },
-        ...{ running, wanted, expiresAtMs: certificate?.expiresAtMs ?? 0 },
+        host,
+        path,
+        service: service.spec.Name ?? "",
+        serviceId: service.id,
+        target,
+        running,
+        wanted,
+        expiresAtMs: certificate?.expiresAtMs ?? 0,
         nextTryMs: hasCertificate ? 0 : (certificate?.orderAtMs ?? 0),
         problem: texts.filter(text => text !== "").join("; "),
       };

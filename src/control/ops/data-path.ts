@@ -145,8 +145,11 @@ function subnetClashes(ctx: OperationContext): readonly DoctorFinding[] {
   }));
   return [...ctx.view.table("nodes").all()].flatMap(node =>
     clashesOf(networks, node.description?.networks ?? []).map(clash => ({
-      ...{ what: "node" as const, from: nameOf(node), to: "" },
-      ...{ problem: clashText(clash), advice: clashAdvice(clash) },
+      what: "node" as const,
+      from: nameOf(node),
+      to: "",
+      problem: clashText(clash),
+      advice: clashAdvice(clash),
     })),
   );
 }

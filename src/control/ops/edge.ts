@@ -83,8 +83,15 @@ async function importCertificate(
     throw new SwarmError("invalid_argument", `the certificate is not valid before ${validFrom}`);
   }
   const row = {
-    ...{ id, certificatePem, keyPem, expiresAtMs, imported: true as const },
-    ...{ orderAtMs: 0, order: null, failures: 0, problem: "" },
+    id,
+    certificatePem,
+    keyPem,
+    expiresAtMs,
+    imported: true as const,
+    orderAtMs: 0,
+    order: null,
+    failures: 0,
+    problem: "",
   };
   await ctx.exclusive([HOST_NAMES_LOCK], () => {
     const isKnown = ctx.view.table("certificates").get(id) !== undefined;

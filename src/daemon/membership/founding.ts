@@ -151,8 +151,11 @@ export function foundingRows(
       rootRotationInProgress: false,
       unlockKey: request.autoLockManagers ? newUnlockKey() : "",
       mesh: {
-        ...{ generation: 1, psk: newMeshKey(), previousPsk: "" },
-        ...{ settled: true, startedAtMs: clock.nowMs() },
+        generation: 1,
+        psk: newMeshKey(),
+        previousPsk: "",
+        settled: true,
+        startedAtMs: clock.nowMs(),
       },
     },
   };

@@ -112,7 +112,10 @@ export class ClusterNode {
     this.#images = { store, holds: new ImageHolds(deps.engine), taker };
     const managerAddrs = (): readonly string[] => this.state.managers;
     const renew = renewThroughManagers({
-      ...{ clients: this.#clients, managerAddrs, clock, rng },
+      clients: this.#clients,
+      managerAddrs,
+      clock,
+      rng,
       ownCa: addr => (addr === this.state.advertiseAddr ? (this.manager?.ca ?? null) : null),
       nodeId: () => this.nodeId,
     });
@@ -252,9 +255,17 @@ export class ClusterNode {
     const dataPathAddr = dataPathAddrOf(this.state);
     this.#worker = await WorkerSide.open(
       {
-        ...{ dataDir, runDir, pluginSocket, apiAddr, httpAddr },
+        dataDir,
+        runDir,
+        pluginSocket,
+        apiAddr,
+        httpAddr,
         listenAddr: this.state.listenAddr,
-        ...{ nodeId, clusterId, addr, dataPathAddr, dataPathSources },
+        nodeId,
+        clusterId,
+        addr,
+        dataPathAddr,
+        dataPathSources,
       },
       {
         clients: this.#clients,

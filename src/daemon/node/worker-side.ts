@@ -139,7 +139,9 @@ export class WorkerSide {
     this.#edge = new EdgeProxy(
       { dir: edgeFolder.dir, maxOpenFiles: maxOpenFiles() },
       {
-        ...{ commands, clock, logger: logger.child({ part: "edge" }) },
+        commands,
+        clock,
+        logger: logger.child({ part: "edge" }),
         ensureDir: () => edgeFolder.ensure(),
         onProblem: () => void this.#session.describeNow(),
       },
@@ -156,10 +158,16 @@ export class WorkerSide {
         agent: withEdge(withSettings(this.#agent, deps, options), this.#edge),
         outbox,
         answer: nodeAnswers({
-          ...{ clock, engine, executor, dataPath, usage, images: deps.images.store },
+          clock,
+          engine,
+          executor,
+          dataPath,
+          usage,
+          images: deps.images.store,
           requests: deps.requests,
           edge: this.#edge,
-          ...{ tunnels: this.#tunnels, session: () => this.#session },
+          tunnels: this.#tunnels,
+          session: () => this.#session,
         }),
         // The session survives a renewal of the certificate. A shared connection does not.
         dial: addr => deps.clients.ownClient(DispatcherClient, addr, {}, SESSION_LIMITS),

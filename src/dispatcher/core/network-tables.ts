@@ -277,8 +277,14 @@ export class NetworkTables {
 function removedItems({ id, spec }: Service): OverlayService[] {
   const { name, networks } = readService(spec);
   return networks.map(({ Target: networkId, Aliases }) => ({
-    ...{ id: overlayItemId(networkId, id), networkId, serviceId: id },
-    ...{ name: "", aliases: [], formerNames: [name, ...Aliases], vip: "", ports: [] },
+    id: overlayItemId(networkId, id),
+    networkId,
+    serviceId: id,
+    name: "",
+    aliases: [],
+    formerNames: [name, ...Aliases],
+    vip: "",
+    ports: [],
     ...stackField({ spec }),
   }));
 }
@@ -309,7 +315,10 @@ function hostOf(node: Node): OverlayHost | null {
   const { addr, publicKey, ipv6, meshKeys, translated } = overlay;
   const own = translated === true ? overlay.ownAddrs : [];
   return {
-    ...{ id: node.id, index: node.overlayIndex, addr, publicKey },
+    id: node.id,
+    index: node.overlayIndex,
+    addr,
+    publicKey,
     ...(own !== undefined && { sources: [...own, ...(node.seenFrom ?? [])] }),
     ...(ipv6 === true && { ipv6 }),
     ...(meshKeys !== undefined && { meshKeys }),

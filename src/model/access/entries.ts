@@ -26,7 +26,8 @@ export function personOf(
   if (entry === undefined || entry.expiresAtMs <= nowMs) return null;
   const projects = new Set([...entries.all()].map(({ project }) => project).filter(Boolean));
   return {
-    ...{ name: entry.name, rights: rightsOf(entries, entry.name, nowMs) },
+    name: entry.name,
+    rights: rightsOf(entries, entry.name, nowMs),
     projects: [...projects],
   };
 }

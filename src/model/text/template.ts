@@ -75,7 +75,9 @@ export function expandTemplate(
   const functions = new Map([...FUNCTIONS, ...extra]);
   try {
     const options = {
-      ...({ name: "expansion", functions, missingKey: "error" } as const),
+      name: "expansion",
+      functions,
+      missingKey: "error" as const,
       ...(budget !== undefined && { budget }),
     };
     return compileGoTemplate(text, options).execute(context);

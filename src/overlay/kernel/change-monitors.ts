@@ -105,8 +105,11 @@ export class ChangeMonitors {
     const enter = isHost ? [] : ["nsenter", `--net=${NETNS_DIR}/${namespace}`];
     const programs: LineProgram[] = [];
     const monitored: Monitored = {
-      ...{ inode, programs, looks: FIRST_LOOKS },
-      ...{ printedChars: 0, isBlind: false },
+      inode,
+      programs,
+      looks: FIRST_LOOKS,
+      printedChars: 0,
+      isBlind: false,
     };
     this.#monitored.set(namespace, monitored);
     for (const monitor of MONITORS[isHost ? "host" : "network"]) {

@@ -49,8 +49,11 @@ export class Naming {
     const { clock, logger } = this.#deps;
     const askerOf = (addr: string): Asker => this.#askerOf(networkId, addr);
     return new DnsServer(sockets, {
-      ...{ upstream: this.#upstream, engine: this.#engine },
-      ...{ clock, logger, askerOf },
+      upstream: this.#upstream,
+      engine: this.#engine,
+      clock,
+      logger,
+      askerOf,
     });
   }
 

@@ -157,7 +157,7 @@ function subnetOf(subnets: readonly OverlaySubnet[], family: IpFamily): OverlayS
 
 function defaultRoutes(subnets: readonly OverlaySubnet[], { addr6 }: LocalEndpoint): object {
   return {
-    ...{ Gateway: subnetOf(subnets, "ipv4")?.gateway ?? "" },
+    Gateway: subnetOf(subnets, "ipv4")?.gateway ?? "",
     ...(addr6 !== undefined && { GatewayIPv6: subnetOf(subnets, "ipv6")?.gateway ?? "" }),
   };
 }

@@ -58,7 +58,12 @@ export function resolverFile(
     `options ${[...options, "ndots:0"].join(" ")}`,
   ];
   return {
-    ...{ kind: "config", id: "resolver", target: RESOLVER_FILE, uid: 0, gid: 0, mode: 0o644 },
+    kind: "config",
+    id: "resolver",
+    target: RESOLVER_FILE,
+    uid: 0,
+    gid: 0,
+    mode: 0o644,
     data: new TextEncoder().encode(`${lines.join("\n")}\n`),
     // Some images change the file when they start.
     isWritable: !isReadOnly,

@@ -34,7 +34,9 @@ export async function writeArchive(path: string, sizeMib: number): Promise<void>
     }
     const config = Buffer.from(
       JSON.stringify({
-        ...{ architecture: "amd64", os: "linux", config: {} },
+        architecture: "amd64",
+        os: "linux",
+        config: {},
         rootfs: { type: "layers", diff_ids: layers.map(({ digest }) => digest) },
       }),
     );

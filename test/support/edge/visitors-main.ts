@@ -57,8 +57,11 @@ function converse(stream: Duplex, onGreeting: (task: string) => void): Promise<s
 
 function openWebSocket(host: string): Promise<Duplex> {
   const headers = {
-    ...{ Host: web, Connection: "Upgrade", Upgrade: "websocket" },
-    ...{ "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==" },
+    Host: web,
+    Connection: "Upgrade",
+    Upgrade: "websocket",
+    "Sec-WebSocket-Version": "13",
+    "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
   };
   return new Promise((resolve, reject) => {
     const asked = request({ ...TRUST, host, servername: web, headers, agent: false });

@@ -15,7 +15,8 @@ const inShop = (
   role: Role,
   name: string = role,
 ): { name: string; role: Role; project: string } => ({
-  ...{ name, role },
+  name,
+  role,
   project: "shop",
 });
 const somebody = (role: Role, project: string): Person => ({
@@ -108,7 +109,8 @@ t.test("a private image of others does not start without credentials", async t =
   const create = async (Image: string, Mounts: readonly object[] = []): Promise<string> => {
     const json = { Name: `shop_${anId()}`, TaskTemplate: { ContainerSpec: { Image, Mounts } } };
     const { status, text } = await port.ask("deploy", {
-      ...{ method: "POST", path: "/services/create" },
+      method: "POST",
+      path: "/services/create",
       json,
     });
     return `${status} ${text}`;
@@ -167,7 +169,10 @@ t.test("the feed shows a project's people only the project", async t => {
 t.test("events show a project's people only the project", async t => {
   const [ada, all] = [somebody("view", "shop"), somebody("view", "")];
   const event = (type: "node" | "service", name: string): Parameters<typeof seesEvent>[1] => ({
-    ...{ type, action: "update", id: "x", timeMs: 0 },
+    type,
+    action: "update",
+    id: "x",
+    timeMs: 0,
     attributes: { name },
   });
   t.same(

@@ -214,7 +214,9 @@ t.test("a task shows its networks as Docker's types have them", async t => {
   const { ask, store } = await managerRig(t);
   const pool = { Subnet: "10.9.0.0/24", IPRange: "10.9.0.128/25", Gateway: "10.9.0.1" };
   const json = {
-    ...{ Name: "back", Driver: "overlay", EnableIPv6: true },
+    Name: "back",
+    Driver: "overlay",
+    EnableIPv6: true,
     IPAM: { Config: [pool, { Subnet: "fd00:9::/64" }] },
   };
   const { Id } = (await ask("POST", "/networks/create", { json })).body as { Id: string };

@@ -12,14 +12,16 @@ t.test("`access log` reads all pages, and names managers that are silent", async
       requests: [
         { host: "m1", time: FIRST, person: "ann", address: "10.0.0.9", ...update, status: 200 },
       ],
-      ...{ until: FIRST, silent: [{ host: "m3", problem: "the node has no session" }] },
+      until: FIRST,
+      silent: [{ host: "m3", problem: "the node has no session" }],
     },
     {
       requests: [
         { host: "m2", time: LATER, ...update, status: 500 },
         { host: "m2", time: LATER, person: "bob", address: "10.0.0.8", ...update, status: 403 },
       ],
-      ...{ until: null, silent: [] },
+      until: null,
+      silent: [],
     },
   ];
   let next = 0;

@@ -60,7 +60,9 @@ t.test("swarmd uses the context that docker has imported from the file", async t
     writeFileSync(stored, content);
   }
   t.same(impliedContext(), {
-    ...{ name: "shop", host: "tcp://10.0.0.1:2376", others: ["tcp://10.0.0.2:2376"] },
+    name: "shop",
+    host: "tcp://10.0.0.1:2376",
+    others: ["tcp://10.0.0.2:2376"],
     clusterId: "c1",
     tls: { ca: "root", cert: "certificate", key: "key", trustsAll: false },
   });

@@ -73,8 +73,13 @@ const SERVICE = {
   Spec: { Name: "web", Mode: { Replicated: { Replicas: 1 } } },
 };
 const TASK = {
-  ...{ ID: "t1", ServiceID: "s1", NodeID: "n1", Slot: 1, DesiredState: "running" },
-  ...{ CreatedAt: "1970-01-01T00:00:00Z", Spec: { ContainerSpec: { Image: "app:1" } } },
+  ID: "t1",
+  ServiceID: "s1",
+  NodeID: "n1",
+  Slot: 1,
+  DesiredState: "running",
+  CreatedAt: "1970-01-01T00:00:00Z",
+  Spec: { ContainerSpec: { Image: "app:1" } },
   Status: { State: "running", Timestamp: "1970-01-01T00:00:00Z" },
 };
 const NODE = { ID: "n1", Description: { Hostname: "w1" }, Spec: {}, Status: { State: "ready" } };

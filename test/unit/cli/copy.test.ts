@@ -47,7 +47,8 @@ async function copier(t: Test): Promise<Copier> {
   await new Promise<void>(resolve => server.listen(socket, resolve));
   t.teardown(() => server.close());
   return {
-    ...{ root, own: join(dir, "own") },
+    root,
+    own: join(dir, "own"),
     cp: (...args) => runProgram(socket, ["cp", ...args], addContainerCommands),
   };
 }

@@ -37,7 +37,10 @@ const TASK_SPEC = {
     Image: "app:1",
     Labels: LABELS,
     Env: [`PASSWORD=${MARK}`],
-    ...{ Command: [MARK], Args: [MARK], Hosts: [MARK], Sysctls: { a: MARK } },
+    Command: [MARK],
+    Args: [MARK],
+    Hosts: [MARK],
+    Sysctls: { a: MARK },
     Healthcheck: { Test: ["CMD", MARK], Interval: 1 },
     Mounts: [
       { Type: "volume", VolumeOptions: { Labels: LABELS, DriverConfig: { Options: LABELS } } },
@@ -55,11 +58,15 @@ const TLS = { TrustRoot: MARK, CertIssuerSubject: MARK };
 const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /version": { Version: "28", Components: [{ Name: "swarmd", Details: { a: MARK } }] },
   "GET /info": {
-    ...{ Name: "m1", Labels: [`a=${MARK}`], HttpProxy: `http://user:${MARK}@proxy` },
+    Name: "m1",
+    Labels: [`a=${MARK}`],
+    HttpProxy: `http://user:${MARK}@proxy`,
     RegistryConfig: { Mirrors: [MARK] },
     Swarm: {
       Cluster: {
-        ...{ ID: "c", TLSInfo: TLS, JoinTokens: { Worker: MARK } },
+        ID: "c",
+        TLSInfo: TLS,
+        JoinTokens: { Worker: MARK },
         Spec: { Labels: LABELS, CAConfig: { SigningCAKey: MARK, ExternalCAs: [{ URL: MARK }] } },
       },
     },

@@ -15,22 +15,32 @@ interface Task {
  */
 async function drain(t: Test, steps: readonly (readonly Task[])[], state = "ready") {
   const node = {
-    ...{ ID: "n1", Version: { Index: 7 }, Status: { State: state } },
-    ...{ Description: { Hostname: "w1" }, Spec: { Role: "worker", Availability: "active" } },
+    ID: "n1",
+    Version: { Index: 7 },
+    Status: { State: state },
+    Description: { Hostname: "w1" },
+    Spec: { Role: "worker", Availability: "active" },
   };
   let step = 0;
   const tasks = () => {
     const now = steps[Math.min(step, steps.length - 1)] ?? [];
     step += 1;
     return now.map(({ Slot, NodeID, State, Err }, i) => ({
-      ...{ ID: `t${i}`, ServiceID: "s1", Slot, NodeID, DesiredState: "running" },
+      ID: `t${i}`,
+      ServiceID: "s1",
+      Slot,
+      NodeID,
+      DesiredState: "running",
       CreatedAt: "1970-01-01T00:00:00Z",
       Status: { State, Err, Timestamp: "1970-01-01T00:00:00Z" },
     }));
   };
   const daemon = await fakeDaemon(t, {
-    ...{ "GET /nodes/n1": node, "GET /nodes": [node], "POST /nodes/n1/update": {} },
-    ...{ "GET /services": [{ ID: "s1", Spec: { Name: "web" } }], "GET /tasks": tasks },
+    "GET /nodes/n1": node,
+    "GET /nodes": [node],
+    "POST /nodes/n1/update": {},
+    "GET /services": [{ ID: "s1", Spec: { Name: "web" } }],
+    "GET /tasks": tasks,
   });
   const words = ["node", "drain", "--wait", "--timeout", "1m", "n1"];
   const ran = await runProgram(daemon.socket, words, addNodeCommands);

@@ -5,12 +5,23 @@ import type { SeenRequest } from "../../../src/model/node/edge-requests.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const SITE: SiteView = {
-  ...{ host: "shop.example.com", path: "/a", service: "shop", serviceId: "id1", target: 80 },
-  ...{ running: 1, wanted: 1, expiresAtMs: 0, nextTryMs: 0, problem: "the name has no address" },
+  host: "shop.example.com",
+  path: "/a",
+  service: "shop",
+  serviceId: "id1",
+  target: 80,
+  running: 1,
+  wanted: 1,
+  expiresAtMs: 0,
+  nextTryMs: 0,
+  problem: "the name has no address",
 };
 
 const VIEW: EdgeView = {
-  ...{ isOn: true, authority: "https://ca.example/dir", email: "", constraints: [] },
+  isOn: true,
+  authority: "https://ca.example/dir",
+  email: "",
+  constraints: [],
   sites: [SITE, { ...SITE, host: "other.example.com", serviceId: "id2" }],
   traefikNote: "",
   nodes: [{ hostname: "w1", problem: "haproxy is missing" }],
@@ -28,8 +39,15 @@ t.test("the list of names has the reason, and hosts that cannot serve names", as
 
 t.test("requests have one line each", async t => {
   const request: SeenRequest = {
-    ...{ atMs: 1_000, hostname: "w1", client: "203.0.113.9", method: "GET", path: "/cart\u001b" },
-    ...{ status: 503, bytes: 12, durationMs: 34, problem: "no task accepted the connection" },
+    atMs: 1_000,
+    hostname: "w1",
+    client: "203.0.113.9",
+    method: "GET",
+    path: "/cart\u001b",
+    status: 503,
+    bytes: 12,
+    durationMs: 34,
+    problem: "no task accepted the connection",
   };
   const path = "GET /swarmd/v1/edge/requests/shop.example.com";
   const daemon = await fakeDaemon(t, { [path]: [request] });
@@ -41,8 +59,15 @@ t.test("requests have one line each", async t => {
 });
 
 const REQUEST: SeenRequest = {
-  ...{ atMs: 10_000, hostname: "w1", client: "203.0.113.9", method: "GET", path: "/" },
-  ...{ status: 200, bytes: 1, durationMs: 1, problem: "" },
+  atMs: 10_000,
+  hostname: "w1",
+  client: "203.0.113.9",
+  method: "GET",
+  path: "/",
+  status: 200,
+  bytes: 1,
+  durationMs: 1,
+  problem: "",
 };
 
 /** Follows a log whose answers these are, until there are no more. */

@@ -285,8 +285,13 @@ t.test("facts are read from the script's lines, whatever a program prints", asyn
     90_000,
   );
   t.match(facts, {
-    ...{ name: "h1", system: "Linux", hasSystemd: true, hasApt: false, clockAheadMs: 10_000 },
-    ...{ freeBytes: 1_024_000, engine: { state: "running", version: "28.0.1", isInSwarm: true } },
+    name: "h1",
+    system: "Linux",
+    hasSystemd: true,
+    hasApt: false,
+    clockAheadMs: 10_000,
+    freeBytes: 1_024_000,
+    engine: { state: "running", version: "28.0.1", isInSwarm: true },
     addresses: [{ cidr: "10.0.0.1/24" }, { address: "10.9.0.1", cidr: "10.9.0.1/32" }],
     swarmd: { version: "0.2.0", apiAddr: "0.0.0.0:2376", state: "", nodeId: "", managers: [] },
   });

@@ -59,7 +59,9 @@ t.test("commands use the only cluster among Docker's contexts, or the current on
   });
   t.equal(impliedContext(), null, "the context of a plain Engine is not taken for a cluster");
   const prod = {
-    ...{ name: "prod", host: "ssh://root@a/run/swarmd/swarmd.sock", clusterId: "c" },
+    name: "prod",
+    host: "ssh://root@a/run/swarmd/swarmd.sock",
+    clusterId: "c",
     others: ["ssh://root@b/run/swarmd/swarmd.sock"],
   };
   await writeContext(prod);

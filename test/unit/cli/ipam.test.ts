@@ -15,7 +15,9 @@ t.test("each address belongs to the subnet that contains it", async t => {
     [
       { Subnet: "10.1.0.0/16", IPRange: "10.1.2.0/24", AuxiliaryAddresses: { b: "10.1.2.9" } },
       {
-        ...{ Subnet: "fd00::/64", Gateway: "fd00::1", IPRange: "fd00::/80" },
+        Subnet: "fd00::/64",
+        Gateway: "fd00::1",
+        IPRange: "fd00::/80",
         AuxiliaryAddresses: { a: "fd00::9" },
       },
     ],

@@ -4,7 +4,9 @@ import { addCommands } from "../../../cli/program.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 const node = (id: string, root: string) => ({
-  ...{ ID: id, Spec: { Availability: "active" }, Status: { State: "ready" } },
+  ID: id,
+  Spec: { Availability: "active" },
+  Status: { State: "ready" },
   Description: { Hostname: `host-${id}`, TLSInfo: { TrustRoot: root } },
 });
 
@@ -19,7 +21,12 @@ async function run(socket: string, columns: number | null, ...args: string[]): P
 const daemonOf = (t: Test, err: string) => {
   const Status = { State: "pending", Err: err, Timestamp: "1970-01-01T00:00:00Z" };
   const task = (ID: string, CreatedAt: string) => ({
-    ...{ ID, ServiceID: "s1", Slot: 1, DesiredState: "running", CreatedAt, Status },
+    ID,
+    ServiceID: "s1",
+    Slot: 1,
+    DesiredState: "running",
+    CreatedAt,
+    Status,
     Spec: { ContainerSpec: { Image: "app:1" } },
   });
   return fakeDaemon(t, {
@@ -99,7 +106,8 @@ t.test("a reason is wrapped in its column", async t => {
 t.test("--filter selects stacks by name, and refuses what it does not know", async t => {
   const Labels = (stack: string) => ({ "com.docker.stack.namespace": stack });
   const services = ["shop", "shop", "shop2", "blog"].map((stack, i) => ({
-    ...{ ID: `s${i}`, Spec: { Name: `${stack}_${i}`, Labels: Labels(stack) } },
+    ID: `s${i}`,
+    Spec: { Name: `${stack}_${i}`, Labels: Labels(stack) },
   }));
   const { socket } = await fakeDaemon(t, { "GET /services": services });
   const names = async (...filters: string[]): Promise<string> =>

@@ -184,7 +184,9 @@ t.test("stack rm does not wait for tasks on hosts that are down", async t => {
   const daemon = await fakeDaemon(t, {
     "GET /services": [{ ID: "id1", Spec: { Name: "shop_web" } }],
     "DELETE /services/id1": {},
-    ...{ "GET /secrets": [], "GET /configs": [], "GET /networks": [] },
+    "GET /secrets": [],
+    "GET /configs": [],
+    "GET /networks": [],
     "GET /tasks": [aWebTask(1, "running")],
     "GET /nodes": [{ ...NODES[0], Status }],
   });

@@ -6,8 +6,12 @@ import type { ApiNode } from "../../../cli/types.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const NODE = {
-  ...{ ID: "n1", Version: { Index: 7 }, CreatedAt: "", UpdatedAt: "" },
-  ...{ Status: { State: "ready" }, Description: { Hostname: "w1" } },
+  ID: "n1",
+  Version: { Index: 7 },
+  CreatedAt: "",
+  UpdatedAt: "",
+  Status: { State: "ready" },
+  Description: { Hostname: "w1" },
   Spec: { Role: "manager", Availability: "active" },
 } as const;
 
@@ -15,8 +19,12 @@ const NODE = {
 async function remove(t: Test, Swarm: Readonly<Record<string, string>>) {
   const host = await fakeDaemon(t, { "GET /info": { Swarm }, "POST /swarm/leave": {} });
   const manager = await fakeDaemon(t, {
-    ...{ "GET /nodes/n1": NODE, "GET /nodes": [NODE], "GET /tasks": [], "GET /services": [] },
-    ...{ "POST /nodes/n1/update": {}, "DELETE /nodes/n1": {} },
+    "GET /nodes/n1": NODE,
+    "GET /nodes": [NODE],
+    "GET /tasks": [],
+    "GET /services": [],
+    "POST /nodes/n1/update": {},
+    "DELETE /nodes/n1": {},
   });
   const client = new ApiClient(`unix://${host.socket}`);
   const ran = await runProgram(manager.socket, ["rm"], (program, context) => {

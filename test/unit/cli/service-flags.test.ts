@@ -62,7 +62,10 @@ const SPEC = {
   TaskTemplate: {
     ContainerSpec: {
       Image: "app:1",
-      ...{ Labels: { old: "" }, Env: ["old=1"], Groups: ["old"], Sysctls: { old: "" } },
+      Labels: { old: "" },
+      Env: ["old=1"],
+      Groups: ["old"],
+      Sysctls: { old: "" },
       DNSConfig: { Nameservers: ["old"], Options: ["old"], Search: ["old"] },
       Hosts: ["10.0.0.2 db"],
       Mounts: [{ Type: "volume", Source: "old", Target: "/old" }],

@@ -16,7 +16,10 @@ t.test("an ssh address has a user, a port and a socket", async t => {
   const socket = "/run/swarmd/swarmd.sock";
   t.same(parseSshHost("ssh://m1"), { user: "", host: "m1", port: "", socket });
   t.same(parseSshHost("ssh://ann@m1:2222/tmp/d.sock"), {
-    ...{ user: "ann", host: "m1", port: "2222", socket: "/tmp/d.sock" },
+    user: "ann",
+    host: "m1",
+    port: "2222",
+    socket: "/tmp/d.sock",
   });
   const far = "ssh://root@m1:22/tmp/d.sock?via=ann@gate:2222";
   t.match(parseSshHost(far), { host: "m1", socket: "/tmp/d.sock", jump: "ann@gate:2222" });

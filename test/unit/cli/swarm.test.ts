@@ -72,8 +72,12 @@ t.test("init and join warn of an address that the host does not have", async t =
       ],
     ] as const) {
       const daemon = await fakeDaemon(t, {
-        ...{ "GET /_ping": "OK", "POST /swarm/init": "n", "POST /swarm/join": {} },
-        ...{ "GET /swarm": swarm(), "GET /info": at(address), "GET /networks": [] },
+        "GET /_ping": "OK",
+        "POST /swarm/init": "n",
+        "POST /swarm/join": {},
+        "GET /swarm": swarm(),
+        "GET /info": at(address),
+        "GET /networks": [],
       });
       t.match(await runProgram(daemon.socket, words, addSwarmCommands), {
         error: null,

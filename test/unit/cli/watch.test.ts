@@ -34,26 +34,54 @@ const GIB = 2 ** 30;
 
 function node(id: string, change: Partial<FeedObjects["node"]> = {}): FeedObjects["node"] {
   return {
-    ...{ id, name: id, role: "worker", availability: "active", state: "ready", message: "" },
-    ...{ addr: "10.0.0.1", engine: "28", cpus: 4, memoryBytes: 8 * GIB },
+    id,
+    name: id,
+    role: "worker",
+    availability: "active",
+    state: "ready",
+    message: "",
+    addr: "10.0.0.1",
+    engine: "28",
+    cpus: 4,
+    memoryBytes: 8 * GIB,
     ...change,
   };
 }
 
 function service(id: string, change: Partial<FeedObjects["service"]> = {}): FeedObjects["service"] {
   return {
-    ...{ id, name: id, stack: "", mode: "replicated", replicas: 2, image: "app:1@sha256:1" },
-    ...{ ports: [], reservedCpus: 0.5, reservedMemoryBytes: GIB, specVersion: 1 },
-    ...{ updatedAtMs: NOW, update: null, waits: "" },
+    id,
+    name: id,
+    stack: "",
+    mode: "replicated",
+    replicas: 2,
+    image: "app:1@sha256:1",
+    ports: [],
+    reservedCpus: 0.5,
+    reservedMemoryBytes: GIB,
+    specVersion: 1,
+    updatedAtMs: NOW,
+    update: null,
+    waits: "",
     ...change,
   };
 }
 
 function task(id: string, change: Partial<FeedObjects["task"]> = {}): FeedObjects["task"] {
   return {
-    ...{ id, serviceId: "web", specVersion: 1, slot: 1, nodeId: "w1", desired: "running" },
-    ...{ state: "running", message: "", err: "", createdAtMs: NOW - 60_000, sinceMs: NOW - 60_000 },
-    ...{ containerId: "c", exitCode: 0 },
+    id,
+    serviceId: "web",
+    specVersion: 1,
+    slot: 1,
+    nodeId: "w1",
+    desired: "running",
+    state: "running",
+    message: "",
+    err: "",
+    createdAtMs: NOW - 60_000,
+    sinceMs: NOW - 60_000,
+    containerId: "c",
+    exitCode: 0,
     ...change,
   };
 }
@@ -296,7 +324,8 @@ t.test("events go on when the manager has restarted, and end when it was demoted
 
 t.test("events --since begins with the past", async t => {
   const one = (id: string, change: Partial<FeedObjects["task"]>) => ({
-    ...{ kind: "put", type: "task" },
+    kind: "put",
+    type: "task",
     object: task(id, { createdAtMs: 20_000, sinceMs: 30_000, ...change }),
   });
   const failed = { state: "failed", err: "exit", slot: 2 };
@@ -308,7 +337,11 @@ t.test("events --since begins with the past", async t => {
     { ...one("t3", { slot: 3 }), index: 8, atMs: 40_000 },
   ];
   const past = {
-    ...{ Type: "service", Action: "update", scope: "swarm", time: 25, timeNano: 25e9 },
+    Type: "service",
+    Action: "update",
+    scope: "swarm",
+    time: 25,
+    timeNano: 25e9,
     Actor: { ID: "web", Attributes: { name: "web" } },
   };
   const asked: string[] = [];

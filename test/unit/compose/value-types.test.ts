@@ -8,7 +8,9 @@ async function planned(text: string): Promise<{ readonly specs: unknown; readonl
   const file = await loadStackFiles(
     { files: ["-"], verb: "deploy" },
     {
-      ...{ environment: {}, cwd: "/", input: async () => Buffer.from(text) },
+      environment: {},
+      cwd: "/",
+      input: async () => Buffer.from(text),
       warn: line => void told.push(line),
     },
   );

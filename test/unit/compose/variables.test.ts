@@ -8,7 +8,8 @@ function read(keys: string, told: string[]): ReturnType<typeof loadStackFiles> {
   return loadStackFiles(
     { files: ["-"], verb: "config" },
     {
-      ...{ environment: ENVIRONMENT, cwd: "/" },
+      environment: ENVIRONMENT,
+      cwd: "/",
       input: async () => Buffer.from(`services: {a: {image: a, ${keys}}}`),
       warn: line => void told.push(line),
     },

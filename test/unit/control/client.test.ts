@@ -409,7 +409,11 @@ t.test("followed logs go on with the next leader, without gaps and repetitions",
   const clock = new VirtualClock();
   const startMs = clock.nowMs();
   const line = (atMs: number, text: string): LogMessage => ({
-    ...{ taskId: "t", nodeId: "n", stream: "stdout", data: Buffer.from(text), attrs: {} },
+    taskId: "t",
+    nodeId: "n",
+    stream: "stdout",
+    data: Buffer.from(text),
+    attrs: {},
     timestampNs: `${BigInt(startMs + atMs) * 1_000_000n}`,
   });
   const asked: (readonly [number, LogRequest["options"]])[] = [];

@@ -116,7 +116,8 @@ t.test("an external CA signs the next root certificate", async t => {
   const external = await asking(ca);
   const keyless = { certPem: ca.root.certPem, keyPem: "" };
   const next = await nextRoot(keyless, null, {
-    ...{ clock: realClock, rng: testRng },
+    clock: realClock,
+    rng: testRng,
     crossSign: next => external.crossSign(next, ca.root.certPem, [server.url], signal),
   });
   const cross = new X509Certificate(next.crossSignedPem);
@@ -192,8 +193,12 @@ t.test("nodes join only through the external CA if there is one", async t => {
     );
     const external = new ExternalCa({ own: () => identity.current(), clock: realClock, logger });
     const deps = {
-      ...{ backend: cluster, external, clock: realClock, slowestClockMs: realClock.nowMs },
-      ...{ rng: testRng, logger },
+      backend: cluster,
+      external,
+      clock: realClock,
+      slowestClockMs: realClock.nowMs,
+      rng: testRng,
+      logger,
     };
     rpc.addService(CAService, caHandlers(new CaServer({}, deps)), CA_ACCESS);
     const { port } = await rpc.start();

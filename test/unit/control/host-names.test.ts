@@ -109,8 +109,14 @@ t.test("a certificate of the user is used until one is ordered in its place", as
 t.test("another authority is soon asked for what the last one refused", async t => {
   const rig = await rigWithEdge();
   const row = {
-    ...{ id: "shop.example.com", certificatePem: "", keyPem: "", expiresAtMs: 0, orderAtMs: 9e15 },
-    ...{ order: { url: "https://ca.example/1", keyPem: "KEY" }, failures: 3, problem: "no" },
+    id: "shop.example.com",
+    certificatePem: "",
+    keyPem: "",
+    expiresAtMs: 0,
+    orderAtMs: 9e15,
+    order: { url: "https://ca.example/1", keyPem: "KEY" },
+    failures: 3,
+    problem: "no",
   };
   rig.store.put({ op: "create", table: "certificates", row });
   const present = () => rig.store.view.table("certificates").get(row.id);

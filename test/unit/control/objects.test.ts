@@ -73,7 +73,10 @@ t.test("a node can be removed if it is down or by force, and its tasks are repla
       op: "create",
       table: "tasks",
       row: aTask({
-        ...{ id: "t3", serviceId: "", nodeId: id, status: aStatus("running") },
+        id: "t3",
+        serviceId: "",
+        nodeId: id,
+        status: aStatus("running"),
         networks: [{ networkId: "att", addresses: ["10.0.9.2/24"], aliases: [] }],
       }),
     },

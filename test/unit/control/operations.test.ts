@@ -317,8 +317,14 @@ t.test("an update of a job runs it again if the job has changed or failed", asyn
   await update(rig, "job", once);
   t.equal(iteration(), 2, "another number of tasks starts a new run");
   const failed = aTask({
-    ...{ id: "t1", serviceId: id, specVersion: 4, slot: 0, jobIteration: 2 },
-    ...{ desiredState: "shutdown", status: aStatus("failed"), endedAtMs: 1 },
+    id: "t1",
+    serviceId: id,
+    specVersion: 4,
+    slot: 0,
+    jobIteration: 2,
+    desiredState: "shutdown",
+    status: aStatus("failed"),
+    endedAtMs: 1,
   });
   rig.store.put({ op: "create", table: "tasks", row: failed });
   await update(rig, "job", once);
@@ -435,7 +441,10 @@ t.test("objects are found by id, by name, or by a unique prefix of the id", asyn
   t.equal(await refusal(rig, "service.get", { ref: "TWO" }), "404 service TWO not found");
   t.match(
     await refusal(rig, "service.create", {
-      ...{ id: anId(), spec: aSpec("TWO"), fallbackName: "", registryAuth: "" },
+      id: anId(),
+      spec: aSpec("TWO"),
+      fallbackName: "",
+      registryAuth: "",
     }),
     /^409 .*already exist/,
     "names that differ only in case are refused",

@@ -27,7 +27,9 @@ function kept({ previous = spec(1), present, state, task, next }: Case): Service
   const store = new MemoryStore();
   const status = { startedAtMs: 1, completedAtMs: 0, message: "" };
   const fields: Partial<Service> = {
-    ...{ specVersion: 2, previousSpec: previous, previousSpecVersion: previous === null ? 0 : 1 },
+    specVersion: 2,
+    previousSpec: previous,
+    previousSpecVersion: previous === null ? 0 : 1,
     updateStatus: state === undefined ? null : { ...status, state },
   };
   store.put(...createService(aService({ id: "s", spec: present, ...fields })));

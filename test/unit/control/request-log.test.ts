@@ -9,7 +9,11 @@ t.test(
   "the requests to all managers are in order of time, and silent managers are named",
   async t => {
     const request = (time: string): LoggedRequest => ({
-      ...{ time, method: "DELETE", route: "/services/{ref}", object: "web", status: 200 },
+      time,
+      method: "DELETE",
+      route: "/services/{ref}",
+      object: "web",
+      status: 200,
     });
     const answers = new Map<string, unknown>([
       [SELF_ID, { requests: [request("1"), request("3")], until: null }],

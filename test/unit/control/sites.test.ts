@@ -40,8 +40,15 @@ function fill(store: MemoryStore, world: World): MemoryStore {
   const task = aTask({ id: "t", serviceId: "shop", serviceName: "shop", nodeId: "w1", status });
   if (replicas > 0) store.put({ op: "create", table: "tasks", row: task });
   const issued = {
-    ...{ id: HOST, certificatePem: "PEM", keyPem: "KEY", expiresAtMs: 2 * NOW, orderAtMs: 2 * NOW },
-    ...{ order: null, failures: 0, problem: "", ...certificate },
+    id: HOST,
+    certificatePem: "PEM",
+    keyPem: "KEY",
+    expiresAtMs: 2 * NOW,
+    orderAtMs: 2 * NOW,
+    order: null,
+    failures: 0,
+    problem: "",
+    ...certificate,
   };
   store.put({ op: "create", table: "certificates", row: issued });
   return store;

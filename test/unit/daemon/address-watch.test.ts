@@ -44,14 +44,21 @@ t.test("a running manager follows the interface of its setting to another addres
     Object.entries(SETTINGS).map(([name, { fallback }]) => [name, fallback]),
   ) as unknown as DaemonConfig;
   const config: DaemonConfig = {
-    ...{ ...defaults, dataDir, pluginSocket: "", engineSocket: engine.socketPath },
-    ...{ listenAddr: `0.0.0.0:${port}`, advertiseAddr: "lo" },
+    ...defaults,
+    dataDir,
+    pluginSocket: "",
+    engineSocket: engine.socketPath,
+    listenAddr: `0.0.0.0:${port}`,
+    advertiseAddr: "lo",
   };
   let address = "127.0.0.1";
   const node = await Lifecycle.open(
     { config, runDir: join(dataDir, "run") },
     {
-      ...{ clock, rng: new KernelRng(), ids: newIdSource(), logger: silentLogger },
+      clock,
+      rng: new KernelRng(),
+      ids: newIdSource(),
+      logger: silentLogger,
       commands,
       probe: new HostProbe({ commands }),
       requests: new RequestLog({ dataDir }, { clock, logger: silentLogger }),
@@ -62,9 +69,16 @@ t.test("a running manager follows the interface of its setting to another addres
   const { signal } = new AbortController();
   await node.init(
     {
-      ...{ listenAddr: "0.0.0.0:2377", advertiseAddr: "", dataPathAddr: "", dataPathPort: 4789 },
-      ...{ defaultAddrPool: ["10.0.0.0/8"], subnetSize: 24, forceNewCluster: false },
-      ...{ autoLockManagers: false, availability: "active", spec: DEFAULT_SWARM_SPEC },
+      listenAddr: "0.0.0.0:2377",
+      advertiseAddr: "",
+      dataPathAddr: "",
+      dataPathPort: 4789,
+      defaultAddrPool: ["10.0.0.0/8"],
+      subnetSize: 24,
+      forceNewCluster: false,
+      autoLockManagers: false,
+      availability: "active",
+      spec: DEFAULT_SWARM_SPEC,
     },
     signal,
   );

@@ -50,13 +50,24 @@ t.test("a founder need not announce itself", async t => {
   const store = new MemoryStore();
   const clock = new VirtualClock();
   const request: InitRequest = {
-    ...{ listenAddr: "", advertiseAddr: FIRST, dataPathAddr: "", dataPathPort: 4_789 },
-    ...{ defaultAddrPool: [], subnetSize: 24, forceNewCluster: false, autoLockManagers: false },
-    ...{ availability: "active", spec: DEFAULT_SWARM_SPEC },
+    listenAddr: "",
+    advertiseAddr: FIRST,
+    dataPathAddr: "",
+    dataPathPort: 4_789,
+    defaultAddrPool: [],
+    subnetSize: 24,
+    forceNewCluster: false,
+    autoLockManagers: false,
+    availability: "active",
+    spec: DEFAULT_SWARM_SPEC,
   };
   const root = await createRootCa({ nowMs: clock.nowMs(), rng: new KernelRng() });
   const founder = {
-    ...{ nodeId: "n3", clusterId: "c", certificatePem: "", advertiseAddr: FIRST, hostNetworks: [] },
+    nodeId: "n3",
+    clusterId: "c",
+    certificatePem: "",
+    advertiseAddr: FIRST,
+    hostNetworks: [],
   };
   store.put(...foundingRows(store.view, founder, request, root, { ids: newIdSource(), clock }));
   store.put({

@@ -124,8 +124,13 @@ t.test("the resources of the setting join those of the Engine", async t => {
   t.throws(() => load("disk"), /--node-generic-resource takes KIND=NUMBER or KIND=ID, not 'disk'/);
   t.throws(() => load("disk=1,disk=2"), /takes one number for disk, or its ids/);
   const described = (generic: readonly GenericResourceSpec[]): NodeDescription => ({
-    ...{ hostname: "h", architecture: "x86_64", os: "linux", engineVersion: "28" },
-    ...{ engineLabels: {}, plugins: [], resources: { nanoCpus: 1, memoryBytes: 1, generic } },
+    hostname: "h",
+    architecture: "x86_64",
+    os: "linux",
+    engineVersion: "28",
+    engineLabels: {},
+    plugins: [],
+    resources: { nanoCpus: 1, memoryBytes: 1, generic },
   });
   const fan = { DiscreteResourceSpec: { Kind: "fan", Value: 1 } };
   const old = { DiscreteResourceSpec: { Kind: "disk", Value: 9 } };

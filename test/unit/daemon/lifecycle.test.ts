@@ -30,15 +30,18 @@ const never = new AbortController().signal;
 const DAY_MS = 86_400_000;
 
 const ENGINE = {
-  ...{
-    ID: "ENGINE",
-    Name: "host",
-    ServerVersion: "27.0.0",
-    OSType: "linux",
-    Architecture: "x86_64",
-  },
-  ...{ NCPU: 1, MemTotal: 1024, Labels: [], Runtimes: {}, SecurityOptions: [] },
-  ...{ Plugins: { Volume: [], Network: [], Log: [] }, Swarm: { LocalNodeState: "inactive" } },
+  ID: "ENGINE",
+  Name: "host",
+  ServerVersion: "27.0.0",
+  OSType: "linux",
+  Architecture: "x86_64",
+  NCPU: 1,
+  MemTotal: 1024,
+  Labels: [],
+  Runtimes: {},
+  SecurityOptions: [],
+  Plugins: { Volume: [], Network: [], Log: [] },
+  Swarm: { LocalNodeState: "inactive" },
 };
 
 /** A host with an Engine of its own, and a daemon that can be opened again. */
@@ -78,7 +81,9 @@ async function newHost(t: Test, dataDir: string): Promise<Host> {
     Object.entries(SETTINGS).map(([name, { fallback }]) => [name, fallback]),
   ) as unknown as DaemonConfig;
   return {
-    ...{ addr, dataDir, engine },
+    addr,
+    dataDir,
+    engine,
     open: async ({ advertiseAddr = addr, interfaces, clock = clockWith({}) } = {}) => {
       const own = { dataDir, listenAddr: addr, advertiseAddr, pluginSocket: "" };
       const config = { ...defaults, ...own, engineSocket: engine.socketPath };
@@ -100,9 +105,16 @@ async function newHost(t: Test, dataDir: string): Promise<Host> {
 
 function initRequest(addr: string, more: Partial<InitRequest> = {}): InitRequest {
   return {
-    ...{ listenAddr: addr, advertiseAddr: "", dataPathAddr: "", dataPathPort: 4789 },
-    ...{ defaultAddrPool: ["10.0.0.0/8"], subnetSize: 24, forceNewCluster: false },
-    ...{ autoLockManagers: false, availability: "active", spec: DEFAULT_SWARM_SPEC },
+    listenAddr: addr,
+    advertiseAddr: "",
+    dataPathAddr: "",
+    dataPathPort: 4789,
+    defaultAddrPool: ["10.0.0.0/8"],
+    subnetSize: 24,
+    forceNewCluster: false,
+    autoLockManagers: false,
+    availability: "active",
+    spec: DEFAULT_SWARM_SPEC,
     ...more,
   };
 }
@@ -116,8 +128,12 @@ async function twoNodes(t: Test, role: "worker" | "manager", clock = clockWith({
   const [cluster] = first.node?.manager?.store.view.table("cluster").all() ?? [];
   await second.join(
     {
-      ...{ remoteAddrs: [one.addr], joinToken: cluster?.joinTokens[role] ?? "" },
-      ...{ listenAddr: two.addr, advertiseAddr: "", dataPathAddr: "", availability: "active" },
+      remoteAddrs: [one.addr],
+      joinToken: cluster?.joinTokens[role] ?? "",
+      listenAddr: two.addr,
+      advertiseAddr: "",
+      dataPathAddr: "",
+      availability: "active",
     },
     never,
   );
@@ -214,8 +230,13 @@ t.test("a crash during a demotion leaves nothing of the manager", async t => {
   await identity.protect(unlockKey);
   const stateFile = new NodeStateFile(join(dataDir, "node.json"));
   await stateFile.save({
-    ...{ format: 1, listenAddr: addr, advertiseAddr: addr, dataPathAddr: "" },
-    ...{ raftId: 7, raftJoined: true, managers: [`127.0.0.1:${await freePort()}`] },
+    format: 1,
+    listenAddr: addr,
+    advertiseAddr: addr,
+    dataPathAddr: "",
+    raftId: 7,
+    raftJoined: true,
+    managers: [`127.0.0.1:${await freePort()}`],
   });
   const node = await host.open();
   await node.unlock(unlockKey, never);

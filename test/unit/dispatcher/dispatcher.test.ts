@@ -298,7 +298,10 @@ t.test("a node that goes away leaves its turn to renew to another one", async t 
   const dispatcher = new Dispatcher(
     { nodeId: "m" },
     {
-      ...{ store, clock, ids: new RngIdSource(new SeededRng(1)), logger: silentLogger },
+      store,
+      clock,
+      ids: new RngIdSource(new SeededRng(1)),
+      logger: silentLogger,
       needsRenewal: () => true,
     },
   );
@@ -539,7 +542,8 @@ t.test("witnesses are looked for again after a change of the firewall", async t 
   const clock = new VirtualClock();
   let isOpen = true;
   const witnesses = new Witnesses({
-    ...{ clock, self: "m" },
+    clock,
+    self: "m",
     sessions: new Map(crowd(5).map(nodeId => [nodeId, { nodeId }])),
     addrOf: nodeId => nodeId,
     carrier: { ask: () => Promise.resolve({ reached: isOpen }) },
@@ -683,8 +687,15 @@ async function askedChunk(peer: Peer, data: Buffer): Promise<LogChunk> {
   const json = ask?.$case === "logSubscribe" ? ask.value.subscriptionJson : "{}";
   const { id: subscriptionId } = JSON.parse(json) as { readonly id: string };
   return {
-    ...{ subscriptionId, taskId: "t1", stderr: false, timestampNs: "1", data },
-    ...{ attrs: {}, done: false, error: "", lines: [] },
+    subscriptionId,
+    taskId: "t1",
+    stderr: false,
+    timestampNs: "1",
+    data,
+    attrs: {},
+    done: false,
+    error: "",
+    lines: [],
   };
 }
 
@@ -718,7 +729,9 @@ t.test("logs of tasks on any node", async t => {
   );
   const [more, foreign] = ["t1", "t2"].map(taskId => ({
     ...NO_LINE,
-    ...{ taskId, nodeId: "n2", data: Buffer.from("more") },
+    taskId,
+    nodeId: "n2",
+    data: Buffer.from("more"),
   }));
   if (more === undefined || foreign === undefined) throw new Error("two lines");
   t.equal(await world.dispatcher.logs.publish("n1", { ...chunk, lines: [more, more] }), true);
@@ -873,8 +886,12 @@ t.test("a node hears of the leader before the other managers", async t => {
 
 t.test("liveness: nodes get extra time if this process was suspended", async t => {
   const liveness = new Liveness({
-    ...{ graceMs: 100, firstGraceMs: 200, maxCheckGapMs: 50 },
-    ...{ restartGraceMs: 300, askMs: 40, unreachedGraceMs: 60 },
+    graceMs: 100,
+    firstGraceMs: 200,
+    maxCheckGapMs: 50,
+    restartGraceMs: 300,
+    askMs: 40,
+    unreachedGraceMs: 60,
   });
   liveness.heard("a", 0);
   t.same(liveness.expired(10), []);

@@ -56,7 +56,10 @@ class Rig {
     const ends = new TaskEnds({ ...deps, release: () => undefined });
     for (const nodeId of nodeIds) this.#connect(nodeId, tables);
     this.feed = new AssignmentFeed({
-      ...{ ...deps, view: store.view, tables, ends },
+      ...deps,
+      view: store.view,
+      tables,
+      ends,
       sites: new EdgeSites(),
     });
     store.onCommit(commit => this.feed.onCommit(commit));
@@ -82,8 +85,11 @@ class Rig {
         close: () => undefined,
       },
       {
-        ...{ logger: silentLogger, tables, draining: () => false },
-        ...{ sites: new EdgeSites(), encoder: new ChangeEncoder() },
+        logger: silentLogger,
+        tables,
+        draining: () => false,
+        sites: new EdgeSites(),
+        encoder: new ChangeEncoder(),
       },
     );
     this.sessions.set(nodeId, session);
@@ -152,8 +158,14 @@ t.test("no node gets a message after the end of the term", async t => {
 
 function endpoint(id: string, serving: boolean): OverlayChange {
   const item = {
-    ...{ id, networkId: "net", taskId: id, serviceId: "svc", name: id, nodeId: "n1" },
-    ...{ addr: "10.0.0.2", serving },
+    id,
+    networkId: "net",
+    taskId: id,
+    serviceId: "svc",
+    name: id,
+    nodeId: "n1",
+    addr: "10.0.0.2",
+    serving,
   };
   return { action: "update", kind: "endpoint", item };
 }

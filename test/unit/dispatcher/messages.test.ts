@@ -148,8 +148,13 @@ t.test("the size of a node's reports is limited", async t => {
 
 t.test("the time of a log line is always valid", async t => {
   const chunk = {
-    ...{ subscriptionId: "s", taskId: "t1", stderr: true, data: Buffer.from("x") },
-    ...{ attrs: { a: "b" }, done: false, error: "" },
+    subscriptionId: "s",
+    taskId: "t1",
+    stderr: true,
+    data: Buffer.from("x"),
+    attrs: { a: "b" },
+    done: false,
+    error: "",
   };
   const timeOf = (timestampNs: string): string =>
     decodeLogLine("n1", { ...chunk, timestampNs }).timestampNs;

@@ -179,7 +179,8 @@ t.test("a node gets only the networks of its tasks", async t => {
   world.store.put(taskRow("t6", "n2", "net1", "assigned"));
   t.same(n2.table.networkIds(), ["net1"], "the node gets the network with its first task");
   t.match(n2.table.network("net1")?.endpoints.get("net1/t5"), {
-    ...{ nodeId: "n1", serving: true },
+    nodeId: "n1",
+    serving: true,
     hostname: /^web\..+\.t5-on-x$/,
   });
   t.match(n1.table.network("net1")?.endpoints.get("net1/t6"), { nodeId: "n2", serving: false });

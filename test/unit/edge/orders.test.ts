@@ -13,8 +13,14 @@ type Row = Omit<SiteCertificate, "version" | "createdAtMs" | "updatedAtMs">;
 
 function certificate(id: string, fields: Partial<Row> = {}): Row {
   return {
-    ...{ id, certificatePem: "PEM", keyPem: "KEY", expiresAtMs: 9_000, orderAtMs: 6_000 },
-    ...{ order: null, failures: 0, problem: "" },
+    id,
+    certificatePem: "PEM",
+    keyPem: "KEY",
+    expiresAtMs: 9_000,
+    orderAtMs: 6_000,
+    order: null,
+    failures: 0,
+    problem: "",
     ...fields,
   };
 }

@@ -16,8 +16,13 @@ t.test("the newest requests to one name", async t => {
   const question = { host: "shop.example.com", afterMs: 0, count: 2 };
   t.match(readRequests(LOG, question), [
     {
-      ...{ atMs: 3000, client: "2001:db8::1", method: "POST", path: '/with space "%c3' },
-      ...{ status: 503, bytes: 217, durationMs: 15_003 },
+      atMs: 3000,
+      client: "2001:db8::1",
+      method: "POST",
+      path: '/with space "%c3',
+      status: 503,
+      bytes: 217,
+      durationMs: 15_003,
       problem: "no task accepted the connection",
     },
     { atMs: 4000, status: 0, durationMs: 7, problem: "the visitor left" },

@@ -10,8 +10,14 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 function newEdge(constraints: readonly string[]): MemoryStore {
   const store = new MemoryStore(new VirtualClock());
   const row = {
-    ...{ id: EDGE_ID, authority: "https://ca.example/dir", authorityRootPem: "", email: "" },
-    ...{ constraints, accountKeyPem: "KEY", thumbprint: "thumb", accountUrl: "" },
+    id: EDGE_ID,
+    authority: "https://ca.example/dir",
+    authorityRootPem: "",
+    email: "",
+    constraints,
+    accountKeyPem: "KEY",
+    thumbprint: "thumb",
+    accountUrl: "",
   };
   store.put({ op: "create", table: "edge", row });
   for (const [id, edge] of [
@@ -24,7 +30,9 @@ function newEdge(constraints: readonly string[]): MemoryStore {
   }
   const spec = { Name: "shop", Labels: { "swarmd.host": "shop.example.com:8080" } };
   const endpoint = {
-    ...{ spec: {}, ports: [], virtualIps: [] },
+    spec: {},
+    ports: [],
+    virtualIps: [],
     edge: [{ published: 61_000, target: 8080 }],
   };
   store.put(...createService(aService({ id: "shop", spec, endpoint })));
@@ -62,8 +70,14 @@ t.test("a node is sent what has changed", async t => {
     mayConcern = sites.observe(commit, store.view);
   });
   const row = {
-    ...{ id: "shop.example.com", certificatePem: "CERT", keyPem: "KEY", expiresAtMs: 1 },
-    ...{ orderAtMs: 1, order: null, failures: 0, problem: "" },
+    id: "shop.example.com",
+    certificatePem: "CERT",
+    keyPem: "KEY",
+    expiresAtMs: 1,
+    orderAtMs: 1,
+    order: null,
+    failures: 0,
+    problem: "",
   };
   store.put({ op: "create", table: "certificates", row });
   t.equal(mayConcern, true);

@@ -229,8 +229,13 @@ function marked(value: unknown, path: string): unknown {
 t.test("the feed contains no secrets, variables, labels or keys", async t => {
   const data = { Name: "x", Data: "x", Labels: { a: "x" } };
   const container = {
-    ...{ Image: "x", Env: ["x"], Args: ["x"], Command: ["x"], Labels: { a: "x" } },
-    ...{ PullOptions: { RegistryAuth: "x" }, Secrets: [{ SecretID: "x", SecretName: "x" }] },
+    Image: "x",
+    Env: ["x"],
+    Args: ["x"],
+    Command: ["x"],
+    Labels: { a: "x" },
+    PullOptions: { RegistryAuth: "x" },
+    Secrets: [{ SecretID: "x", SecretName: "x" }],
   };
   const spec = {
     Name: "x",

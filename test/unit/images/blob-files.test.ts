@@ -73,7 +73,11 @@ class FakeContainerd {
 
 function imageOf(id: string, layers: readonly string[]): ImageAnswer {
   return {
-    ...{ Id: id, Architecture: "amd64", Os: "linux", Size: 1, Config: {} },
+    Id: id,
+    Architecture: "amd64",
+    Os: "linux",
+    Size: 1,
+    Config: {},
     RootFS: { Layers: layers },
   };
 }
@@ -119,7 +123,8 @@ t.test("an image for several processors, without the layers that a node has", as
   t.match(JSON.parse(String(whole["index.json"])), {
     manifests: [
       {
-        ...{ digest: id, mediaType: "index" },
+        digest: id,
+        mediaType: "index",
         annotations: { "io.containerd.image.name": "docker.io/library/app:2" },
       },
     ],

@@ -78,7 +78,11 @@ async function imageIn(root: string, layers: readonly Files[]): Promise<ImageAns
   write(join(root, "image/overlay2/imagedb/content/sha256", sha256(config)), config);
   const [upper = "", ...lower] = layers.map((_, i) => join(root, `overlay2/l${i}/diff`)).reverse();
   return {
-    ...{ Id: `sha256:${sha256(config)}`, Architecture: "amd64", Os: "linux", Size: 1, Config: {} },
+    Id: `sha256:${sha256(config)}`,
+    Architecture: "amd64",
+    Os: "linux",
+    Size: 1,
+    Config: {},
     RootFS: { Layers: digests },
     GraphDriver: {
       Name: "overlay2",

@@ -19,7 +19,11 @@ import { FakeEngine } from "../../support/fake-engine.ts";
 const IMAGE = `app:2@sha384:${"a".repeat(96)}`;
 const signal = new AbortController().signal;
 const ANSWER: ImageAnswer = {
-  ...{ Id: "sha256:1", Architecture: "amd64", Os: "linux", Size: 7, Config: {} },
+  Id: "sha256:1",
+  Architecture: "amd64",
+  Os: "linux",
+  Size: 7,
+  Config: {},
   RootFS: { Layers: ["sha256:aa", "sha256:bb"] },
 };
 
@@ -111,7 +115,9 @@ class FakeStore {
 /** Returns the address of a manager with these images. */
 async function manager(test: Test, store: FakeStore, mayTake = true): Promise<string> {
   const giver = new ImageGiver({
-    ...{ store: store.asStore, logger: silentLogger, mayTake: () => mayTake },
+    store: store.asStore,
+    logger: silentLogger,
+    mayTake: () => mayTake,
     needed: () => new Set(["app:2-aaaaaaaaaaaa"]),
   });
   const server = createServer(socket => giver.accept(socket, "w1")).listen(0, "127.0.0.1");
@@ -123,7 +129,10 @@ async function manager(test: Test, store: FakeStore, mayTake = true): Promise<st
 
 function takerOf(store: FakeStore, ...managers: string[]): ImageTaker {
   return new ImageTaker({
-    ...{ store: store.asStore, managers: () => managers, clock: realClock, logger: silentLogger },
+    store: store.asStore,
+    managers: () => managers,
+    clock: realClock,
+    logger: silentLogger,
     dial: async (port, onread) =>
       connect({ host: "127.0.0.1", port: Number(port), ...(onread && { onread }) }),
   });

@@ -39,12 +39,20 @@ t.test("checks by labels have the defaults of Kubernetes", async t => {
   const usual = { intervalMs: 10_000, timeoutMs: 1_000, failures: 3, successes: 1, delayMs: 0 };
   t.same(checksOf(labels), {
     ready: {
-      ...{ scheme: "http", port: 8080, path: "/healthz?full=1" },
-      ...{ headers: { Host: "example.org" }, ...usual },
+      scheme: "http",
+      port: 8080,
+      path: "/healthz?full=1",
+      headers: { Host: "example.org" },
+      ...usual,
     },
     live: {
-      ...{ scheme: "tcp", port: 5432, path: "", headers: {} },
-      ...{ ...usual, intervalMs: 30_000, failures: 5 },
+      scheme: "tcp",
+      port: 5432,
+      path: "",
+      headers: {},
+      ...usual,
+      intervalMs: 30_000,
+      failures: 5,
     },
   });
   t.same(checksOf({ other: "1" }), {});

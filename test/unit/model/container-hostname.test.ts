@@ -35,7 +35,8 @@ t.test("a container and the DNS have the same host name after the node got anoth
   const work = {
     assigned: { task, spec: stored },
     node: { nodeId: "n1", hostname: "new", ...hostFacts },
-    ...{ files: [], registryAuth: "" },
+    files: [],
+    registryAuth: "",
   };
   t.equal(containerConfig(work, []).Hostname, "db-old-1");
   const tables = new NetworkTables();

@@ -200,7 +200,8 @@ t.test("tasks go to hosts that have their devices", async t => {
     ...[node("old"), node("w1", [SERIAL]), node("w2", ["runtime crun", SERIAL, "/dev/kvm"])],
     ...createService(aService({ id: "s", spec })),
     {
-      ...{ op: "create", table: "tasks" },
+      op: "create",
+      table: "tasks",
       row: aTask({ id: "s.1", serviceId: "s", status: aStatus("pending") }),
     },
   );

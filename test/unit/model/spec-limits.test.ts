@@ -109,7 +109,9 @@ t.test("many constraints are tested once for each version of a node", async t =>
   let reads = 0;
   const node: Node = {
     ...aNode({ id: "n1" }),
-    ...{ version: 1, createdAtMs: 0, updatedAtMs: 0 },
+    version: 1,
+    createdAtMs: 0,
+    updatedAtMs: 0,
     get certRole(): Node["certRole"] {
       reads += 1;
       return "worker";
@@ -191,7 +193,8 @@ t.test("all templates of a service share one budget", async t => {
   const spec = { Name: "conf", Data, Templating };
   rig.store.put({ op: "create", table: "configs", row: { id: "c1", spec } });
   const Configs = many(100, i => ({
-    ...{ ConfigID: "c1", ConfigName: "conf" },
+    ConfigID: "c1",
+    ConfigName: "conf",
     File: { Name: `/f${i}`, UID: "0", GID: "0", Mode: 0o444 },
   }));
   const reader = aSpec("c", { TaskTemplate: { ContainerSpec: { Image: "app:1", Configs } } });

@@ -20,7 +20,9 @@ function routesOf(Labels: Labels): readonly string[] {
 t.test("names, paths, ports, TLS and redirects are understood", async t => {
   // The labels of an often copied guide: its redirect is defined by the service of Traefik.
   const guide = {
-    ...{ ...ON, ...PORT, ...RULE },
+    ...ON,
+    ...PORT,
+    ...RULE,
     "traefik.docker.network": "traefik-public",
     "traefik.constraint-label": "traefik-public",
     [`${HTTP}.rule`]: "Host(`shop.example.com`)",

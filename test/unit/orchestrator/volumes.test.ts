@@ -21,7 +21,9 @@ interface Form {
 function db({ volume = "data", type = "", on = "", replicas = 1 }: Form = {}): ServiceSpec {
   const options = { DriverConfig: { Options: { type } } };
   const mount: Mount = {
-    ...{ Type: "volume", Source: `${volume}-{{.Task.Slot}}`, Target: "/data" },
+    Type: "volume",
+    Source: `${volume}-{{.Task.Slot}}`,
+    Target: "/data",
     VolumeOptions: options,
   };
   return {

@@ -172,7 +172,9 @@ t.test("tasks also get the names that only their Engine knows", async t => {
   const server = new DnsServer(
     { udp, tcp },
     {
-      ...{ engine, clock: realClock, logger: silentLogger },
+      engine,
+      clock: realClock,
+      logger: silentLogger,
       upstream: newUpstream(outside.port),
       askerOf: () => ({ answer: () => null, sandbox: "/netns/one", nameservers: [HOME] }),
     },

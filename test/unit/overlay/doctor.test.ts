@@ -36,8 +36,11 @@ import { settle } from "../../support/virtual-run.ts";
 
 const SETUP: ProbeSetup = {
   hosts: [1, 2, 3].map(index => ({
-    ...{ nodeId: `n${index}`, hostname: `h${index}`, index },
-    ...{ addr: `10.77.0.${index}`, translated: false },
+    nodeId: `n${index}`,
+    hostname: `h${index}`,
+    index,
+    addr: `10.77.0.${index}`,
+    translated: false,
   })),
   managers: [{ nodeId: "n1", addr: "10.77.0.1:2377" }],
   dataPathPort: 4_789,
@@ -49,7 +52,11 @@ const ALL = [1, 2, 3];
 function probeOf(self: number, fields: Partial<ProbeReport> = {}): ProbeReport {
   const ways = ALL.filter(index => index !== self).map(index => ({ index, reachedBytes: 1_500 }));
   return {
-    ...{ problem: "", underlayMtu: 1_500, triedBytes: 1_500, plain: ways, sealed: ways },
+    problem: "",
+    underlayMtu: 1_500,
+    triedBytes: 1_500,
+    plain: ways,
+    sealed: ways,
     sealedProblem: "",
     control: [{ nodeId: "n1", problem: "" }],
     troubles: [],
@@ -216,8 +223,13 @@ t.test("invalid answers of nodes are corrected", async t => {
 const PROGRAM = { hosts: 2, routes: 2, locals: 1, vips: 1, ports: 0, backends: 3 };
 const TOLD = summarize([], []);
 const REPORT: NetworkReport = {
-  ...{ problem: "", told: TOLD, wanted: PROGRAM, programmed: PROGRAM },
-  ...{ auditedAtMs: 1_000, repairs: 0, findings: [] },
+  problem: "",
+  told: TOLD,
+  wanted: PROGRAM,
+  programmed: PROGRAM,
+  auditedAtMs: 1_000,
+  repairs: 0,
+  findings: [],
 };
 
 t.test("the state of a node is compared with the wanted one", async t => {
@@ -235,8 +247,14 @@ t.test("the state of a node is compared with the wanted one", async t => {
 
 t.test("summaries depend on the rows, not on their order", async t => {
   const rows = [1, 2, 3].map(i => ({
-    ...{ id: `net/t${i}`, networkId: "net", taskId: `t${i}`, serviceId: "s", name: `web.${i}` },
-    ...{ nodeId: "n1", addr: `10.0.1.${i}`, serving: i > 1 },
+    id: `net/t${i}`,
+    networkId: "net",
+    taskId: `t${i}`,
+    serviceId: "s",
+    name: `web.${i}`,
+    nodeId: "n1",
+    addr: `10.0.1.${i}`,
+    serving: i > 1,
   }));
   const all = summarize([], rows);
   t.match(all, { services: 0, endpoints: 3, serving: 2 });

@@ -30,7 +30,10 @@ const PLAN: NetworkPlan = {
   ports: new Map(),
 };
 const HOST: HostRules = {
-  ...{ addr: "10.77.0.1", subnets: ["10.0.0.0/24"], ipv6: true, guardedPort: 4_790 },
+  addr: "10.77.0.1",
+  subnets: ["10.0.0.0/24"],
+  ipv6: true,
+  guardedPort: 4_790,
   ports: [
     { key: "udp . 53", at: [] },
     { key: "tcp . 54", at: [] },

@@ -17,7 +17,11 @@ class Host implements Commands {
 }
 
 const FINE = {
-  ...{ problem: "", ipv6: true, publishing: "", wireguard: "", sctp: "" },
+  problem: "",
+  ipv6: true,
+  publishing: "",
+  wireguard: "",
+  sctp: "",
   warnings: [],
 };
 

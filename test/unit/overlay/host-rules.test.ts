@@ -82,7 +82,10 @@ async function programmed(test: Test): Promise<{
   let rules: HostRules = { addr: "", subnets: [], ipv6: false, ports: [], guardedPort: 4_790 };
   const deps = { clock: new VirtualClock(), rng: new SeededRng(1), logger: silentLogger };
   const program = new HostProgram({
-    ...{ ...deps, counters, signal: stop.signal, commands: nft, rules: () => rules },
+    ...deps,
+    signal: stop.signal,
+    commands: nft,
+    rules: () => rules,
     flows: { release: () => undefined },
     audits: new AuditLog({ ...deps, counters }),
   });

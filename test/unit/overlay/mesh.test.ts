@@ -245,7 +245,9 @@ t.test("a rotation is due after 12 h, also if the clock changes", async t => {
 
 t.test("only valid keys reach the commands", async t => {
   const overlay = {
-    ...{ addr: "10.77.0.1", publicKey: "", problem: "" },
+    addr: "10.77.0.1",
+    publicKey: "",
+    problem: "",
     meshKeys: [
       { generation: 1, publicKey: "x\nPostUp = rm" },
       { generation: 1.5, publicKey: key("a") },
@@ -338,8 +340,11 @@ class SimMesh {
     const plain = aNode({ id: node.id }).description;
     if (plain === null) throw new Error("it has one");
     const overlay = {
-      ...{ addr: `10.77.0.${node.index}`, publicKey: key("x"), problem: "" },
-      ...{ meshKeys: node.keys(), lagging: node.lagging() },
+      addr: `10.77.0.${node.index}`,
+      publicKey: key("x"),
+      problem: "",
+      meshKeys: node.keys(),
+      lagging: node.lagging(),
     };
     const fields = { description: { ...plain, hostname: node.id, overlay } };
     this.store.put({ op: "patch", table: "nodes", id: node.id, fields });

@@ -26,8 +26,14 @@ t.test("a routing rule that could not be added is no rule that exists already", 
   const namespaces = new Namespaces({ commands, logger: silentLogger });
   const lines = [10_002, 10_003].map(table => `rule add pref ${table} fwmark 1 lookup ${table}`);
   const batch: Batch = {
-    ...{ ipEnsure: lines, families: ["ipv4", "ipv6"], ipAdd: [], bridgeAdd: [], nft: "" },
-    ...{ ipForget: [], ipDelete: [], bridgeDelete: [] },
+    ipEnsure: lines,
+    families: ["ipv4", "ipv6"],
+    ipAdd: [],
+    bridgeAdd: [],
+    nft: "",
+    ipForget: [],
+    ipDelete: [],
+    bridgeDelete: [],
   };
   commands.isBusy = true;
   await t.rejects(namespaces.apply("net", batch), /too long/);

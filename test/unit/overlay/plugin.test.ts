@@ -62,9 +62,15 @@ t.test("an Engine that lost its data has each network once", async t => {
   const methods = networkDriverMethods({
     state,
     network: () => ({ internal: false, ingress: false, subnets: [] }),
-    ...{ plug: unused, unplug: unused, lease: unused, release: unused },
-    ...{ sync: () => undefined, tried: unused, programmed: unused },
-    ...{ isTasks: () => false, macOf: () => "" },
+    plug: unused,
+    unplug: unused,
+    lease: unused,
+    release: unused,
+    sync: () => undefined,
+    tried: unused,
+    programmed: unused,
+    isTasks: () => false,
+    macOf: () => "",
   });
   const create = async (id: string, network: string): Promise<void> => {
     const Options = { "com.docker.network.generic": { [NETWORK_OPTION]: network } };

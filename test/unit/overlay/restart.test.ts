@@ -388,7 +388,10 @@ class Intact extends HostTables {
 }
 
 const TUNNEL = {
-  ...{ ifname: "vx0", mtu: 1450, flags: ["UP"], address: hostMac(1) },
+  ifname: "vx0",
+  mtu: 1450,
+  flags: ["UP"],
+  address: hostMac(1),
   linkinfo: { info_kind: "vxlan", info_data: { id: 4_096, local: SELF.addr, port: 4_789 } },
 };
 

@@ -79,6 +79,24 @@ t.test("no code avoids the compiler's checks", async t => {
   t.same(found, [], "narrow with a check, or fix the type");
 });
 
+t.test("no object is spread into the object around it", async t => {
+  const found: string[] = [];
+  for (const file of [...product, ...tests]) {
+    visit(file.tree, node => {
+      if (!ts.isSpreadAssignment(node)) return;
+      let value = node.expression;
+      while (ts.isParenthesizedExpression(value) || ts.isAsExpression(value))
+        value = value.expression;
+      if (ts.isObjectLiteralExpression(value)) found.push(`${file.path}:${lineOf(file, node)}`);
+    });
+  }
+  t.same(
+    found,
+    [],
+    "write the fields themselves: the compiler finds no misspelled one in a spread",
+  );
+});
+
 t.test("no module-level state", async t => {
   const found: string[] = [];
   for (const file of product) {

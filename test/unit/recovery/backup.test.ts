@@ -27,12 +27,24 @@ const never = new AbortController().signal;
 
 /** The account and a certificate for host names. Authorities limit new ones. */
 const EDGE = {
-  ...{ id: EDGE_ID, authority: "https://ca.example/dir", authorityRootPem: "", email: "" },
-  ...{ constraints: [], accountKeyPem: "ACCOUNT KEY", thumbprint: "t", accountUrl: "https://a/1" },
+  id: EDGE_ID,
+  authority: "https://ca.example/dir",
+  authorityRootPem: "",
+  email: "",
+  constraints: [],
+  accountKeyPem: "ACCOUNT KEY",
+  thumbprint: "t",
+  accountUrl: "https://a/1",
 };
 const CERTIFICATE = {
-  ...{ id: "shop.example.com", certificatePem: "PEM", keyPem: "SITE KEY", expiresAtMs: 9 },
-  ...{ orderAtMs: 8, order: { url: "https://o/1", keyPem: "NEXT KEY" }, failures: 0, problem: "" },
+  id: "shop.example.com",
+  certificatePem: "PEM",
+  keyPem: "SITE KEY",
+  expiresAtMs: 9,
+  orderAtMs: 8,
+  order: { url: "https://o/1", keyPem: "NEXT KEY" },
+  failures: 0,
+  problem: "",
 };
 
 function storeWith(id = "c1", rootCa = { certPem: "root", keyPem: "key" }): ReplicatedStore {

@@ -30,7 +30,8 @@ class World {
     const row = aNode({ id });
     const resources = { nanoCpus: 4e9, memoryBytes, generic: [] };
     const description = row.description && {
-      ...{ ...row.description, resources },
+      ...row.description,
+      resources,
       ...(companions && { companions: true as const }),
     };
     this.store.put({ op: "create", table: "nodes", row: { ...row, description } });

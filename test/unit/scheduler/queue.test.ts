@@ -41,8 +41,15 @@ t.test("a queue that follows the changes equals a new one", async t => {
   const failure: [NodeSketch[], ServiceSketch, [Step, number][]] = [
     [{ cpus: 8, gib: 16, gpus: 0, zone: "a", usable: true }],
     {
-      ...{ replicas: 4, cpus: 0, gib: 0, gpus: 0, max: 0, port: 0 },
-      ...{ constraint: "", spread: false, strategy: "spread" },
+      replicas: 4,
+      cpus: 0,
+      gib: 0,
+      gpus: 0,
+      max: 0,
+      port: 0,
+      constraint: "",
+      spread: false,
+      strategy: "spread",
     },
     [
       [{ kind: "plan", pick: 0, state: "running" }, 3],

@@ -157,7 +157,13 @@ t.test("faults", async t => {
 function known(kind: KnownObject["kind"], name: string, given: Partial<KnownObject> = {}) {
   const shape = kind === "service" ? SHAPE : null;
   const object: KnownObject = {
-    ...{ key: `${kind}/${name}`, kind, name, id: `id-${name}`, exists: "yes", busy: false, shape },
+    key: `${kind}/${name}`,
+    kind,
+    name,
+    id: `id-${name}`,
+    exists: "yes",
+    busy: false,
+    shape,
     availability: "active",
     isKept: false,
     ...given,

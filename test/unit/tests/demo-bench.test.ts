@@ -137,8 +137,13 @@ function busyBoard(): Board {
   const update = { state: "updating", done: 4 };
   board.service = { name: "web", image: "swarmd/web:2", running: 9, replicas: 10, update };
   board.traffic = {
-    ...{ perSecond: 39.6, answered: 12_345, retried: 3, failed: 1 },
-    ...{ shares: { v1: 10, v2: 30 }, history: [0, 10, 40, 40, 5], longestPauseMs: null },
+    perSecond: 39.6,
+    answered: 12_345,
+    retried: 3,
+    failed: 1,
+    shares: { v1: 10, v2: 30 },
+    history: [0, 10, 40, 40, 5],
+    longestPauseMs: null,
   };
   board.faults.set("w2", NO_POWER);
   for (let i = 0; i < 40; i++) board.say(`event ${i} ${"long ".repeat(i)}`, "fault");

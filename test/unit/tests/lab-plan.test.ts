@@ -188,7 +188,10 @@ t.test("a cluster is formed by init and joins", async t => {
   await new Promise<void>(done => server.listen(socketPath, done));
   t.teardown(() => server.close());
   const fake = (name: string, role: "manager" | "worker") => ({
-    ...{ name, role, addr: `addr-${name}`, socketPath },
+    name,
+    role,
+    addr: `addr-${name}`,
+    socketPath,
     swarmd: async (args: readonly string[]) => {
       calls.push(`${name} ${args.join(" ")}`);
       if (args[0] === "join-token") return `TOKEN-${args[2]}\n`;

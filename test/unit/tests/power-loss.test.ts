@@ -33,14 +33,12 @@ const commands = new HostCommands({ clock: realClock });
 const probe = new HostProbe({ commands });
 const deps = {
   ownResources: () => [],
-  ...{
-    commands,
-    probe,
-    clock: realClock,
-    rng: new KernelRng(),
-    ids: newIdSource(),
-    logger: silentLogger,
-  },
+  commands,
+  probe,
+  clock: realClock,
+  rng: new KernelRng(),
+  ids: newIdSource(),
+  logger: silentLogger,
 };
 
 async function freeAddress(): Promise<string> {
@@ -63,9 +61,16 @@ function open(dataDir: string, addr: string): Promise<Lifecycle> {
 
 function initRequest(addr: string): InitRequest {
   return {
-    ...{ listenAddr: addr, advertiseAddr: addr, dataPathAddr: "", dataPathPort: 4789 },
-    ...{ defaultAddrPool: ["10.0.0.0/8"], subnetSize: 24, forceNewCluster: false },
-    ...{ autoLockManagers: false, availability: "active", spec: DEFAULT_SWARM_SPEC },
+    listenAddr: addr,
+    advertiseAddr: addr,
+    dataPathAddr: "",
+    dataPathPort: 4789,
+    defaultAddrPool: ["10.0.0.0/8"],
+    subnetSize: 24,
+    forceNewCluster: false,
+    autoLockManagers: false,
+    availability: "active",
+    spec: DEFAULT_SWARM_SPEC,
   };
 }
 

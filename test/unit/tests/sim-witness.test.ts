@@ -54,8 +54,14 @@ t.test("after a crash, a disk has the synced data, with or without the open writ
 });
 
 const NOTHING_READY: Ready = {
-  ...{ softState: null, hardState: null, entries: [], snapshot: null },
-  ...{ sendNow: [], sendAfterPersist: [], committed: [], readStates: [] },
+  softState: null,
+  hardState: null,
+  entries: [],
+  snapshot: null,
+  sendNow: [],
+  sendAfterPersist: [],
+  committed: [],
+  readStates: [],
 };
 
 t.test("a leader has all entries that were committed before its term", async t => {

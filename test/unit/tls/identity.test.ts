@@ -301,7 +301,10 @@ async function renewing(dataDir: string): Promise<{
   const store = await IdentityStore.open({ dataDir }, deps);
   await store.replace(first);
   const manager: RenewingManager = {
-    ...{ role: "worker", nodeId: first.nodeId, down: false, clockAheadMs: 0 },
+    role: "worker",
+    nodeId: first.nodeId,
+    down: false,
+    clockAheadMs: 0,
   };
   const asked: string[] = [];
   const renew = async (csrPem: string): Promise<{ certPem: string; caPem: string }> => {
@@ -314,7 +317,8 @@ async function renewing(dataDir: string): Promise<{
         publicKey: publicKeyOfCsr(csrPem),
         name: { nodeId, role, clusterId: ca.clusterId },
         expiryMs: 90 * DAY_MS,
-        ...{ nowMs, slowestClockMs: nowMs },
+        nowMs,
+        slowestClockMs: nowMs,
       },
       ca.root,
       testRng,

@@ -135,8 +135,12 @@ t.test("the certificate of a new node is valid by the node's own clock", async t
   const clockMs = realClock.nowMs() - 2 * HOUR_MS;
   const { privateKey } = await newKeyPair();
   const request = {
-    ...{ token: ca.tokens.worker, csrPem: makeCsr(privateKey), clockMs },
-    ...{ availability: "", advertiseAddr: "", hostname: "" },
+    token: ca.tokens.worker,
+    csrPem: makeCsr(privateKey),
+    clockMs,
+    availability: "",
+    advertiseAddr: "",
+    hostname: "",
   };
   const { certPem } = await clients.unary(CAService.issueCertificate, addr, request, { signal });
   t.ok(validityOf(new X509Certificate(certPem)).notBeforeMs < clockMs);
@@ -422,8 +426,11 @@ t.test("a renewal keeps the id and follows the role in the state", async t => {
   const clients = new RpcClients({}, { ...deps, identity: new TestIdentitySource(identity) });
   t.teardown(() => clients.close());
   const renew = renewThroughManagers({
-    ...{ ...deps, clients, managerAddrs: () => [follower] },
-    ...{ ownCa: () => null, nodeId: () => identity.nodeId },
+    ...deps,
+    clients,
+    managerAddrs: () => [follower],
+    ownCa: () => null,
+    nodeId: () => identity.nodeId,
   });
   const { privateKey } = await newKeyPair();
   cluster.roles.set(identity.nodeId, "manager");

@@ -70,7 +70,9 @@ async function world(test: Test, reach: TunnelDialerDeps["reach"]): Promise<Worl
     await server.close(0);
   });
   const question = (ticket: string): ConnectQuestion => ({
-    ...{ kind: "connect", ticket, manager: self },
+    kind: "connect",
+    ticket,
+    manager: self,
     target: { kind: "engine" },
   });
   return {

@@ -125,7 +125,9 @@ t.test("problems have the texts of the cluster", async t => {
   const made = picture([
     { id: "c", slot: 3, status: aStatus("pending", { err }) },
     {
-      ...{ id: "f", desiredState: "shutdown", nodeId: "m1" },
+      id: "f",
+      desiredState: "shutdown",
+      nodeId: "m1",
       status: aStatus("failed", { timestampMs: 60_000, exitCode: 137 }),
     },
   ]);
@@ -160,7 +162,8 @@ t.test("the doctor's table shows only affected hosts in a large cluster", async 
     hosts: Array.from({ length: hosts }, (_, i) => {
       return { nodeId: `${i}`, hostname: `w${i + 1}`, addr: "", probed: true };
     }),
-    ...{ ways: [], moreFindings: 0 },
+    ways: [],
+    moreFindings: 0,
     findings: [{ what: "vxlan", from: "w2", to: "w1", problem: "no packet", advice: "" }],
   });
   const small = doctorMatrix(report(3));
@@ -177,7 +180,11 @@ t.test("the effect of another manager on the quorum", async t => {
 
 t.test("log lines of several nodes are in the order of their times", async t => {
   const line = (number: number, time: string) => ({
-    ...{ number, time, isError: false, taskId: "t", text: `${number}` },
+    number,
+    time,
+    isError: false,
+    taskId: "t",
+    text: `${number}`,
   });
   const first = [line(1, "2026-01-01T00:00:10.51Z"), line(2, "2026-01-01T00:00:12Z")];
   const news = [line(3, "2026-01-01T00:00:10.5Z"), line(4, "2026-01-01T00:00:12Z")];
@@ -194,7 +201,10 @@ t.test("the settings of a service have readable texts, and none is left out", as
     Labels: { team: "shop" },
     TaskTemplate: {
       ContainerSpec: {
-        ...{ Image: "web:1", Args: ["sh", "-c", "sleep 9"], Env: ["A=1", "B="], User: "app" },
+        Image: "web:1",
+        Args: ["sh", "-c", "sleep 9"],
+        Env: ["A=1", "B="],
+        User: "app",
         Mounts: [{ Type: "volume", Source: "data", Target: "/data", ReadOnly: true }] as const,
         Secrets: [{ SecretID: "s1", SecretName: "key", File: { Name: "/etc/key" } }],
         StopGracePeriod: 15e9,
@@ -232,7 +242,9 @@ t.test("events of the cluster and failures of tasks are one list, the newest fir
     { id: "f", slot: 2, nodeId: "m1", status: aStatus("failed", { timestampMs: 20, exitCode: 1 }) },
   ]);
   const event = (Type: string, ID: string, atMs: number, more = {}): ApiEvent => ({
-    ...{ Type, Action: "update", timeNano: atMs * 1e6 },
+    Type,
+    Action: "update",
+    timeNano: atMs * 1e6,
     Actor: { ID, Attributes: { name: `name-${ID}`, ...more } },
   });
   const events = [
@@ -242,12 +254,18 @@ t.test("events of the cluster and failures of tasks are one list, the newest fir
   ];
   t.same(happeningsOf(events, made), [
     {
-      ...{ atMs: 30, isBad: true, what: "node name-w1", text: "updated, state ready → down" },
+      atMs: 30,
+      isBad: true,
+      what: "node name-w1",
+      text: "updated, state ready → down",
       link: "#/hosts/w1",
     },
     { atMs: 20, isBad: true, what: "task web.2", text: "failed: exit code 1", link: "#/tasks/f" },
     {
-      ...{ atMs: 10, isBad: false, what: "service name-s", text: "updated, image web:1 → web:2" },
+      atMs: 10,
+      isBad: false,
+      what: "service name-s",
+      text: "updated, image web:1 → web:2",
       link: "#/services/s",
     },
     { atMs: 5, isBad: false, what: "service name-removed", text: "updated", link: "" },
@@ -359,7 +377,8 @@ t.test("a rollout does not count a host on which the service has ended", async t
     at("drained", 1_000, { desiredState: "shutdown", status: aStatus("shutdown") }),
   ];
   t.match(service && rolloutOf(service, spec, tasks), {
-    ...{ done: 1, all: 1 },
+    done: 1,
+    all: 1,
     steps: [{ text: "All tasks are new, and the last one is watched" }],
   });
 });
@@ -409,7 +428,8 @@ t.test("a task's life begins with the first known state", async t => {
   const lives = new TaskLives();
   const at = (state: "preparing" | "running" | "failed", timestampMs: number, exitCode = 0) =>
     feedTask({
-      ...{ ...aTask({ id: "t", status: aStatus(state, { timestampMs, exitCode }) }), ...META },
+      ...aTask({ id: "t", status: aStatus(state, { timestampMs, exitCode }) }),
+      ...META,
       createdAtMs: 1,
     } as Task);
   const [first, second, third] = [at("preparing", 2), at("running", 3), at("failed", 4, 1)];

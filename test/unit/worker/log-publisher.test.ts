@@ -8,8 +8,12 @@ import { LogPublisher } from "../../../src/worker/session/log-publisher.ts";
 import { eventually } from "../../support/eventually.ts";
 
 const LINE: LogMessage = {
-  ...{ taskId: "t", nodeId: "n", stream: "stdout", timestampNs: "1" },
-  ...{ data: Buffer.from("line"), attrs: {} },
+  taskId: "t",
+  nodeId: "n",
+  stream: "stdout",
+  timestampNs: "1",
+  data: Buffer.from("line"),
+  attrs: {},
 };
 
 /** A connection that is full after each message, and has room again a moment later. */
@@ -40,7 +44,7 @@ t.test("a long log over a slow connection leaves no listeners behind", async t =
   const ended = new Promise(resolve => upstream.once("end", resolve));
   const options = { follow: false } as LogSubscription["options"];
   new LogPublisher({ agent: { readLogs }, client, clock: realClock }).start({
-    ...({ id: "s" } as LogSubscription),
+    id: "s",
     options,
   });
   await ended;
@@ -67,7 +71,9 @@ t.test("lines that arrive together share messages of a limited size", async t =>
   const ended = new Promise(resolve => upstream.once("end", resolve));
   const options = { follow: false } as LogSubscription["options"];
   new LogPublisher({ agent: { readLogs }, client, clock: realClock }).start({
-    ...{ id: "s", taskIds: ["t"], inBatches: true },
+    id: "s",
+    taskIds: ["t"],
+    inBatches: true,
     options,
   });
   await ended;

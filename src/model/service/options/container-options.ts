@@ -241,7 +241,9 @@ export const CONTAINER_OPTIONS: ServiceOption<HostOptions> = {
   ...NOTHING_ELSE,
   claims: (_options, labels) => powersOf(labels),
   labels: [...byKey].map(([key, { allowed, effect, read }]) => ({
-    ...{ key, allowed, effect },
+    key,
+    allowed,
+    effect,
     accepts: value => read(value) !== null,
   })),
   read: hostOptions,
