@@ -45,6 +45,7 @@ t.test("a long log over a slow connection leaves no listeners behind", async t =
   const options = { follow: false } as LogSubscription["options"];
   new LogPublisher({ agent: { readLogs }, client, clock: realClock }).start({
     id: "s",
+    taskIds: [],
     options,
   });
   await ended;
