@@ -7,8 +7,9 @@ import { ForwardingClient } from "../../src/control/client.ts";
 import type { LeaderTransport } from "../../src/control/ports.ts";
 import { ControlService } from "../../src/control/service.ts";
 import { Leadership } from "../../src/daemon/leader/leadership.ts";
-import { newPlanners } from "../../src/daemon/leader/planners.ts";
 import type { Dispatcher } from "../../src/dispatcher/dispatcher.ts";
+import { newPlanners } from "../../src/orchestrator/core/planners.ts";
+import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
 import { RaftCore } from "../../src/raft/core/raft-core.ts";
 import {
   DRIVER_DEFAULTS,
@@ -88,7 +89,15 @@ export class SimManager {
       witness.fail("no-broken-invariant", `leader ${this.raftId}: ${errorMessage(error)}`);
     this.#leadership = new Leadership(
       { nodeId },
-      { store, raft, planners: newPlanners, clock, ids, logger, onBroken },
+      {
+        store,
+        raft,
+        planners: () => newPlanners(newDueTimesReader()),
+        clock,
+        ids,
+        logger,
+        onBroken,
+      },
     );
     this.service = new ControlService(
       { nodeId },

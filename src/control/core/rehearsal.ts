@@ -1,4 +1,3 @@
-import { newAllocators } from "../../allocator/core/allocator.ts";
 import { assert } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { RngIdSource } from "../../base/ids.ts";
@@ -11,6 +10,7 @@ import type {
 } from "../../model/answers/service-plan.ts";
 import { withParallelism } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import type { ReadDueTimes } from "../../model/service/schedule.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Change, TransactionResult } from "../../model/state/change.ts";
 import { earliest, type Planner, PlannerCaches } from "../../model/state/planner.ts";
@@ -29,11 +29,9 @@ import {
   type TaskState,
 } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { companionPlanner } from "../../orchestrator/core/companions.ts";
-import { servicePlanner } from "../../orchestrator/core/service-planner.ts";
+import { newPlanners } from "../../orchestrator/core/planners.ts";
 import { waitText } from "../../orchestrator/core/start-conditions.ts";
 import { isUpdating } from "../../orchestrator/core/update.ts";
-import { SCHEDULER_KEY, Scheduler } from "../../scheduler/core/scheduler.ts";
 import { applyTransaction } from "../../state/core/apply.ts";
 import { StateTables } from "../../state/core/tables.ts";
 import { rpcError } from "./errors.ts";
@@ -81,19 +79,29 @@ interface Scene {
   readonly pause: Pause;
 }
 
-/** The tasks of one planner, and their key. */
+/** A planner, and its keys that the rehearsal concerns. */
 interface Part {
   readonly planner: Planner;
-  readonly key: string;
+  readonly keys: Set<string>;
 }
 
+/** What a rehearsal is about. */
+interface Subject {
+  readonly serviceIds: readonly string[];
+  readonly nodeId?: string;
+}
+
+/** Runs that would become due while the rehearsal advances its clock are not part of the change. */
+const NEVER_DUE: ReadDueTimes = () => ({ next: () => null, latest: () => null });
+
 /**
- * Runs the real planners on a copy of the state that contains a change. Simulated nodes carry out all
+ * Runs the leader's planners on a copy of the state that contains a change. Simulated nodes carry out all
  * orders at once. Only tasks of the given services are planned. Nothing reaches the real state.
  */
 class Rehearsal {
   readonly state: StateTables;
   readonly #serviceIds: readonly string[];
+  readonly #subjects: ReadonlySet<string | undefined>;
   readonly #parts: readonly Part[];
   readonly #caches: PlannerCaches;
   readonly #ids = new RngIdSource(new SeededRng(1));
@@ -101,20 +109,17 @@ class Rehearsal {
   #nowMs: number;
 
   /** @param copy - a copy of the state that the rehearsal may change. */
-  constructor(copy: StateTables, serviceIds: readonly string[], { nowMs, pause }: Scene) {
+  constructor(copy: StateTables, { serviceIds, nodeId }: Subject, { nowMs, pause }: Scene) {
     this.state = copy;
     this.#serviceIds = serviceIds;
     this.#nowMs = nowMs;
     this.#pause = pause;
-    const { services, tasks } = newAllocators();
-    this.#parts = [
-      ...[services, servicePlanner, companionPlanner, tasks].flatMap(planner =>
-        serviceIds.map(key => ({ planner, key })),
-      ),
-      { planner: new Scheduler(), key: SCHEDULER_KEY },
-    ];
-    this.#caches = new PlannerCaches(this.#parts.map(({ planner }) => planner));
-    this.#caches.reset(this.state);
+    this.#subjects = new Set([...serviceIds, nodeId]);
+    const planners = newPlanners(NEVER_DUE);
+    this.#parts = planners.map(planner => ({ planner, keys: new Set() }));
+    this.#caches = new PlannerCaches(planners);
+    this.#caches.reset(copy);
+    for (const part of this.#parts) this.#mark(part, part.planner.allKeys(copy));
   }
 
   /** By service id: the reason why the service gets nothing at all, or an empty string. */
@@ -166,14 +171,16 @@ class Rehearsal {
   async #plan(): Promise<{ readonly changed: boolean; readonly wakeAtMs: number | null }> {
     let changed = false;
     let wakeAtMs: number | null = null;
-    for (const { planner, key } of this.#parts) {
-      await this.#pause();
-      const plan = planner.plan(this.state, key, { nowMs: this.#nowMs, ids: this.#ids });
-      await this.apply(plan.changes);
-      changed ||= plan.changes.length > 0;
-      wakeAtMs = earliest(wakeAtMs, plan.wakeAtMs);
-      if (planner.name !== "service-allocator") continue;
-      this.refusals.set(key, plan.notes.map(({ text }) => text).join("; "));
+    for (const { planner, keys } of this.#parts) {
+      for (const key of [...keys]) {
+        await this.#pause();
+        const plan = planner.plan(this.state, key, { nowMs: this.#nowMs, ids: this.#ids });
+        await this.apply(plan.changes);
+        changed ||= plan.changes.length > 0;
+        wakeAtMs = earliest(wakeAtMs, plan.wakeAtMs);
+        if (planner.name !== "service-allocator") continue;
+        this.refusals.set(key, plan.notes.map(({ text }) => text).join("; "));
+      }
     }
     return { changed, wakeAtMs };
   }
@@ -213,8 +220,20 @@ class Rehearsal {
   #commit(changes: readonly Change[]): TransactionResult {
     const tx = { nowMs: this.#nowMs, changes };
     const { result, commit } = applyTransaction(this.state, tx, this.state.index + 1);
-    for (const event of commit?.events ?? []) this.#caches.observe(event, this.state);
+    const events = commit?.events ?? [];
+    for (const event of events) this.#caches.observe(event, this.state);
+    for (const part of this.#parts) {
+      for (const event of events) this.#mark(part, part.planner.keysOf(event, this.state));
+    }
     return result;
+  }
+
+  /** Adds the keys, except those of other services and nodes. */
+  #mark(part: Part, keys: Iterable<string>): void {
+    for (const key of keys) {
+      const row = this.state.table("services").get(key) ?? this.state.table("nodes").get(key);
+      if (row === undefined || this.#subjects.has(key)) part.keys.add(key);
+    }
   }
 }
 
@@ -266,7 +285,7 @@ export async function rehearse(
   const name = view.table("services").get(serviceId)?.spec.Name ?? "";
   const companions = name === "" ? [] : view.companionsOf(name);
   const ids = [serviceId, ...companions.map(({ id }) => id)];
-  const rehearsal = new Rehearsal(await copyOf(scene), ids, scene);
+  const rehearsal = new Rehearsal(await copyOf(scene), { serviceIds: ids }, scene);
   await rehearsal.request(changes);
   await rehearsal.startScheduled(serviceId);
   const waits = await rehearsal.startWaiting(serviceId, view);
@@ -294,7 +313,7 @@ export async function rehearseNode(
   // The view may change during the rehearsal.
   const before = tasksOf(view, serviceIds);
   refuseMany(before.length);
-  const rehearsal = new Rehearsal(await copyOf(scene), serviceIds, scene);
+  const rehearsal = new Rehearsal(await copyOf(scene), { serviceIds, nodeId: node.id }, scene);
   const spec = { ...node.spec, Availability };
   await rehearsal.apply([{ op: "patch", table: "nodes", id: node.id, fields: { spec } }]);
   await rehearsal.run();

@@ -20,6 +20,8 @@ import { mayTake, neededNames } from "../../images/core/rights.ts";
 import { ImageGiver } from "../../images/giver.ts";
 import { ImageOffers } from "../../images/offers.ts";
 import type { NodeImages } from "../../images/taker.ts";
+import { newPlanners } from "../../orchestrator/core/planners.ts";
+import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import { RaftCore } from "../../raft/core/raft-core.ts";
 import { DRIVER_DEFAULTS, type StartMode } from "../../raft/driver/options.ts";
 import { nextTurn } from "../../raft/driver/turns.ts";
@@ -45,7 +47,6 @@ import { Switchboard, type SwitchboardDeps } from "../../tunnel/switchboard.ts";
 import { KeyGuard } from "../disk/autolock.ts";
 import { loadDek } from "../disk/dek-file.ts";
 import { Leadership } from "../leader/leadership.ts";
-import { newPlanners } from "../leader/planners.ts";
 import { GROUP_ACCESS, groupHandlers } from "../membership/ask-group.ts";
 import { MEMBERSHIP_ACCESS, membershipHandlers } from "../membership/group-service.ts";
 import { leaderAddrOf, StateCaBackend } from "./ca-backend.ts";
@@ -113,7 +114,10 @@ export class Manager {
     this.#deps = deps;
     this.raft = raft;
     this.store = store;
-    const leadership = new Leadership({ nodeId }, { ...deps, store, raft, planners: newPlanners });
+    const leadership = new Leadership(
+      { nodeId },
+      { ...deps, store, raft, planners: () => newPlanners(newDueTimesReader()) },
+    );
     this.#leadership = leadership;
     const external = new ExternalCa({ own: () => deps.identity.current(), clock, logger });
     const tokens = tokenSource({ ...deps, external });

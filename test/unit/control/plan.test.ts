@@ -94,6 +94,17 @@ t.test("a drained node's tasks go elsewhere, or wait for room", async t => {
   t.match(await refused(planned("away")), /vailability/);
 });
 
+t.test("a node that becomes active again loses the tasks that it no longer suits", async t => {
+  const rig = rigWithWorkers();
+  const spec = { Role: "worker", Availability: "pause" } as const;
+  rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { spec } });
+  const Placement = { Constraints: ["node.id==w2"] };
+  const TaskTemplate = { ContainerSpec: { Image: "app:1" }, Placement };
+  await running(rig, replicas(1, { TaskTemplate }), ["w1"]);
+  const result = await rig.client.call("node.plan", { ref: "w1", availability: "active" }, never);
+  t.same(counts(result), ["w1 0 0 1", "w2 0 1 0"]);
+});
+
 t.test("a plan does not repeat the completed tasks of a job", async t => {
   const rig = rigWithWorkers();
   const job = aSpec("job", { Mode: { ReplicatedJob: { MaxConcurrent: 2 } } });

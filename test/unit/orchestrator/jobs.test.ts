@@ -1,9 +1,10 @@
 import fc from "fast-check";
 import t from "tap";
 import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
-import { newPlanners } from "../../../src/daemon/leader/planners.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
+import { newPlanners } from "../../../src/orchestrator/core/planners.ts";
+import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { aCluster, aStatus } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -32,7 +33,7 @@ t.test("a job does each part of its work once, whatever happens to its nodes", t
     limit,
     events,
     (seed, most, total, kept, all) => {
-      const sim = new SimCluster(seed, newPlanners);
+      const sim = new SimCluster(seed, () => newPlanners(newDueTimesReader()));
       sim.addNodes(3);
       const Orchestration = { TaskHistoryRetentionLimit: kept };
       const row = aCluster({ spec: { ...DEFAULT_SWARM_SPEC, Orchestration } });

@@ -10,7 +10,6 @@ import {
   updateServiceChanges,
 } from "../../../src/control/core/service-rows.ts";
 import { checkStartOrder } from "../../../src/control/core/start-order.ts";
-import { newPlanners } from "../../../src/daemon/leader/planners.ts";
 import {
   validateServiceSpec,
   validateServiceUpdate,
@@ -21,6 +20,8 @@ import type { ServiceSpec, TaskSpec } from "../../../src/model/service/service-s
 import type { Service } from "../../../src/model/state/rows.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { DirtyCheck } from "../../../src/orchestrator/core/dirty.ts";
+import { newPlanners } from "../../../src/orchestrator/core/planners.ts";
+import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { aCluster, aNetwork, aStatus } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -54,7 +55,7 @@ class World {
   #joined = 0;
 
   constructor(seed: number) {
-    this.sim = new SimCluster(seed, newPlanners);
+    this.sim = new SimCluster(seed, () => newPlanners(newDueTimesReader()));
     this.sim.addNodes(4);
     this.sim.store.put({ op: "create", table: "cluster", row: aCluster() });
     for (const [i, id] of ["back", "front", "ingress"].entries()) {

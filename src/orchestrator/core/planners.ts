@@ -1,0 +1,33 @@
+import { newAllocators } from "../../allocator/core/allocator.ts";
+import { nodeIndexPlanner } from "../../allocator/core/node-index.ts";
+import type { ReadDueTimes } from "../../model/service/schedule.ts";
+import type { Planner } from "../../model/state/planner.ts";
+import { Scheduler } from "../../scheduler/core/scheduler.ts";
+import { companionPlanner } from "./companions.ts";
+import { constraintEnforcer } from "./constraint-enforcer.ts";
+import { newCronPlanner } from "./cron-planner.ts";
+import { nodeHealthPlanner } from "./node-health.ts";
+import { reaperPlanner } from "./reaper.ts";
+import { RemovalOrderPlanner } from "./removal-order-planner.ts";
+import { servicePlanner } from "./service-planner.ts";
+import { StartOrderPlanner } from "./start-order-planner.ts";
+
+/** All planners, in the order of a task's life. The leader and `swarmd plan` run them. */
+export function newPlanners(dueTimes: ReadDueTimes): readonly Planner[] {
+  const allocators = newAllocators();
+  return [
+    nodeIndexPlanner,
+    allocators.services,
+    allocators.attachments,
+    nodeHealthPlanner,
+    constraintEnforcer,
+    newCronPlanner(dueTimes),
+    new StartOrderPlanner(),
+    new RemovalOrderPlanner(),
+    servicePlanner,
+    companionPlanner,
+    allocators.tasks,
+    new Scheduler(),
+    reaperPlanner,
+  ];
+}
