@@ -1,3 +1,5 @@
+import { serviceSpecDto } from "../api/spec-json.ts";
+
 /** One difference between two specs of a service. */
 export interface SpecChange {
   /** `Image`, `Env FOO`, `Mode.Replicated.Replicas`. */
@@ -11,14 +13,11 @@ export interface SpecChange {
 const PLAIN = /^TaskTemplate\.(ContainerSpec\.)?/;
 
 /** Values that the cluster adds to a spec without them. */
-const DEFAULTS: Readonly<Record<string, string>> = {
-  Isolation: "default",
-  Runtime: "container",
-  "Mode.Replicated.Replicas": "1",
-  "Mode.ReplicatedJob.MaxConcurrent": "1",
-  "Mode.ReplicatedJob.TotalCompletions": "1",
-  "EndpointSpec.Mode": "vip",
-};
+const DEFAULTS = new Map(
+  [{ Replicated: {} }, { ReplicatedJob: {} }].flatMap(Mode =>
+    leaves("", serviceSpecDto({ Mode, TaskTemplate: { ContainerSpec: {} }, EndpointSpec: {} })),
+  ),
+);
 
 /** `stack deploy` notes the image of the file here. The spec's own image says the same. */
 const IMAGE_NOTE = "Labels.com.docker.stack.image";
@@ -30,7 +29,7 @@ export function specChanges(before: unknown, after: unknown): SpecChange[] {
   return [...paths].flatMap(path => {
     const what = path.replace(PLAIN, "");
     const [a = null, b = null] = [old?.get(path), now?.get(path)];
-    const missing = DEFAULTS[what] ?? "false";
+    const missing = DEFAULTS.get(path) ?? "false";
     const isSame = what === IMAGE_NOTE || (a ?? missing) === (b ?? missing);
     return isSame ? [] : { what, before: a, after: b };
   });
