@@ -5,6 +5,7 @@ import type { Question, QuestionName } from "../model/node/questions.ts";
 import type { Change } from "../model/state/change.ts";
 import type { Node } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
+import type { Lock } from "./core/locks.ts";
 import { hostOf } from "./core/lookup.ts";
 import type { AccountOpener, MembershipPort, NodeAsker, TokenSource, Warn } from "./ports.ts";
 import type { RaftView } from "./views.ts";
@@ -29,8 +30,8 @@ export interface OperationContext {
   status(): RaftView;
   /** Commits one transaction. Rejects as StateStore.submit does. */
   submit(changes: readonly Change[]): Promise<void>;
-  /** Runs `work` while no other write with one of `keys` runs. */
-  exclusive<T>(keys: readonly string[], work: () => Promise<T>): Promise<T>;
+  /** Runs `work` while no other write with one of the locks runs. */
+  exclusive<T>(locks: readonly Lock[], work: () => Promise<T>): Promise<T>;
 }
 
 /** Throws `unavailable` if this manager does not lead. */

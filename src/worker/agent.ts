@@ -13,6 +13,7 @@ import type {
   StatusReporter,
 } from "../model/node/assignment.ts";
 import { taskName } from "../model/node/task-context.ts";
+import { OWN_ABILITIES } from "../model/state/abilities.ts";
 import { isOverlayChange } from "../model/state/overlay.ts";
 import type { NodeDescription, Task } from "../model/state/rows.ts";
 import { compareTaskStates } from "../model/state/task-state.ts";
@@ -34,15 +35,6 @@ import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
 /** `leave` waits this long for the first answer of the Engine. */
 const FIRST_LOOK_WAIT_MS = 5_000;
-
-/** What this release can do and earlier ones cannot. */
-const ABILITIES = {
-  findsVolumes: true,
-  checks: true,
-  companions: true,
-  takesImages: true,
-  contentDigests: true,
-} as const;
 
 export interface AgentOptions {
   readonly nodeId: string;
@@ -153,7 +145,7 @@ export class Agent implements AgentPort {
     const signal = this.#group?.signal ?? new AbortController().signal;
     const known = await this.#description.get(signal);
     const missing = await this.#deps.executor.missing();
-    const description = { ...known, ...ABILITIES, missing };
+    const description = { ...known, ...OWN_ABILITIES, missing };
     const overlay = await this.#deps.networks.capability();
     return overlay === undefined ? description : { ...description, overlay };
   }

@@ -1,6 +1,7 @@
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
+import { EDGE_ID } from "../../model/state/edge.ts";
 import { ENCRYPTED_PORT, MESH_PORT } from "../../model/state/overlay.ts";
 import { isEncrypted } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -57,6 +58,15 @@ function clusterPorts(view: StateView): readonly ClusterPort[] {
   ];
 }
 
+/** The edge answers at these ports of its hosts. */
+const EDGE_PORTS: readonly number[] = [80, 443];
+
+/** A published port that the edge needs; null if the service has none. */
+function edgePortOf(spec: ServiceSpec): number | null {
+  const ports = readService(spec).ports.filter(({ Protocol }) => Protocol === "tcp");
+  return ports.find(one => EDGE_PORTS.includes(one.PublishedPort))?.PublishedPort ?? null;
+}
+
 function publishedKeys(spec: ServiceSpec): ReadonlySet<string | null> {
   return new Set(readService(spec).ports.map(publishedKey));
 }
@@ -66,6 +76,18 @@ function publishedKeys(spec: ServiceSpec): ReadonlySet<string | null> {
  * what it has. `present` is its spec before an update.
  */
 export function checkNewPorts(view: StateView, spec: ServiceSpec, present: ServiceSpec = {}): void {
+  const port = edgePortOf(spec);
+  if (
+    view.table("edge").get(EDGE_ID) !== undefined &&
+    port !== null &&
+    edgePortOf(present) === null
+  ) {
+    throw rpcError(
+      "failed_precondition",
+      `port ${port} belongs to the edge: instead of publishing it, give the service a host name ` +
+        "(--label swarmd.host=NAME:PORT), or run `swarmd edge off`",
+    );
+  }
   const needsIngress = readService(spec).usesIngress && !readService(present).usesIngress;
   if (needsIngress && !view.table("networks").unordered().some(isIngress)) {
     throw rpcError(
@@ -98,6 +120,19 @@ export function checkEncryptionPorts(view: StateView): void {
       "failed_precondition",
       `encrypted networks need port ${port.PublishedPort}/udp, which service ${spec.Name} publishes: ` +
         "give that service another port",
+    );
+  }
+}
+
+/** Refuses to switch the edge on while a service publishes its ports. */
+export function checkEdgePorts(view: StateView): void {
+  for (const { spec } of visibleServices(view)) {
+    const port = edgePortOf(spec);
+    if (port === null) continue;
+    throw rpcError(
+      "failed_precondition",
+      `service ${spec.Name} publishes port ${port}, which the edge needs: ` +
+        `swarmd service update --publish-rm ${port} ${spec.Name}`,
     );
   }
 }

@@ -9,19 +9,10 @@ import type { StateView } from "../../model/state/view.ts";
 import { rpcError } from "./errors.ts";
 import { visibleServices } from "./lookup.ts";
 
-/** The edge answers at these ports of its hosts. */
-const EDGE_PORTS: readonly number[] = [80, 443];
-
-/** A published port that the edge needs; null if the service has none. */
-function edgePortOf(spec: ServiceSpec): number | null {
-  const ports = readService(spec).ports.filter(({ Protocol }) => Protocol === "tcp");
-  return ports.find(one => EDGE_PORTS.includes(one.PublishedPort))?.PublishedPort ?? null;
-}
-
 /**
- * Refuses host names of other services, host names while the edge is off, and published ports that
- * belong to the edge. A service keeps what it has. `present` is its spec before an update.
- * `others` are the other services as they will be, if some change at the same time.
+ * Refuses host names of other services, and host names while the edge is off. A service keeps what it
+ * has. `present` is its spec before an update. `others` are the other services as they will be, if
+ * some change at the same time.
  */
 export function checkHostNames(
   view: StateView,
@@ -30,14 +21,6 @@ export function checkHostNames(
   others?: readonly Service[],
 ): void {
   const isOn = view.table("edge").get(EDGE_ID) !== undefined;
-  const port = edgePortOf(spec);
-  if (isOn && port !== null && edgePortOf(present) === null) {
-    throw rpcError(
-      "failed_precondition",
-      `port ${port} belongs to the edge: instead of publishing it, give the service a host name ` +
-        "(--label swarmd.host=NAME:PORT), or run `swarmd edge off`",
-    );
-  }
   const had = new Set(readService(present).hostRoutes.map(routeKey));
   const added = readService(spec).hostRoutes.filter(route => !had.has(routeKey(route)));
   if (added.length === 0) return;
@@ -48,19 +31,6 @@ export function checkHostNames(
     if (owner === undefined || owner.id === id) continue;
     const text = `${routeKey(route)} belongs to service ${owner.spec.Name}`;
     throw rpcError("already_exists", text);
-  }
-}
-
-/** Refuses to switch the edge on while a service publishes its ports. */
-export function checkEdgePorts(view: StateView): void {
-  for (const { spec } of visibleServices(view)) {
-    const port = edgePortOf(spec);
-    if (port === null) continue;
-    throw rpcError(
-      "failed_precondition",
-      `service ${spec.Name} publishes port ${port}, which the edge needs: ` +
-        `swarmd service update --publish-rm ${port} ${spec.Name}`,
-    );
   }
 }
 

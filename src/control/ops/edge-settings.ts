@@ -9,10 +9,10 @@ import { type AccountBinding, EDGE_ID } from "../../model/state/edge.ts";
 import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
 import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
-import { checkEdgePorts } from "../core/host-names.ts";
+import { checkEdgePorts } from "../core/cluster-ports.ts";
 import { edgeView } from "../core/sites.ts";
 import { operation } from "../operation.ts";
-import { HOST_NAMES_LOCK, readCertificate } from "./edge.ts";
+import { readCertificate } from "./edge.ts";
 
 /** The leader registers an account at the certificate authority. */
 const ACCOUNT_TIMEOUT_MS = 60_000;
@@ -68,7 +68,7 @@ function startEdge(
         ? await register(ctx, settings, account, binding)
         : { accountUrl: account.accountUrl, warning: "" };
     const fields = { ...settings, ...account, accountUrl };
-    await ctx.exclusive([HOST_NAMES_LOCK, "ports"], async () => {
+    await ctx.exclusive(["host names", "ports"], async () => {
       if (present === undefined) checkEdgePorts(ctx.view);
       const change: Change =
         present === undefined
@@ -90,9 +90,7 @@ function startEdge(
  */
 async function stopEdge(ctx: OperationContext): Promise<EdgeView> {
   await ctx.exclusive([SETTINGS_LOCK], () =>
-    ctx.exclusive([HOST_NAMES_LOCK], () =>
-      ctx.submit([{ op: "delete", table: "edge", id: EDGE_ID }]),
-    ),
+    ctx.exclusive(["host names"], () => ctx.submit([{ op: "delete", table: "edge", id: EDGE_ID }])),
   );
   return edgeView(ctx.view, ctx.nowMs);
 }

@@ -15,9 +15,6 @@ import { edgeView } from "../core/sites.ts";
 import { operation } from "../operation.ts";
 import type { None } from "../views.ts";
 
-/** Service operations that read or change host names hold this lock. */
-export const HOST_NAMES_LOCK = "host names";
-
 /** A new certificate may come from a machine whose clock is ahead. */
 const CLOCK_ERROR_MS = 10 * 60_000;
 
@@ -93,7 +90,7 @@ async function importCertificate(
     failures: 0,
     problem: "",
   };
-  await ctx.exclusive([HOST_NAMES_LOCK], () => {
+  await ctx.exclusive(["host names"], () => {
     const isKnown = ctx.view.table("certificates").get(id) !== undefined;
     const change: Change = isKnown
       ? { op: "patch", table: "certificates", id, fields: row }

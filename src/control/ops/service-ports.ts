@@ -1,6 +1,5 @@
 import { normalizeServiceSpec, validateServiceSpec } from "../../model/api/validate-service.ts";
 import { withHostNamesOf, withPortsOf } from "../../model/service/edit-spec.ts";
-import { findPortConflict, portConflictMessage } from "../../model/service/published-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
@@ -9,13 +8,13 @@ import { checkServiceUpdate, checkVersion } from "../access/services.ts";
 import { ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkNewPorts } from "../core/cluster-ports.ts";
-import { outOfSequence, rpcError } from "../core/errors.ts";
+import { checkPortsFree } from "../core/conflicts.ts";
+import { outOfSequence } from "../core/errors.ts";
 import { checkHostNames } from "../core/host-names.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
 import { updateServiceChanges } from "../core/service-rows.ts";
 import { operation } from "../operation.ts";
 import type { None, Versioned } from "../views.ts";
-import { HOST_NAMES_LOCK } from "./edge.ts";
 
 interface Changed {
   readonly service: Service;
@@ -38,7 +37,7 @@ interface ChangePortsArgs {
  * them stays. One write has all services, because each may get what another one gives up.
  */
 async function changePorts(ctx: OperationContext, args: ChangePortsArgs): Promise<None> {
-  await ctx.exclusive(["ports", HOST_NAMES_LOCK], async () => {
+  await ctx.exclusive(["ports", "host names"], async () => {
     const changed = args.services.map(({ ref, version, spec: sent }): Changed => {
       const service = findService(ctx.view, ref);
       if (service.version !== version) throw outOfSequence();
@@ -53,8 +52,7 @@ async function changePorts(ctx: OperationContext, args: ChangePortsArgs): Promis
     const all = [...visibleServices(ctx.view)].map(service => next.get(service.id) ?? service);
     for (const { service, spec } of changed) {
       const others = all.filter(({ id }) => id !== service.id);
-      const conflict = findPortConflict(readService(spec).ports, others);
-      if (conflict !== null) throw rpcError("invalid_argument", portConflictMessage(conflict));
+      checkPortsFree(spec, others);
       checkHostNames(ctx.view, { id: service.id, spec }, service.spec, others);
     }
     const asked = new Set(changed.flatMap(({ spec }) => readService(spec).ports.map(publishedKey)));

@@ -1,10 +1,7 @@
-import { deepEqual } from "../../base/deep-equal.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import { validateServiceUpdate } from "../../model/api/validate-service.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
-import { hostAccess } from "../../model/service/options/container-options.ts";
-import { findPortConflict, portConflictMessage } from "../../model/service/published-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
 import type { ServiceSpec } from "../../model/service/service-spec.ts";
@@ -22,17 +19,11 @@ import {
 import { sees, shownPlan, shownService } from "../access/sight.ts";
 import { ofAnyProject, ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
-import { checkNewPorts } from "../core/cluster-ports.ts";
 import { checkCompanions } from "../core/companions.ts";
-import { outOfSequence, rpcError } from "../core/errors.ts";
+import { checkConflicts, locksOf } from "../core/conflicts.ts";
+import { outOfSequence } from "../core/errors.ts";
 import { serviceTest } from "../core/filters.ts";
-import { checkFixedAddresses } from "../core/fixed-addresses.ts";
-import { checkHostAccess } from "../core/host-access.ts";
-import { checkHostNames } from "../core/host-names.ts";
-import { checkImagePlatform } from "../core/image-platform.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
-import { checkPayloads } from "../core/payloads.ts";
-import { checkReferences } from "../core/references.ts";
 import { refuseLarge, rehearse, rehearsedSpec } from "../core/rehearsal.ts";
 import {
   checkNetworksKept,
@@ -40,14 +31,11 @@ import {
   rollbackOf,
   updateServiceChanges,
 } from "../core/service-rows.ts";
-import { checkSlotVolumes } from "../core/slot-volumes.ts";
-import { checkStartOrder } from "../core/start-order.ts";
 import { serviceStatus } from "../core/status.ts";
 import { operation } from "../operation.ts";
 import { readSpec } from "../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned } from "../views.ts";
 import { createOnce } from "./creation.ts";
-import { HOST_NAMES_LOCK } from "./edge.ts";
 import { lookForRequirements } from "./host-requirements.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
@@ -70,52 +58,9 @@ function getService(ctx: OperationContext, args: Ref): Service {
   return update === null ? service : { ...service, startWait: null, updateStatus: update };
 }
 
-/** Names that no other write may use while this service is checked and written. */
-function lockKeys(spec: ServiceSpec): readonly string[] {
-  const service = readService(spec);
-  return [
-    ...(service.ports.length > 0 ? ["ports"] : []),
-    ...(service.fixedAddresses.length > 0 ? ["addresses"] : []),
-    ...(service.startsAfter.length > 0 ? ["start order"] : []),
-    ...(service.hostRoutes.length > 0 ? [HOST_NAMES_LOCK] : []),
-    ...(service.stateful ? ["volumes"] : []),
-    ...(hostAccess(service.hostOptions).length > 0 ? ["privileged"] : []),
-    ...service.secrets.map(ref => `secret/${ref.SecretID}`),
-    ...service.configs.map(ref => `config/${ref.ConfigID}`),
-    ...service.networks.map(ref => `network/${ref.Target}`),
-  ];
-}
-
-function checkPorts(view: StateView, spec: ServiceSpec, serviceId: string): void {
-  const others = [...visibleServices(view)].filter(other => other.id !== serviceId);
-  const conflict = findPortConflict(readService(spec).ports, others);
-  if (conflict !== null) throw rpcError("invalid_argument", portConflictMessage(conflict));
-}
-
-/**
- * Refuses a spec that conflicts with other objects of the cluster. `present` is the spec before an
- * update.
- */
-function checkConflicts(
-  view: StateView,
-  { id, spec }: Pick<Service, "id" | "spec">,
-  present?: ServiceSpec,
-): void {
-  checkHostAccess(view, spec, present);
-  checkImagePlatform(view, spec, present);
-  if (!deepEqual(spec.EndpointSpec, present?.EndpointSpec)) checkPorts(view, spec, id);
-  checkHostNames(view, { id, spec }, present);
-  checkNewPorts(view, spec, present);
-  checkReferences(view, spec);
-  checkPayloads(view, spec, present);
-  checkFixedAddresses(view, spec, id);
-  checkSlotVolumes(view, spec, id);
-}
-
 /** Refuses an update that the cluster, or the service as it is, does not allow. */
 function checkUpdate(view: StateView, service: Service, spec: ServiceSpec): void {
-  checkConflicts(view, { id: service.id, spec }, service.spec);
-  checkStartOrder(view, spec, service.id);
+  checkConflicts(view, { id: service.id, spec, present: service.spec });
   checkNetworksKept(service.spec, spec);
   checkCompanions(view, service, spec);
   validateServiceUpdate(service.spec, spec);
@@ -136,10 +81,9 @@ async function createService(
   const name = spec.Name ?? "";
   await lookForRequirements(ctx, spec);
   const { id } = args;
-  await ctx.exclusive(lockKeys(spec), () =>
+  await ctx.exclusive(locksOf(spec), () =>
     createOnce(ctx, { table: "services", id, name }, () => {
       checkConflicts(ctx.view, { id, spec });
-      checkStartOrder(ctx.view, spec, id);
       return createServiceChanges(id, spec, ctx);
     }),
   );
@@ -159,7 +103,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const isBack = isRollback(args.rollback);
   const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
   await lookForRequirements(ctx, given);
-  await ctx.exclusive([...lockKeys(given), ...lockKeys(previous ?? {})], async () => {
+  await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
     const service = findService(ctx.view, args.ref);
     const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);
     const spec = withRegistryAuth(given, auth);
@@ -168,7 +112,12 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     if (service.version !== args.version) throw outOfSequence();
     if (isBack) {
       // The rest of the cluster may have changed since the previous spec was in use.
-      checkConflicts(ctx.view, { id: service.id, spec: update.spec }, service.spec);
+      checkConflicts(ctx.view, {
+        id: service.id,
+        spec: update.spec,
+        present: service.spec,
+        isRollback: true,
+      });
       checkCompanions(ctx.view, service, update.spec);
     }
     await ctx.submit(updateServiceChanges(service, update, ctx));
@@ -205,10 +154,8 @@ async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<
   const { view } = ctx;
   const spec = readSpec(view, args, args.ref);
   const service = args.ref === "" ? null : findService(view, args.ref);
-  if (service === null) {
-    checkConflicts(view, { id: args.id, spec });
-    checkStartOrder(view, spec, args.id);
-  } else checkUpdate(view, service, spec);
+  if (service === null) checkConflicts(view, { id: args.id, spec });
+  else checkUpdate(view, service, spec);
   refuseLarge(spec);
   await lookForRequirements(ctx, spec);
   if (service === null) {

@@ -9,7 +9,7 @@ import {
   timeOf,
 } from "../api/untrusted.ts";
 import type { GenericResourceSpec, PortConfig } from "../service/service-spec.ts";
-
+import { abilitiesWith } from "../state/abilities.ts";
 import { MAX_HOST_NETWORKS } from "../state/host-networks.ts";
 import { MESH_LAGGING_MAX } from "../state/mesh.ts";
 import {
@@ -90,14 +90,10 @@ export function readNodeDescription(value: unknown): NodeDescription {
     plugins: itemsOf(fields["plugins"], MAX_ITEMS, pluginOf),
     ...networksOf(fields["networks"]),
     ...driversOf(fields["globalVolumeDrivers"]),
-    ...(fields["findsVolumes"] === true && { findsVolumes: true }),
-    ...(fields["checks"] === true && { checks: true }),
+    ...abilitiesWith(flag => fields[flag] === true),
     ...(Array.isArray(fields["missing"]) && {
       missing: itemsOf(fields["missing"], MAX_ITEMS, item => textOf(item) || null),
     }),
-    ...(fields["companions"] === true && { companions: true }),
-    ...(fields["takesImages"] === true && { takesImages: true }),
-    ...(fields["contentDigests"] === true && { contentDigests: true }),
     ...(typeof fields["edge"] === "string" && { edge: textOf(fields["edge"]) }),
     ...(typeof fields["apiAddr"] === "string" && { apiAddr: textOf(fields["apiAddr"]) }),
     ...(typeof fields["listenAddr"] === "string" && { listenAddr: textOf(fields["listenAddr"]) }),

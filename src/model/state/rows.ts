@@ -13,6 +13,7 @@ import type {
   ServiceSpec,
 } from "../service/service-spec.ts";
 import type { IpFamily } from "../text/ip.ts";
+import type { Abilities } from "./abilities.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 
 /**
@@ -52,7 +53,7 @@ export const SITE_FAULTS = ["certificate", "port"] as const;
 export type SiteFault = (typeof SITE_FAULTS)[number];
 
 /** The node's report about itself. It comes with each session, and again when it changes. */
-export interface NodeDescription {
+export interface NodeDescription extends Abilities {
   readonly hostname: string;
   readonly architecture: string;
   readonly os: string;
@@ -64,24 +65,11 @@ export interface NodeDescription {
   readonly networks?: readonly string[];
   /** Volume drivers whose volumes are available on every node. Absent: none is known. */
   readonly globalVolumeDrivers?: readonly string[];
-  /** Whether the node says which volumes it has. Absent: its release cannot. */
-  readonly findsVolumes?: true;
-  /** Whether the node makes the checks that labels request. Absent: its release cannot. */
-  readonly checks?: true;
   /**
    * Devices and other requirements of tasks (hostRequirements) that the host does not meet. Absent:
    * the node's release does not know options of containers by label.
    */
   readonly missing?: readonly string[];
-  /**
-   * Whether the node can run companions in the network namespace of their main task. Absent: its
-   * release cannot.
-   */
-  readonly companions?: true;
-  /** Whether the node gets images without a registry from managers. Absent: its release cannot. */
-  readonly takesImages?: true;
-  /** Whether the node knows digests of images that are equal on all Engines. Absent: its release does not. */
-  readonly contentDigests?: true;
   /**
    * Why the node cannot serve host names of services; empty if it can. Absent: its release cannot.
    */

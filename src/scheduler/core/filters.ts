@@ -25,7 +25,7 @@ function abilityFilter(ability: NodeAbility<unknown>): Filter {
   return {
     name: ability.name,
     applies: demand => demand.abilities.includes(ability),
-    accepts: ({ node }) => node.description !== null && ability.isIn(node.description),
+    accepts: ({ node }) => node.description?.[ability.field] !== undefined,
     phrase: count => waitReason("ability", { feature: ability.name, nodes: nodesText(count) }),
   };
 }

@@ -1,4 +1,5 @@
 import type { Claim } from "../claim.ts";
+import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
 import type { Labels } from "../service-spec.ts";
 import { CHECKS } from "./checks.ts";
@@ -59,6 +60,12 @@ export function readOptions(service: DockerSettings): OptionValues {
 export function claimsOfOptions(values: OptionValues, labels: Labels): readonly Claim[] {
   const known: Readonly<Record<string, unknown>> = { ...values };
   return ENTRIES.flatMap(([name, option]) => option.claims(known[name], labels));
+}
+
+/** In what the options of a service can conflict with the rest of the cluster. */
+export function conflictsOfOptions(values: OptionValues): readonly ConflictKind[] {
+  const known: Readonly<Record<string, unknown>> = values;
+  return ENTRIES.flatMap(([name, option]) => option.conflicts(known[name]));
 }
 
 /** The abilities that a node needs to run a service with these values. */

@@ -5,6 +5,7 @@ import {
   type LabelRow,
   labelsWith,
   NO_CLAIMS,
+  NO_CONFLICTS,
   NOTHING_ELSE,
   type ServiceOption,
 } from "./option.ts";
@@ -188,6 +189,7 @@ function isOption(name: string): name is OptionName {
 export const CHECKS: ServiceOption<Checks> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [],
   family: {
     rows: ROWS,
@@ -201,6 +203,6 @@ export const CHECKS: ServiceOption<Checks> = {
   ability: {
     name: "checks by label",
     isNeeded: checks => Object.keys(checks).length > 0,
-    isIn: node => node.checks === true,
+    field: "checks",
   },
 };

@@ -59,12 +59,13 @@ export function shortDigestOf(name: string): string {
 export const CLUSTER_IMAGE_OPTION: ServiceOption<boolean> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: isUsed => (isUsed ? ["platforms"] : []),
   labels: [],
   read: (_labels, { image }) => isClusterImage(image),
   ability: {
     name: "images without a registry",
     isNeeded: isUsed => isUsed,
-    isIn: node => node.takesImages === true,
+    field: "takesImages",
   },
   features: [
     {

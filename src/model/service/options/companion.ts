@@ -64,6 +64,7 @@ function refuse(service: CheckedService): void {
 export const COMPANION: ServiceOption<string | null> = {
   ...NOTHING_ELSE,
   claims: main => (main === null ? [] : [{ kind: "service", name: main }]),
+  conflicts: main => (main === null ? [] : ["start order"]),
   labels: [
     {
       key: WITH_LABEL,
@@ -81,7 +82,7 @@ export const COMPANION: ServiceOption<string | null> = {
   ability: {
     name: "companions",
     isNeeded: main => main !== null,
-    isIn: node => node.companions === true,
+    field: "companions",
   },
   features: [
     {

@@ -240,6 +240,7 @@ export function hostRequirements(options: HostOptions): readonly string[] {
 export const CONTAINER_OPTIONS: ServiceOption<HostOptions> = {
   ...NOTHING_ELSE,
   claims: (_options, labels) => powersOf(labels),
+  conflicts: options => (hostAccess(options).length > 0 ? ["privileged"] : []),
   labels: [...byKey].map(([key, { allowed, effect, read }]) => ({
     key,
     allowed,
@@ -251,7 +252,7 @@ export const CONTAINER_OPTIONS: ServiceOption<HostOptions> = {
   ability: {
     name: "container options by label",
     isNeeded: options => Object.keys(options).length > 0,
-    isIn: node => node.missing !== undefined,
+    field: "missing",
   },
   features: [
     {

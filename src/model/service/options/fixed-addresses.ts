@@ -120,6 +120,7 @@ function isOfService(kind: NetworkLabelKind): boolean {
 export const FIXED_ADDRESSES: ServiceOption<readonly NetworkLabel[]> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: fixed => (fixed.length > 0 ? ["addresses"] : []),
   labels: [],
   family: {
     rows: Object.entries(NETWORK_LABEL_KINDS).map(([kind, { allowed, effect }]) => ({

@@ -1,6 +1,6 @@
 import { fieldsFor } from "../../state/state-feature.ts";
 import type { Labels } from "../service-spec.ts";
-import { NO_CLAIMS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
 
 /** Service label with the host names at which the edge serves the service. */
 export const HOST_LABEL = "swarmd.host";
@@ -79,6 +79,7 @@ export function hostRoutesOf(labels: Labels): readonly HostRoute[] {
 export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
   ...NOTHING_ELSE,
   claims: routes => routes.map(route => ({ kind: "host name", name: routeKey(route) })),
+  conflicts: routes => (routes.length > 0 ? ["host names"] : []),
   labels: [
     {
       key: HOST_LABEL,
@@ -107,6 +108,7 @@ export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
 export const HOST_PROTOCOL: ServiceOption<HostProtocol> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: HOST_PROTOCOL_LABEL,

@@ -1,6 +1,7 @@
-import type { NodeDescription } from "../../state/rows.ts";
+import type { AbilityFlag } from "../../state/abilities.ts";
 import type { StateFeature } from "../../state/state-feature.ts";
 import type { Claim } from "../claim.ts";
+import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
 import type { Labels } from "../service-spec.ts";
 
@@ -31,10 +32,11 @@ export interface NodeAbility<T> {
   /** "swarmd too old for …" */
   readonly name: string;
   isNeeded(value: T): boolean;
-  readonly isIn: (node: NodeDescription) => boolean;
+  /** The field of their description that only nodes with the ability send. */
+  readonly field: AbilityFlag | "missing";
 }
 
-/** The parts of a service that an option reads to find conflicts. */
+/** The parts of a service that an option reads to refuse it. */
 export interface CheckedService extends DockerSettings {
   readonly main: string | null;
   readonly schedule: { readonly isForeign: boolean } | null;
@@ -57,6 +59,11 @@ export interface ServiceOption<T> {
    * may who may deploy the service (`NO_CLAIMS`).
    */
   claims(value: T, labels: Labels): readonly Claim[];
+  /**
+   * Returns in what a value can conflict with the rest of the cluster. A write of the service takes the
+   * locks and passes the checks of these kinds. `NO_CONFLICTS` if the value only concerns the service.
+   */
+  conflicts(value: T): readonly ConflictKind[];
   /** Throws invalid_argument for a service that cannot have the option. */
   readonly refuse: ((service: CheckedService) => void) | null;
   /** The labels on which a container depends. If one changes, the tasks are replaced. */
@@ -67,8 +74,9 @@ export interface ServiceOption<T> {
 }
 
 export const NO_CLAIMS = (): readonly Claim[] => [];
+export const NO_CONFLICTS = (): readonly ConflictKind[] => [];
 
-/** For most options. Each says its claims itself, so that none is forgotten. */
+/** For most options. Each states its claims and conflicts itself, so that none is forgotten. */
 export const NOTHING_ELSE = {
   family: null,
   refuse: null,

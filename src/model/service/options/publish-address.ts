@@ -3,7 +3,13 @@ import { refusal } from "../../api/validate-errors.ts";
 import { familyOf, ipText, masked, networkContains, parseCidr, parseIp } from "../../text/ip.ts";
 import { completePort, isHostPort, type ServicePort } from "../service-port.ts";
 import type { Labels, PortConfig } from "../service-spec.ts";
-import { type CheckedService, NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import {
+  type CheckedService,
+  NO_CLAIMS,
+  NO_CONFLICTS,
+  NOTHING_ELSE,
+  type ServiceOption,
+} from "./option.ts";
 
 /** Service label with the hosts' addresses at which the published ports of the service answer. */
 export const PUBLISH_ADDRESS_LABEL = "swarmd.publish.address";
@@ -213,6 +219,7 @@ function refuse({ labels, ports }: CheckedService): void {
 export const PUBLISH_ADDRESSES: ServiceOption<PublishAddresses> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: PUBLISH_ADDRESS_LABEL,

@@ -1,5 +1,5 @@
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 const BACKOFF_LABEL = "swarmd.restart.backoff";
 const DEFAULT_LIMIT_MS = 300_000;
@@ -8,6 +8,7 @@ const DEFAULT_LIMIT_MS = 300_000;
 export const RESTART_BACKOFF: ServiceOption<number> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: BACKOFF_LABEL,

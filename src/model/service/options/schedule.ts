@@ -6,6 +6,7 @@ import {
   type CheckedService,
   GO_TRUE,
   NO_CLAIMS,
+  NO_CONFLICTS,
   NOTHING_ELSE,
   oneOf,
   type ServiceOption,
@@ -120,6 +121,7 @@ function refuse({ labels, isJob, mode, replicas, restart }: CheckedService): voi
 export const SCHEDULE: ServiceOption<Schedule | null> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: CRON_LABEL,

@@ -54,6 +54,7 @@ export function dependenciesOf(labels: Labels): readonly Dependency[] {
 export const START_ORDER: ServiceOption<readonly Dependency[]> = {
   ...NOTHING_ELSE,
   claims: dependencies => dependencies.map(({ name }) => ({ kind: "dependency", name })),
+  conflicts: dependencies => (dependencies.length > 0 ? ["start order"] : []),
   labels: [
     {
       key: AFTER_LABEL,

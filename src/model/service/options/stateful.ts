@@ -7,6 +7,7 @@ import type { Labels } from "../service-spec.ts";
 import {
   type CheckedService,
   NO_CLAIMS,
+  NO_CONFLICTS,
   NOTHING_ELSE,
   oneOf,
   type ServiceOption,
@@ -54,6 +55,7 @@ function reasonAgainstUpdate({ order, parallelism }: DockerUpdate): string {
 export const STATEFUL: ServiceOption<boolean> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: stateful => (stateful ? ["volumes"] : []),
   labels: [
     {
       key: STATEFUL_LABEL,
@@ -82,6 +84,7 @@ export const STATEFUL: ServiceOption<boolean> = {
 export const START_IN_ORDER: ServiceOption<boolean> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: START_LABEL,

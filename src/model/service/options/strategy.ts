@@ -1,4 +1,4 @@
-import { NO_CLAIMS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
 
 const STRATEGY_LABEL = "swarmd.placement.strategy";
 const STRATEGIES = ["spread", "binpack", "random"] as const;
@@ -7,6 +7,7 @@ export type Strategy = (typeof STRATEGIES)[number];
 export const STRATEGY: ServiceOption<Strategy> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: STRATEGY_LABEL,

@@ -1,7 +1,7 @@
 import type { Labels } from "../service-spec.ts";
 import { readRule } from "../traefik-rule.ts";
 import { type HostProtocol, type HostRoute, routeKey } from "./host-names.ts";
-import { GO_TRUE, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { GO_TRUE, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 /**
  * Reads the labels with which users of Traefik give services their host names. An option that swarmd
@@ -142,6 +142,7 @@ export const TRAEFIK_LABELS: ServiceOption<readonly TraefikRoute[]> = {
     routes
       .filter(({ refusal }) => refusal === "")
       .map(route => ({ kind: "host name", name: routeKey(route) })),
+  conflicts: NO_CONFLICTS,
   labels: [],
   read,
 };

@@ -1,5 +1,5 @@
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 export const CANARY_LABEL = "swarmd.update.canary";
 
@@ -7,6 +7,7 @@ export const CANARY_LABEL = "swarmd.update.canary";
 export const UPDATE_CANARY: ServiceOption<number> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: CANARY_LABEL,

@@ -1,5 +1,5 @@
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 const DEADLINE_LABEL = "swarmd.update.deadline";
 const DEFAULT_DEADLINE_MS = 600_000;
@@ -8,6 +8,7 @@ const DEFAULT_DEADLINE_MS = 600_000;
 export const UPDATE_DEADLINE: ServiceOption<number> = {
   ...NOTHING_ELSE,
   claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
   labels: [
     {
       key: DEADLINE_LABEL,

@@ -1,0 +1,14 @@
+import type { ConflictKind } from "../../model/service/conflicts.ts";
+
+/** Operations that hold the same lock run one after another. */
+export type Lock =
+  | ConflictKind
+  | `${"secret" | "config" | "network"}/${string}`
+  | "access"
+  | "edge settings"
+  | "mesh"
+  | "network doctor"
+  | "networks"
+  | "plan"
+  | "roles"
+  | "swarm";

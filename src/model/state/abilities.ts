@@ -1,0 +1,26 @@
+/**
+ * What nodes of this release can do and earlier ones cannot. A node sends each as a field of its
+ * description with the value `true`. Released names never change.
+ */
+const ABILITY_FLAGS = [
+  // Says which volumes it has.
+  "findsVolumes",
+  // Runs the checks that labels request.
+  "checks",
+  // Runs companions in the network namespace of their main task.
+  "companions",
+  // Gets images without a registry from managers.
+  "takesImages",
+  // Knows digests of images that are equal on all Engines.
+  "contentDigests",
+] as const;
+
+export type AbilityFlag = (typeof ABILITY_FLAGS)[number];
+export type Abilities = { readonly [Flag in AbilityFlag]?: true };
+
+/** The known flags that pass the test. */
+export function abilitiesWith(has: (flag: AbilityFlag) => boolean): Abilities {
+  return Object.fromEntries(ABILITY_FLAGS.filter(has).map(flag => [flag, true]));
+}
+
+export const OWN_ABILITIES = abilitiesWith(() => true);
