@@ -1,5 +1,5 @@
 import type { CronJob } from "../src/model/answers/cron-job.ts";
-import type { PortConfig, ServiceSpec, TaskSpec } from "../src/model/service/service-spec.ts";
+import type { PortConfig, ServiceSpec, TaskSpec } from "../src/model/api/service-spec.ts";
 import type { NodeRole, SpecAuthor } from "../src/model/state/rows.ts";
 import type { TaskState } from "../src/model/state/task-state.ts";
 

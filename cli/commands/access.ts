@@ -1,8 +1,8 @@
 import { generateKeyPairSync } from "node:crypto";
 import { type Command, Option } from "commander";
-import { USE_STEP_MS } from "../../src/model/access/entries.ts";
 import { type Right, ROLES, type Role } from "../../src/model/access/person.ts";
 import type { AccessView } from "../../src/model/answers/access-view.ts";
+import { USE_STEP_MS } from "../../src/model/state/access-entries.ts";
 import { contextFile } from "../access/context-file.ts";
 import { type AccessLogFlags, printAccessLog } from "../access/log.ts";
 import type { CliContext } from "../context.ts";

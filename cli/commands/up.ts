@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
-import { DEFAULT_API_PORT } from "../../src/model/access/port.ts";
+import { DEFAULT_API_PORT } from "../../src/model/state/api-port.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { isApiAddr, isManagerCount, isNetwork } from "../hosts/core/flags.ts";

@@ -1,10 +1,10 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
 import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { addressesAt, portsByReach } from "../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../src/model/service/options/schedule.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import { STACK_LABEL, scoped, unscoped } from "../../src/model/state/stack-names.ts";
 import type { Query, StackApi } from "./api.ts";
 import type { ApiObject } from "./core/api-object.ts";

@@ -1,6 +1,6 @@
 import type { ServiceStep } from "../../src/model/answers/stack-report.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { withoutContent } from "../../src/model/service/edit-spec.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { Query, StackApi } from "./api.ts";
 import type { ApiObject } from "./core/api-object.ts";
 import { dictOf } from "./core/dict.ts";

@@ -1,7 +1,7 @@
+import type { Labels, PortConfig } from "../../src/model/api/service-spec.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
-import type { Labels, PortConfig } from "../../src/model/service/service-spec.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../types.ts";
 import { ago, capitalize, replicasText, shortId } from "./human.ts";
 import type { Column } from "./list.ts";

@@ -1,6 +1,6 @@
+import type { UpdateConfig } from "../../src/model/api/service-spec.ts";
 import { optionTexts } from "../../src/model/service/options/container-options.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import type { UpdateConfig } from "../../src/model/service/service-spec.ts";
 import type { CliContext } from "../context.ts";
 import { cronText } from "../cron-jobs.ts";
 import type { ApiService } from "../types.ts";

@@ -1,9 +1,9 @@
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import {
   containerOption,
   optionLabel,
   optionTexts,
 } from "../../src/model/service/options/container-options.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { CliContext } from "../context.ts";
 import type { Draft } from "./fields.ts";
 import { usage } from "./parse.ts";

@@ -4,9 +4,9 @@ import {
   RESTART_CONDITION,
   UPDATE_ORDER,
 } from "../../src/model/api/api-shapes.ts";
+import type { ServiceSpec, UpdateConfig } from "../../src/model/api/service-spec.ts";
 import { SERVICE_DEFAULTS } from "../../src/model/service/defaults.ts";
 import { CANARY_LABEL } from "../../src/model/service/options/update-canary.ts";
-import type { ServiceSpec, UpdateConfig } from "../../src/model/service/service-spec.ts";
 import {
   type Mutable,
   parseBytes,

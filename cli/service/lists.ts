@@ -1,9 +1,9 @@
 import { keyValue } from "../../src/base/text.ts";
+import type { PortConfig } from "../../src/model/api/service-spec.ts";
 import {
   addressesByPort,
   withPublishAddresses,
 } from "../../src/model/service/options/publish-address.ts";
-import type { PortConfig } from "../../src/model/service/service-spec.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { readEnvFile, variable } from "../variables.ts";

@@ -1,6 +1,6 @@
 import { keyValue } from "../../src/base/text.ts";
 import { MOUNT_TYPE } from "../../src/model/api/api-shapes.ts";
-import type { Mount } from "../../src/model/service/service-spec.ts";
+import type { Mount } from "../../src/model/api/service-spec.ts";
 import { csvPairs } from "../../src/model/text/csv-pairs.ts";
 import { type Mutable, parseBytes, parseFileMode, usage } from "./parse.ts";
 

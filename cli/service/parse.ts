@@ -1,6 +1,13 @@
 import { errorMessage } from "../../src/base/errors.ts";
 import { splitShell } from "../../src/base/shell-words.ts";
 import { keyValue } from "../../src/base/text.ts";
+import type {
+  ConfigReference,
+  GenericResourceSpec,
+  NetworkAttachmentConfig,
+  PortConfig,
+  Ulimit,
+} from "../../src/model/api/service-spec.ts";
 import type { AddressedPort } from "../../src/model/service/options/publish-address.ts";
 import {
   type PortRange,
@@ -9,13 +16,6 @@ import {
   parseProtocol,
   splitPortSpec,
 } from "../../src/model/service/port-spec.ts";
-import type {
-  ConfigReference,
-  GenericResourceSpec,
-  NetworkAttachmentConfig,
-  PortConfig,
-  Ulimit,
-} from "../../src/model/service/service-spec.ts";
 import { csvPairs } from "../../src/model/text/csv-pairs.ts";
 import { parseIp } from "../../src/model/text/ip.ts";
 import * as quantities from "../../src/model/text/quantities.ts";

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import type { ConfigReference, SecretReference } from "../../src/model/service/service-spec.ts";
+import type { ConfigReference, SecretReference } from "../../src/model/api/service-spec.ts";
 import { type ApiClient, filtersQuery } from "../client.ts";
 import { CliError } from "../errors.ts";
 import { containerOf, type Draft, taskOf } from "./fields.ts";

@@ -2,7 +2,7 @@ import type { FeedObjects } from "../../src/feed/core/objects.ts";
 import { nodeLabel, type Picture, taskLabel } from "../../src/feed/core/picture.ts";
 import { counted, serviceCounts } from "../../src/feed/core/service-counts.ts";
 import { UNKNOWN_USAGE, type Usage, type UsageById } from "../../src/model/node/usage.ts";
-import { isNotReady } from "../../src/model/state/task-counts.ts";
+import { isNotReady } from "../../src/model/service/task-counts.ts";
 import {
   type DesiredState,
   isTerminal,

@@ -3,7 +3,7 @@ import type { OperationArgs, OperationName, OperationResult } from "../control/o
 import type { None } from "../control/views.ts";
 import type { Role } from "../model/access/person.ts";
 import type { Shape } from "../model/api/shape.ts";
-import { decodeJson } from "../model/api/validate-decode.ts";
+import { decodeJson } from "../model/validation/decode.ts";
 import type { Exchange, Handler } from "./exchange.ts";
 import type { Route } from "./http/router.ts";
 

@@ -3,8 +3,6 @@ import { SwarmError } from "../base/errors.ts";
 import { mergeSwarmSpec } from "../control/core/swarm-spec.ts";
 import { SWARM_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { BOOL, STRING, STRINGS, struct, UINT32 } from "../model/api/shape.ts";
-import { normalizeSwarmSpec, validateSwarmSpec } from "../model/api/validate-cluster.ts";
-import { decodeJson } from "../model/api/validate-decode.ts";
 import { oddlyInternal } from "../model/api/validate-errors.ts";
 import {
   DEFAULT_CLUSTER_PORT,
@@ -14,6 +12,8 @@ import {
 } from "../model/service/defaults.ts";
 import { ENCRYPTED_PORT } from "../model/state/overlay.ts";
 import type { Availability } from "../model/state/rows.ts";
+import { normalizeSwarmSpec, validateSwarmSpec } from "../model/validation/cluster.ts";
+import { decodeJson } from "../model/validation/decode.ts";
 import type { InitRequest, JoinRequest } from "./ports.ts";
 
 type Json = Readonly<Record<string, unknown>>;

@@ -1,8 +1,8 @@
-import { normalizeServiceSpec, validateServiceSpec } from "../model/api/validate-service.ts";
+import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { withStoredContent } from "../model/service/edit-spec.ts";
 import { knownSchedule } from "../model/service/schedule.ts";
-import type { ServiceSpec } from "../model/service/service-spec.ts";
 import type { StateView } from "../model/state/view.ts";
+import { normalizeServiceSpec, validateServiceSpec } from "../model/validation/service.ts";
 import { readDueTimes } from "../orchestrator/due-times.ts";
 import { withMainService } from "./core/companions.ts";
 import { findService } from "./core/lookup.ts";

@@ -1,11 +1,11 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { isSwarmError, SwarmError } from "../base/errors.ts";
-import { personOf } from "../model/access/entries.ts";
 import type { Person } from "../model/access/person.ts";
 import type { LogMessage } from "../model/node/assignment.ts";
+import { personOf } from "../model/state/access-entries.ts";
 import type { Change } from "../model/state/change.ts";
-import { ACCESS_FEATURE, knowsFeature } from "../model/state/state-features.ts";
 import type { StateView } from "../model/state/view.ts";
+import { ACCESS_FEATURE, knowsFeature } from "../model/validation/state-features.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
 import { checkLogs, checkOperation, showError, showResult } from "./access/rules.ts";

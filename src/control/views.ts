@@ -1,4 +1,5 @@
-import type { PortConfig } from "../model/service/service-spec.ts";
+import type { PortConfig } from "../model/api/service-spec.ts";
+import type { ServiceStatus } from "../model/service/task-counts.ts";
 import type {
   Cluster,
   Network,
@@ -7,7 +8,6 @@ import type {
   ServiceSpecVersion,
   Task,
 } from "../model/state/rows.ts";
-import type { ServiceStatus } from "../model/state/task-counts.ts";
 import type { PeerInfo } from "../raft/ports.ts";
 
 /** Arguments and results that several operations share. All are plain JSON. */

@@ -5,8 +5,8 @@ import { parse as parseYaml } from "yaml";
 import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
 import { decodeText } from "../base/text.ts";
 import { isLoopback, parseHttpAddress } from "../metrics/core/address.ts";
-import { DEFAULT_API_PORT } from "../model/access/port.ts";
-import type { GenericResourceSpec } from "../model/service/service-spec.ts";
+import type { GenericResourceSpec } from "../model/api/service-spec.ts";
+import { DEFAULT_API_PORT } from "../model/state/api-port.ts";
 import { canonicalIp, cidrText, masked, parseCidr } from "../model/text/ip.ts";
 import { readOwnResources } from "./node/own-resources.ts";
 

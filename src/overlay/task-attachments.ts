@@ -2,6 +2,7 @@ import { withSignal } from "../base/async.ts";
 import { type Clock, sleep, type Timer } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ServiceSpec } from "../model/api/service-spec.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
 import {
   type AttachedNetwork,
@@ -10,7 +11,6 @@ import {
 } from "../model/node/name-resolution.ts";
 import { readService } from "../model/service/read-service.ts";
 import { isHostPort, type ServicePort } from "../model/service/service-port.ts";
-import type { ServiceSpec } from "../model/service/service-spec.ts";
 import {
   addressesOf,
   byFamily,

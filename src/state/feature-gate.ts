@@ -1,6 +1,6 @@
 import { SwarmError } from "../base/errors.ts";
-import { firstUnknown, managerWithout } from "../model/state/state-features.ts";
 import type { StateView } from "../model/state/view.ts";
+import { firstUnknown, managerWithout } from "../model/validation/state-features.ts";
 
 /**
  * Runs on the leader. It refuses changes that one of the managers cannot read, and new managers

@@ -13,8 +13,8 @@ import type {
   Task,
 } from "../model/state/rows.ts";
 import type { StateFeature } from "../model/state/state-feature.ts";
-import { featuresIn, STATE_FEATURES } from "../model/state/state-features.ts";
 import type { StateView, TableView } from "../model/state/view.ts";
+import { featuresIn, STATE_FEATURES } from "../model/validation/state-features.ts";
 import type { PeerInfo, RaftNode, StateMachine } from "../raft/ports.ts";
 import { applyTransaction } from "./core/apply.ts";
 import { Digester } from "./core/digest.ts";

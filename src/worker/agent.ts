@@ -12,7 +12,7 @@ import type {
   LogSubscription,
   StatusReporter,
 } from "../model/node/assignment.ts";
-import { taskName } from "../model/node/task-context.ts";
+import { taskName } from "../model/service/task-context.ts";
 import { OWN_ABILITIES } from "../model/state/abilities.ts";
 import { isOverlayChange } from "../model/state/overlay.ts";
 import type { NodeDescription, Task } from "../model/state/rows.ts";

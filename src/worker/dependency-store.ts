@@ -1,6 +1,6 @@
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { AssignmentChange } from "../model/node/assignment.ts";
-import type { TaskOnNode } from "../model/node/task-context.ts";
+import type { TaskOnNode } from "../model/service/task-context.ts";
 import { isEdgeChange } from "../model/state/edge.ts";
 import { isOverlayChange } from "../model/state/overlay.ts";
 import type { Config, Secret } from "../model/state/rows.ts";

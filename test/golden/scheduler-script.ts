@@ -4,7 +4,7 @@ import type {
   GenericResourceSpec,
   PortConfig,
   ServiceSpec,
-} from "../../src/model/service/service-spec.ts";
+} from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import type { Availability, Node, NodeRole, NodeState } from "../../src/model/state/rows.ts";
 import { isTerminal, TASK_STATES, type TaskState } from "../../src/model/state/task-state.ts";

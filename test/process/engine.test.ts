@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { silentLogger } from "../../src/base/logger.ts";
 import { DockerEngine } from "../../src/engine/docker-engine.ts";
-import type { ContainerSpec } from "../../src/model/service/service-spec.ts";
+import type { ContainerSpec } from "../../src/model/api/service-spec.ts";
 import { realClock } from "../../src/system/real.ts";
 import { DockerExecutor } from "../../src/worker/docker/executor.ts";
 import { TaskFileStore } from "../../src/worker/docker/task-files.ts";

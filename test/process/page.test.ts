@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import type { WebSocketRoute } from "playwright-core";
 import t from "tap";
-import { nextScheduleState } from "../../src/model/state/schedule-state.ts";
+import { nextScheduleState } from "../../src/model/service/schedule-state.ts";
 import { SELF_ID } from "../support/control-rig.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { ask } from "../support/fake-engine.ts";

@@ -1,15 +1,10 @@
 import { RngIdSource } from "../../src/base/ids.ts";
+import type { Labels, Mount, PortConfig, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { WITH_LABEL } from "../../src/model/service/options/companion.ts";
 import { CANARY_LABEL } from "../../src/model/service/options/update-canary.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import type {
-  Labels,
-  Mount,
-  PortConfig,
-  ServiceSpec,
-} from "../../src/model/service/service-spec.ts";
+import { isScheduled } from "../../src/model/service/schedule-state.ts";
 import type { Service } from "../../src/model/state/rows.ts";
-import { isScheduled } from "../../src/model/state/schedule-state.ts";
 import type { Chance } from "./chance.ts";
 import type { Cluster } from "./cluster.ts";
 import type { SimManager } from "./manager.ts";

@@ -1,6 +1,6 @@
 import { readService } from "../../src/model/service/read-service.ts";
+import { isScheduled } from "../../src/model/service/schedule-state.ts";
 import type { Task } from "../../src/model/state/rows.ts";
-import { isScheduled } from "../../src/model/state/schedule-state.ts";
 import { isWanted } from "../../src/model/state/task-state.ts";
 import { waitText } from "../../src/orchestrator/core/start-conditions.ts";
 import type { Chance } from "./chance.ts";

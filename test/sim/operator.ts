@@ -1,9 +1,9 @@
 import { errorMessage, isSwarmError } from "../../src/base/errors.ts";
 import { createIngress } from "../../src/control/core/network-plan.ts";
 import { createServiceChanges } from "../../src/control/core/service-rows.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
-import { STATE_FEATURES } from "../../src/model/state/state-features.ts";
+import { STATE_FEATURES } from "../../src/model/validation/state-features.ts";
 import { aCluster, aNode } from "../support/rows.ts";
 import type { Chance } from "./chance.ts";
 import type { Cluster } from "./cluster.ts";

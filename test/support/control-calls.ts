@@ -1,6 +1,6 @@
 import { toHttpError } from "../../src/api/errors.ts";
 import type { ControlClient, OperationArgs, OperationName } from "../../src/control/operations.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { ControlRig } from "./control-rig.ts";
 
 export const never = new AbortController().signal;

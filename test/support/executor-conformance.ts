@@ -1,6 +1,6 @@
 import type { Test } from "tap";
 import { SwarmError } from "../../src/base/errors.ts";
-import { taskName } from "../../src/model/node/task-context.ts";
+import { taskName } from "../../src/model/service/task-context.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";
 import type {
   ContainerRef,

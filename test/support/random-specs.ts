@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { SERVICE_SPEC_SHAPE } from "../../src/model/api/api-shapes.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { Shape } from "../../src/model/api/shape.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 
 /** Valid and invalid values for swarmd's labels. */
 const LABELS: Readonly<Record<string, readonly string[]>> = {

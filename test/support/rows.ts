@@ -1,5 +1,5 @@
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../src/model/service/defaults.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import {
   type Cluster,

@@ -1,8 +1,8 @@
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { engineFeatures } from "../../src/model/service/engine-features.ts";
 import { hostAccess, hostRequirements } from "../../src/model/service/options/container-options.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import { startsAfter } from "../../src/model/service/start-order.ts";
 import { demandOf } from "../../src/scheduler/core/demand.ts";
 

@@ -1,9 +1,9 @@
 import { BoundedQueue, withSignal } from "../../src/base/async.ts";
 import { type Clock, sleep, type Timer } from "../../src/base/clock.ts";
 import { SwarmError } from "../../src/base/errors.ts";
-import { taskName } from "../../src/model/node/task-context.ts";
 import type { CheckTarget } from "../../src/model/service/options/checks.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
+import { taskName } from "../../src/model/service/task-context.ts";
 import { byFamily } from "../../src/model/state/overlay.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
 import {

@@ -1,7 +1,7 @@
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
+import type { ContainerSpec } from "../../src/model/api/service-spec.ts";
 import type { AssignmentChange } from "../../src/model/node/assignment.ts";
-import type { ContainerSpec } from "../../src/model/service/service-spec.ts";
 import type { TaskStatus } from "../../src/model/state/rows.ts";
 import { Agent } from "../../src/worker/agent.ts";
 import { NoNetworks } from "../../src/worker/networks.ts";

@@ -1,5 +1,5 @@
+import type { ContainerSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { AssignedTask, AssignmentChange } from "../../src/model/node/assignment.ts";
-import type { ContainerSpec, ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { Task } from "../../src/model/state/rows.ts";
 
 /** The parts of an assigned task that matter to a test. */

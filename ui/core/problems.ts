@@ -3,7 +3,7 @@ import type { FeedTask } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { counted } from "../../src/feed/core/service-counts.ts";
 import type { SiteView } from "../../src/model/answers/edge-view.ts";
-import { isNotReady } from "../../src/model/state/task-counts.ts";
+import { isNotReady } from "../../src/model/service/task-counts.ts";
 import { updateText } from "../../src/model/state/update-text.ts";
 import type { ClusterView } from "./cluster.ts";
 import { byName, duration, plural } from "./text.ts";

@@ -1,7 +1,7 @@
 import { groupBy } from "../../src/base/group-by.ts";
 import type { FeedService, FeedTask } from "../../src/feed/core/objects.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { UpdatePolicy } from "../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import type { UpdateState } from "../../src/model/state/rows.ts";
 import {
   type DesiredState,

@@ -1,6 +1,6 @@
+import type { Mount, ResourceLimits, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import type { ServicePort } from "../../src/model/service/service-port.ts";
-import type { Mount, ResourceLimits, ServiceSpec } from "../../src/model/service/service-spec.ts";
 import { specChanges } from "../../src/model/service/spec-changes.ts";
 import { policyText } from "./rollout.ts";
 import { bytes, portText, rounded } from "./text.ts";

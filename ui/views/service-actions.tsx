@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { restarted, withImage, withReplicas } from "../../src/model/service/edit-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
 import { call, callOwn } from "../access.ts";
 import { imageName } from "../core/text.ts";
 import { type Change, ChangePane, Plan } from "./change-pane.tsx";

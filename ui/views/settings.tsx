@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { settingsOf } from "../core/settings.ts";
 
 interface Props {

@@ -1,10 +1,10 @@
+import type { Labels, PortConfig } from "../../../src/model/api/service-spec.ts";
 import {
   addressesAt,
   addressesByPort,
   withPublishAddresses,
 } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import type { Labels, PortConfig } from "../../../src/model/service/service-spec.ts";
 import { parseCpus } from "../../../src/model/text/quantities.ts";
 import { type ApiObject, omitEmpty, told } from "./api-object.ts";
 import { composeError } from "./errors.ts";

@@ -1,7 +1,7 @@
-import { normalizeServiceSpec } from "../../../src/model/api/validate-service.ts";
 import type { Dependency, StartCondition } from "../../../src/model/service/options/start-order.ts";
 import { AFTER_LABEL, formatDependencies } from "../../../src/model/service/options/start-order.ts";
 import { circleText, neverMeets } from "../../../src/model/service/start-order.ts";
+import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiObject } from "./api-object.ts";
 import { mainServiceOf } from "./companions.ts";
 import { byText, type Dict, dictOf, isDict, listOf, textOf } from "./dict.ts";

@@ -1,5 +1,5 @@
+import type { Labels } from "../../../src/model/api/service-spec.ts";
 import { NETWORK_LABEL_PREFIX } from "../../../src/model/service/options/fixed-addresses.ts";
-import type { Labels } from "../../../src/model/service/service-spec.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { networkContains, parseCidr, parseIp } from "../../../src/model/text/ip.ts";
 import { dictOf } from "./dict.ts";

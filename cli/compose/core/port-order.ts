@@ -1,7 +1,7 @@
 import { addTo } from "../../../src/base/group-by.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { hostRoutesOf, routeKey } from "../../../src/model/service/options/host-names.ts";
 import { publishedKey } from "../../../src/model/service/service-port.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { fullNames, startsAfter } from "../../../src/model/service/start-order.ts";
 
 /** A service of a deployment. */

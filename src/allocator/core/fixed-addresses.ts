@@ -1,6 +1,6 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { NetworkLabelKind } from "../../model/service/options/fixed-addresses.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
 

@@ -1,6 +1,6 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { usesIngressIn } from "../../model/service/host-routes.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Network } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";

@@ -1,4 +1,5 @@
 import { groupBy } from "../../base/group-by.ts";
+import type { PortConfig } from "../../model/api/service-spec.ts";
 import { HostRoutes } from "../../model/service/host-routes.ts";
 import {
   findPortConflict,
@@ -12,7 +13,6 @@ import {
   publishedKey,
   targetKey,
 } from "../../model/service/service-port.ts";
-import type { PortConfig } from "../../model/service/service-spec.ts";
 import type { Change } from "../../model/state/change.ts";
 import { EDGE_PORT_MAX, EDGE_PORT_MIN } from "../../model/state/edge.ts";
 import type { EdgePort, Service } from "../../model/state/rows.ts";

@@ -1,7 +1,7 @@
 import type { ManagerInfo, NodeView } from "../../control/views.ts";
 import { GENERIC_RESOURCE } from "../../model/api/api-shapes.ts";
-import { asGoJson } from "../../model/api/spec-json.ts";
 import { readNodeDescription } from "../../model/node/node-report.ts";
+import { asGoJson } from "../../model/service/spec-json.ts";
 import {
   heldCertificate,
   hostnameOf,

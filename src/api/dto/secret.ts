@@ -1,5 +1,5 @@
 import { DRIVER } from "../../model/api/api-shapes.ts";
-import { asGoJson } from "../../model/api/spec-json.ts";
+import { asGoJson } from "../../model/service/spec-json.ts";
 import type { Config, Secret } from "../../model/state/rows.ts";
 import { metaDto, optional } from "./common.ts";
 

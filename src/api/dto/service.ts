@@ -1,11 +1,11 @@
 import type { ServiceView } from "../../control/views.ts";
+import { readService } from "../../model/service/read-service.ts";
 import {
   endpointSpecDto,
   portDto,
   serviceSpecDto,
   withDefaults,
-} from "../../model/api/spec-json.ts";
-import { readService } from "../../model/service/read-service.ts";
+} from "../../model/service/spec-json.ts";
 import { waitingUpdate } from "../../model/service/start-order.ts";
 import type { Service, UpdateStatus } from "../../model/state/rows.ts";
 import { dockerText, updateText } from "../../model/state/update-text.ts";

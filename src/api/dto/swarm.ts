@@ -1,7 +1,7 @@
 import type { OperationResult } from "../../control/operations.ts";
 import type { PublicCluster } from "../../control/views.ts";
 import { CA_CONFIG, TASK_DEFAULTS } from "../../model/api/api-shapes.ts";
-import { asGoJson } from "../../model/api/spec-json.ts";
+import { asGoJson } from "../../model/service/spec-json.ts";
 import type { LocalNodeInfo } from "../ports.ts";
 import { metaDto, optional } from "./common.ts";
 import { tlsInfoOfSwarm } from "./tls.ts";

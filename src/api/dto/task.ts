@@ -1,7 +1,7 @@
 import type { TaskView } from "../../control/views.ts";
 import { GENERIC_RESOURCE } from "../../model/api/api-shapes.ts";
-import { asGoJson, portDto, taskSpecDto } from "../../model/api/spec-json.ts";
 import { readTaskStatus } from "../../model/node/node-report.ts";
+import { asGoJson, portDto, taskSpecDto } from "../../model/service/spec-json.ts";
 import { type Network, type Task, type TaskStatus, taskError } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { metaDto, optional, timeText } from "./common.ts";

@@ -1,11 +1,11 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { LogRequest } from "../../control/ports.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
 import { atLeast } from "../../model/api/version.ts";
 import type { LogMessage } from "../../model/node/assignment.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { batchesOf } from "../../rpc/log-lines.ts";
 import { toHttpError } from "../errors.ts";
 import type { Exchange } from "../exchange.ts";

@@ -1,13 +1,13 @@
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import { rawImage } from "../../model/api/raw-spec.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { BOOL, list, STRING, struct, UINT64 } from "../../model/api/shape.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
-import { unusedFields } from "../../model/api/validate-decode.ts";
 import { atLeast } from "../../model/api/version.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { authorOf } from "../../model/state/rows.ts";
+import { unusedFields } from "../../model/validation/decode.ts";
 import { checkImages } from "../access/images.ts";
 import { optional } from "../dto/common.ts";
 import { serviceDto } from "../dto/service.ts";

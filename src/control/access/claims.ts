@@ -1,9 +1,9 @@
 import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, mayUseImage, owns } from "../../model/access/projects.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { Claim, ClaimKind } from "../../model/service/claim.ts";
 import { claimsOf, powersOf } from "../../model/service/claims.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { findDependency } from "../../model/service/start-order.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";

@@ -1,9 +1,9 @@
 import { isAtLeast, isSharedNetwork, roleOn } from "../../model/access/projects.ts";
-import { normalizeServiceSpec } from "../../model/api/validate-service.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { predefinedName } from "../../model/state/predefined-networks.ts";
 import type { Network } from "../../model/state/rows.ts";
+import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { findNetwork } from "../core/lookup.ts";
 import { otherProjects, takesHostName } from "./host-names.ts";
 import type { Asked } from "./powers.ts";

@@ -1,8 +1,8 @@
 import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast } from "../../model/access/projects.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { powersOf } from "../../model/service/claims.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 

@@ -1,15 +1,15 @@
 import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, roleOn } from "../../model/access/projects.ts";
-import { normalizeServiceSpec } from "../../model/api/validate-service.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { operatedAs } from "../../model/service/edit-spec.ts";
 import { withStoredValues } from "../../model/service/hidden-values.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
+import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { findService } from "../core/lookup.ts";
 import { previousSpecAfter } from "../core/previous-spec.ts";

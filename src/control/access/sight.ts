@@ -2,10 +2,10 @@ import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/acce
 import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
 import type { EdgeView } from "../../model/answers/edge-view.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { ClusterUsage } from "../../model/node/usage.ts";
 import { withoutValues } from "../../model/service/hidden-values.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import {
   type Config,
   type Network,

@@ -1,7 +1,7 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, roleOn } from "../../model/access/projects.ts";
-import type { Labels } from "../../model/service/service-spec.ts";
+import type { Labels } from "../../model/api/service-spec.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { findConfig, findNetwork, findSecret, findService, findTask } from "../core/lookup.ts";
 import { findTaskContainer } from "../core/task-containers.ts";

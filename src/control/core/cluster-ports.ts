@@ -1,6 +1,6 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { EDGE_ID } from "../../model/state/edge.ts";
 import { ENCRYPTED_PORT, MESH_PORT } from "../../model/state/overlay.ts";
 import { isEncrypted } from "../../model/state/rows.ts";

@@ -1,9 +1,9 @@
+import type { ServiceMode, ServiceSpec } from "../../model/api/service-spec.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { refusal } from "../../model/api/validate-errors.ts";
 import { withNetworks } from "../../model/service/edit-spec.ts";
 import { WITH_LABEL } from "../../model/service/options/companion.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceMode, ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";

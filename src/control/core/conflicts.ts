@@ -1,9 +1,9 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { ConflictKind } from "../../model/service/conflicts.ts";
 import { conflictsOfOptions } from "../../model/service/options/all-options.ts";
 import { findPortConflict, portConflictMessage } from "../../model/service/published-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { checkNewPorts } from "./cluster-ports.ts";

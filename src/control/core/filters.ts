@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { keyValue } from "../../base/text.ts";
-import { taskName } from "../../model/node/task-context.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import { hostnameOf, type Node, type Service, type Task } from "../../model/state/rows.ts";
 import { TASK_STATES } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";

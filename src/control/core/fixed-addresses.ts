@@ -1,7 +1,7 @@
 import { AddressBook } from "../../allocator/core/address-book.ts";
 import { fixedMac, fixedOf, strayLabels } from "../../allocator/core/fixed-addresses.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { rpcError } from "./errors.ts";
 

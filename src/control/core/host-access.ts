@@ -1,7 +1,7 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { hostAccess } from "../../model/service/options/container-options.ts";
 import type { PrivilegedService } from "../../model/service/privileged.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { rpcError } from "./errors.ts";
 import { visibleServices } from "./lookup.ts";

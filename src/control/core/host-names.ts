@@ -1,8 +1,8 @@
 import type { SwarmError } from "../../base/errors.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { HostRoutes } from "../../model/service/host-routes.ts";
 import { hostName, routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { EDGE_ID } from "../../model/state/edge.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";

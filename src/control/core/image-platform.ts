@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { givenName } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { platformKey } from "../../scheduler/core/demand.ts";
 import { fitsAny } from "../../scheduler/core/filters.ts";

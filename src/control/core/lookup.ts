@@ -1,5 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
-import { taskName } from "../../model/node/task-context.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import type {
   Config,
   Network,

@@ -4,10 +4,10 @@ import type {
   ServiceStatusOnNetwork,
 } from "../../model/answers/data-path-status.ts";
 import type { NetworkReport, TableSummary } from "../../model/node/data-path.ts";
-import { isServing } from "../../model/node/serving.ts";
-import { taskName } from "../../model/node/task-context.ts";
 import { isHostPort, targetKey } from "../../model/service/service-port.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import type { Network, Node, Service, Task } from "../../model/state/rows.ts";
+import { isServing } from "../../model/state/serving.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { isIngress } from "./references.ts";

@@ -1,14 +1,14 @@
 import { errorMessage } from "../../base/errors.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { type PayloadFile, Payloads } from "../../model/node/payload.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { base64Bytes } from "../../model/text/base64.ts";
 import {
   sameTemplates,
   samplePlaceholders,
   serviceBudget,
-} from "../../model/api/validate-templates.ts";
-import { type PayloadFile, Payloads } from "../../model/node/payload.ts";
-import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
-import type { StateView } from "../../model/state/view.ts";
-import { base64Bytes } from "../../model/text/base64.ts";
+} from "../../model/validation/templates.ts";
 import { rpcError } from "./errors.ts";
 
 /**

@@ -1,5 +1,5 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";

@@ -1,9 +1,9 @@
 import { isSwarmError } from "../../base/errors.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
 import { withTargets } from "../../model/service/edit-spec.ts";
 import { usesIngressIn } from "../../model/service/host-routes.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { predefinedName } from "../../model/state/predefined-networks.ts";
 import type { Network, Service, Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";

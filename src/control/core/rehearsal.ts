@@ -8,10 +8,11 @@ import type {
   ServicePlan,
   TasksPlan,
 } from "../../model/answers/service-plan.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { withParallelism } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../model/service/schedule.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
+import { currentRun, startRun } from "../../model/service/schedule-state.ts";
 import type { Change, TransactionResult } from "../../model/state/change.ts";
 import { earliest, type Planner, PlannerCaches } from "../../model/state/planner.ts";
 import {
@@ -21,7 +22,6 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
-import { currentRun, startRun } from "../../model/state/schedule-state.ts";
 import {
   compareTaskStates,
   isTerminal,

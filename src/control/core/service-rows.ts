@@ -1,6 +1,7 @@
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
+import type { PortConfig, ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { PortConfig, ServiceSpec } from "../../model/service/service-spec.ts";
+import { isScheduled, nextScheduleState } from "../../model/service/schedule-state.ts";
 import {
   changesOldNetworks,
   samePlacement,
@@ -12,7 +13,6 @@ import { nextStartWait } from "../../model/service/start-order.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service, UpdateStatus } from "../../model/state/rows.ts";
 import { firstVersionOfUpdate, specRowId } from "../../model/state/rows.ts";
-import { isScheduled, nextScheduleState } from "../../model/state/schedule-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { outcomeOfJob } from "../../orchestrator/core/jobs.ts";
 import { rpcError } from "./errors.ts";

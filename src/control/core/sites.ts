@@ -1,11 +1,11 @@
 import type { EdgeNodeView, EdgeView, SiteView } from "../../model/answers/edge-view.ts";
-import { isServing } from "../../model/node/serving.ts";
 import { readConstraints, testOf } from "../../model/service/constraint.ts";
 import { type EdgeRoute, HostRoutes, whyNoTraefik } from "../../model/service/host-routes.ts";
 import { type HostRoute, routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { certificateFor, EDGE_ID } from "../../model/state/edge.ts";
 import { hostnameOf, type Service, type SiteFault, taskError } from "../../model/state/rows.ts";
+import { isServing } from "../../model/state/serving.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { problemOf } from "../../orchestrator/core/task-words.ts";

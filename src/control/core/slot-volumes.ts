@@ -1,7 +1,7 @@
 import { replicaName } from "../../model/answers/slot-views.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
-import { tiesOf, volumesOfSlot } from "../../model/state/slot-volumes.ts";
+import { tiesOf, volumesOfSlot } from "../../model/service/slot-volumes.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { rpcError } from "./errors.ts";
 import { visibleServices } from "./lookup.ts";

@@ -1,6 +1,6 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { AFTER_LABEL } from "../../model/service/options/start-order.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import {
   circleText,
   circleThrough,

@@ -1,8 +1,8 @@
-import { isSilent } from "../../model/node/serving.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
+import { fixedReplicas, type ServiceStatus, TaskCounts } from "../../model/service/task-counts.ts";
 import type { Service } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
-import { fixedReplicas, type ServiceStatus, TaskCounts } from "../../model/state/task-counts.ts";
+import { isSilent } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
 
 export function isJob(service: Service): boolean {

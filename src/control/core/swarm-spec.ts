@@ -1,5 +1,5 @@
-import type { SentSwarmSpec } from "../../model/api/validate-cluster.ts";
 import type { SwarmSpec } from "../../model/state/rows.ts";
+import type { SentSwarmSpec } from "../../model/validation/cluster.ts";
 
 /** Fields where 0 is a value and does not mean "not set" (pointers in Docker's types). */
 const ZERO_COUNTS: ReadonlySet<string> = new Set([

@@ -1,5 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
-import { taskName } from "../../model/node/task-context.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";

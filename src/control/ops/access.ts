@@ -1,8 +1,8 @@
 import { SwarmError } from "../../base/errors.ts";
-import { rightsOf, USE_STEP_MS } from "../../model/access/entries.ts";
 import type { Person, Role } from "../../model/access/person.ts";
-import { apiAddresses, DEFAULT_API_PORT } from "../../model/access/port.ts";
 import type { AccessGrant, AccessView } from "../../model/answers/access-view.ts";
+import { rightsOf, USE_STEP_MS } from "../../model/state/access-entries.ts";
+import { apiAddresses, DEFAULT_API_PORT } from "../../model/state/api-port.ts";
 import type { AccessEntry } from "../../model/state/rows.ts";
 import { formatHostPort, parseHostPort } from "../../rpc/address.ts";
 import { ADMINS, ofAnyProject } from "../access/subjects.ts";

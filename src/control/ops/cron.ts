@@ -4,7 +4,6 @@ import { toolIn } from "../../model/service/foreign-labels.ts";
 import type { Schedule } from "../../model/service/options/schedule.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
-import type { ScheduledRun, ScheduleState, Service } from "../../model/state/rows.ts";
 import {
   currentRun,
   endRun,
@@ -12,7 +11,8 @@ import {
   SKIP_TEXTS,
   startRun,
   suspend,
-} from "../../model/state/schedule-state.ts";
+} from "../../model/service/schedule-state.ts";
+import type { ScheduledRun, ScheduleState, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { failureOfRun } from "../../orchestrator/core/jobs.ts";
 import { problemOf } from "../../orchestrator/core/task-words.ts";

@@ -1,7 +1,7 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { askAll } from "../../model/node/ask.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { OperationContext } from "../context.ts";
 
 /** Limit of empty transactions to wait for the nodes' descriptions. */

@@ -1,12 +1,12 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
-import { normalizeNetworkSpec, validateNetworkSpec } from "../../model/api/validate-objects.ts";
-import { taskName } from "../../model/node/task-context.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import type { Change } from "../../model/state/change.ts";
 import { withoutPrefix } from "../../model/state/overlay.ts";
 import { isEncrypted, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { normalizeNetworkSpec, validateNetworkSpec } from "../../model/validation/objects.ts";
 import { needsRole } from "../access/refusals.ts";
 import { seesNetwork, shownNetwork } from "../access/sight.ts";
 import { checkSeen, created, ofAnyProject, ofNetwork } from "../access/subjects.ts";

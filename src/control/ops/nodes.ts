@@ -1,6 +1,5 @@
 import { SwarmError, toSwarmError } from "../../base/errors.ts";
 import type { TasksPlan } from "../../model/answers/service-plan.ts";
-import { validateNodeSpec } from "../../model/api/validate-cluster.ts";
 import { askNode } from "../../model/node/ask.ts";
 import { QUESTIONS } from "../../model/node/questions.ts";
 import type { ConnectQuestion } from "../../model/node/tunnel.ts";
@@ -8,6 +7,7 @@ import type { Change } from "../../model/state/change.ts";
 import { hostnameOf, type Node, type NodeSpec, type Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { validateNodeSpec } from "../../model/validation/cluster.ts";
 import { shownManagers, shownNode } from "../access/sight.ts";
 import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";

@@ -1,5 +1,5 @@
 import { isSwarmError } from "../../base/errors.ts";
-import { taskName } from "../../model/node/task-context.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { ADMINS } from "../access/subjects.ts";

@@ -1,12 +1,12 @@
+import { readService } from "../../model/service/read-service.ts";
+import type { Change } from "../../model/state/change.ts";
+import type { Config, Secret } from "../../model/state/rows.ts";
 import {
   normalizeConfigSpec,
   normalizeSecretSpec,
   validateConfigSpec,
   validateSecretSpec,
-} from "../../model/api/validate-objects.ts";
-import { readService } from "../../model/service/read-service.ts";
-import type { Change } from "../../model/state/change.ts";
-import type { Config, Secret } from "../../model/state/rows.ts";
+} from "../../model/validation/objects.ts";
 import { sees, shownConfig } from "../access/sight.ts";
 import {
   checkLabels,

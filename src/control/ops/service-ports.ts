@@ -1,9 +1,9 @@
-import { normalizeServiceSpec, validateServiceSpec } from "../../model/api/validate-service.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { withHostNamesOf, withPortsOf } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Service } from "../../model/state/rows.ts";
+import { normalizeServiceSpec, validateServiceSpec } from "../../model/validation/service.ts";
 import { checkServiceUpdate, checkVersion } from "../access/services.ts";
 import { ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";

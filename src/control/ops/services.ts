@@ -1,13 +1,13 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
-import { validateServiceUpdate } from "../../model/api/validate-service.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { servicesAfter } from "../../model/service/start-order.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { validateServiceUpdate } from "../../model/validation/service.ts";
 import { hopelessStatus } from "../../orchestrator/core/outlook.ts";
 import { readDueTimes } from "../../orchestrator/due-times.ts";
 import {

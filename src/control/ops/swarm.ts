@@ -1,8 +1,8 @@
 import { SwarmError } from "../../base/errors.ts";
-import { normalizeSwarmSpec, validateSwarmSpec } from "../../model/api/validate-cluster.ts";
 import { DEFAULT_SWARM_SPEC } from "../../model/service/defaults.ts";
 import type { Cluster, SwarmSpec } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { normalizeSwarmSpec, validateSwarmSpec } from "../../model/validation/cluster.ts";
 import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { outOfSequence } from "../core/errors.ts";

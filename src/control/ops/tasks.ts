@@ -1,9 +1,9 @@
 import type { Role } from "../../model/access/person.ts";
 import { roleOn } from "../../model/access/projects.ts";
-import { isServing } from "../../model/node/serving.ts";
-import { taskName } from "../../model/node/task-context.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import { type Network, specRowId, type Task } from "../../model/state/rows.ts";
+import { isServing } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "../../orchestrator/core/dirty.ts";
 import { sees, shownContainer, shownTask } from "../access/sight.ts";

@@ -2,9 +2,9 @@ import { replicaName, type SlotTie, type VolumeView } from "../../model/answers/
 import { askNode } from "../../model/node/ask.ts";
 import { QUESTIONS } from "../../model/node/questions.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { tiesOf } from "../../model/service/slot-volumes.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service, SlotVolume } from "../../model/state/rows.ts";
-import { tiesOf } from "../../model/state/slot-volumes.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { holdOf, releaseChanges } from "../../orchestrator/core/slot-release.ts";

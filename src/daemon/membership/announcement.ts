@@ -4,7 +4,7 @@ import { deepEqual } from "../../base/deep-equal.ts";
 import { isSwarmError } from "../../base/errors.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { Member } from "../../model/state/rows.ts";
-import { OWN_FEATURES } from "../../model/state/state-features.ts";
+import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
 import type { JoinGroupRequest } from "../../rpc/gen/swarmd/v1/membership.ts";

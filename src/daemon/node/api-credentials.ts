@@ -2,7 +2,7 @@ import type { ApiCredentials, ApiCredentialsSource } from "../../api/ports.ts";
 import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { Rng } from "../../base/rng.ts";
-import { apiNames } from "../../model/access/port.ts";
+import { apiNames } from "../../model/state/api-port.ts";
 import type { Commit } from "../../model/state/change.ts";
 import type { AccessEntry, Cluster } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";

@@ -1,6 +1,6 @@
 import { groupBy } from "../../base/group-by.ts";
+import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import type { AgentPort } from "../../model/node/assignment.ts";
-import type { GenericResourceSpec } from "../../model/service/service-spec.ts";
 
 /**
  * Reads `KIND=NUMBER` or `KIND=ID`, as the Engine's setting `node-generic-resources` has them. Throws

@@ -1,7 +1,7 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { AssignmentChange, DependencyKind } from "../../model/node/assignment.ts";
 import { withHostname, withLogDriver } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Config, Secret, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";

@@ -1,5 +1,5 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { AssignedTask, AssignmentChange } from "../../model/node/assignment.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 
 /**
  * Encodes assignments as JSON. It encodes an item once for all nodes that get it, such as an

@@ -1,13 +1,12 @@
 import { addTo } from "../../base/group-by.ts";
+import type { PortConfig } from "../../model/api/service-spec.ts";
 import { summarize, type TableSummary } from "../../model/node/data-path.ts";
-import { isEnding, isServing } from "../../model/node/serving.ts";
-import { taskName } from "../../model/node/task-context.ts";
 import { knownHostname } from "../../model/service/container-hostname.ts";
 import { addressesAt, type PublishAddresses } from "../../model/service/options/publish-address.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { completePort, isHostPort } from "../../model/service/service-port.ts";
-import type { PortConfig } from "../../model/service/service-spec.ts";
 import { slotMates } from "../../model/service/stateful.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
 import { edgeAddress, SHARED_EDGE_ADDRESS } from "../../model/state/edge.ts";
 import { meshOf } from "../../model/state/mesh.ts";
@@ -33,6 +32,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
+import { isEnding, isServing } from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";

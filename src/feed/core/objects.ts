@@ -2,6 +2,7 @@ import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { completePort } from "../../model/service/service-port.ts";
+import { fixedReplicas } from "../../model/service/task-counts.ts";
 import type {
   Network,
   Node,
@@ -18,7 +19,6 @@ import {
   taskError,
 } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
-import { fixedReplicas } from "../../model/state/task-counts.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { isSilent } from "../../model/node/serving.ts";
-import { type CountedTask, TaskCounts } from "../../model/state/task-counts.ts";
+import { type CountedTask, TaskCounts } from "../../model/service/task-counts.ts";
+import { isSilent } from "../../model/state/serving.ts";
 import type { DesiredState, TaskState } from "../../model/state/task-state.ts";
 import type { FeedTask } from "./objects.ts";
 import type { Picture } from "./picture.ts";

@@ -1,10 +1,10 @@
 import type { Person } from "../../model/access/person.ts";
 import { isAtLeast, ownerNameOf, roleOn } from "../../model/access/projects.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { powersOf } from "../../model/service/claims.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { shortDigestOf } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { isOfRegistry, parseImageReference, repositoryOf } from "../../model/text/reference.ts";
 

@@ -1,9 +1,9 @@
 import { isClusterImage, nameOnNode } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { managerWithout } from "../../model/state/state-features.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
 
 /** The feature of the state (state-features.ts) that a service with such an image needs. */
 export const IMAGES_FEATURE = "images without a registry";

@@ -1,8 +1,8 @@
 import { Sites } from "../../control/core/sites.ts";
 import { wantedNames } from "../../edge/core/orders.ts";
-import { isSilent } from "../../model/node/serving.ts";
+import { fixedReplicas, TaskCounts } from "../../model/service/task-counts.ts";
 import type { SiteCertificate } from "../../model/state/rows.ts";
-import { fixedReplicas, TaskCounts } from "../../model/state/task-counts.ts";
+import { isSilent } from "../../model/state/serving.ts";
 import { TASK_STATES, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type Family, family, gauge, type Sample } from "./exposition.ts";

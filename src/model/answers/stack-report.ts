@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../service/service-spec.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
 
 /** What a deployment does to a service. */
 export interface ServiceStep {

@@ -1,4 +1,4 @@
-import type { PlatformSpec } from "../service/service-spec.ts";
+import type { PlatformSpec } from "./service-spec.ts";
 import { type Fields, fieldsOf } from "./untrusted.ts";
 
 /** Reads and changes the image in a spec that nobody has checked yet. */

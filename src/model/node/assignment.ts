@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../service/service-spec.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
 import type { EdgeChange } from "../state/edge.ts";
 import type { OverlayChange } from "../state/overlay.ts";
 import type { Config, NodeDescription, Secret, Task, TaskStatus } from "../state/rows.ts";

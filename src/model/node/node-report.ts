@@ -1,4 +1,5 @@
 import { PORT_PROTOCOL } from "../api/api-shapes.ts";
+import type { GenericResourceSpec, PortConfig } from "../api/service-spec.ts";
 import {
   countOf,
   type Fields,
@@ -8,7 +9,6 @@ import {
   textOf,
   timeOf,
 } from "../api/untrusted.ts";
-import type { GenericResourceSpec, PortConfig } from "../service/service-spec.ts";
 import { abilitiesWith } from "../state/abilities.ts";
 import { MAX_HOST_NETWORKS } from "../state/host-networks.ts";
 import { MESH_LAGGING_MAX } from "../state/mesh.ts";

@@ -1,3 +1,4 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
 import { stackOf } from "../state/stack-names.ts";
 import type { Claim, ClaimKind } from "./claim.ts";
 import { hostPowers } from "./host-power.ts";
@@ -5,7 +6,6 @@ import { imagesOf } from "./images.ts";
 import { claimsOfOptions } from "./options/all-options.ts";
 import { isClusterImage } from "./options/cluster-image.ts";
 import { readService } from "./read-service.ts";
-import type { ServiceSpec } from "./service-spec.ts";
 
 /**
  * All that a service takes outside its containers, except its networks, whose owner only the state

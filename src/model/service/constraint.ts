@@ -1,7 +1,7 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import type { Labels } from "../api/service-spec.ts";
 import type { Node } from "../state/rows.ts";
 import { networkContains, parseCidr, parseHostIp, parseIp } from "../text/ip.ts";
-import type { Labels } from "./service-spec.ts";
 
 /** One placement constraint: `key == value` or `key != value`. */
 export interface Constraint {

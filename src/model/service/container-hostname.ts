@@ -1,8 +1,8 @@
-import { type NodeFacts, templateContext } from "../node/task-context.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Node, Task } from "../state/rows.ts";
 import { expandName } from "../text/template.ts";
 import { readService } from "./read-service.ts";
-import type { ServiceSpec } from "./service-spec.ts";
+import { type NodeFacts, templateContext } from "./task-context.ts";
 
 type HostFacts = Omit<NodeFacts, "clusterId">;
 

@@ -1,6 +1,3 @@
-import { type Constraint, type NodeTest, readConstraints, testOf } from "./constraint.ts";
-import { NS_PER_MS, SERVICE_DEFAULTS } from "./defaults.ts";
-import { completePort, isHostPort, type ServicePort } from "./service-port.ts";
 import type {
   ConfigReference,
   ContainerSpec,
@@ -16,7 +13,10 @@ import type {
   ServiceSpec,
   TaskSpec,
   UpdateConfig,
-} from "./service-spec.ts";
+} from "../api/service-spec.ts";
+import { type Constraint, type NodeTest, readConstraints, testOf } from "./constraint.ts";
+import { NS_PER_MS, SERVICE_DEFAULTS } from "./defaults.ts";
+import { completePort, isHostPort, type ServicePort } from "./service-port.ts";
 
 export type ModeKind = "replicated" | "global" | "replicated-job" | "global-job";
 

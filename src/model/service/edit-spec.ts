@@ -1,15 +1,15 @@
-import { givenName, isClusterImage } from "./options/cluster-image.ts";
-import { HOST_LABEL } from "./options/host-names.ts";
-import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
-import { CANARY_LABEL } from "./options/update-canary.ts";
-import { readService } from "./read-service.ts";
 import type {
   ContainerSpec,
   Driver,
   NetworkAttachmentConfig,
   ServiceSpec,
   TaskSpec,
-} from "./service-spec.ts";
+} from "../api/service-spec.ts";
+import { givenName, isClusterImage } from "./options/cluster-image.ts";
+import { HOST_LABEL } from "./options/host-names.ts";
+import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
+import { CANARY_LABEL } from "./options/update-canary.ts";
+import { readService } from "./read-service.ts";
 
 /** Changes of a spec. Each function returns a new one, and keeps everything else as it was sent. */
 

@@ -1,5 +1,5 @@
+import type { Mount } from "../api/service-spec.ts";
 import type { ServiceSettings } from "./read-service.ts";
-import type { Mount } from "./service-spec.ts";
 
 /**
  * Features of containers that older Docker Engines ignore without an error, so that the task would

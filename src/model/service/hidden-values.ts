@@ -1,6 +1,6 @@
 import { groupBy } from "../../base/group-by.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
 import { type Fields, fieldsOf } from "../api/untrusted.ts";
-import type { ServiceSpec } from "./service-spec.ts";
 
 /**
  * Values of variables are often passwords, and not everybody who may look at a service may read them.

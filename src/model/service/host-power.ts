@@ -1,6 +1,6 @@
+import type { Mount } from "../api/service-spec.ts";
 import type { DockerSettings } from "./docker-settings.ts";
 import { REMOTE_FILE_SYSTEMS } from "./local-volumes.ts";
-import type { Mount } from "./service-spec.ts";
 
 /**
  * What gives a service power over its hosts: the list that Kubernetes' "baseline" level forbids

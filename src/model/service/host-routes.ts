@@ -1,9 +1,10 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { HostProtocol } from "../state/edge.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import { toolIn, understands } from "./foreign-labels.ts";
-import { type HostProtocol, type HostRoute, routeKey } from "./options/host-names.ts";
+import { type HostRoute, routeKey } from "./options/host-names.ts";
 import { readService } from "./read-service.ts";
-import type { ServiceSpec } from "./service-spec.ts";
 
 /** Requests to a name and path go to a port of a service's containers. */
 export interface EdgeRoute extends HostRoute {

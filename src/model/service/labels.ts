@@ -1,8 +1,8 @@
+import type { Labels, ServiceSpec } from "../api/service-spec.ts";
 import { refusal } from "../api/validate-errors.ts";
 import { readDockerSettings } from "./docker-settings.ts";
 import { ALL_OPTIONS, readOptions } from "./options/all-options.ts";
 import type { LabelRow } from "./options/option.ts";
-import type { Labels, ServiceSpec } from "./service-spec.ts";
 
 /** The prefix of all labels that swarmd reads. */
 const SWARMD_LABEL_PREFIX = "swarmd.";

@@ -1,6 +1,6 @@
+import type { Mount } from "../api/service-spec.ts";
 import { expandName, type PlaceholderFacts, placeholderContext } from "../text/template.ts";
 import type { DockerSettings } from "./docker-settings.ts";
-import type { Mount } from "./service-spec.ts";
 
 /** Volumes whose data exists on one host only. */
 

@@ -1,7 +1,7 @@
+import type { PortConfig } from "../api/service-spec.ts";
 import type { Service } from "../state/rows.ts";
 import { readService } from "./read-service.ts";
 import { isHostPort, publishedKey, targetKey } from "./service-port.ts";
-import type { PortConfig } from "./service-spec.ts";
 
 /**
  * The published ports that other services cannot use: those that the allocator has assigned, and

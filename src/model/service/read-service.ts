@@ -1,3 +1,4 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
 import {
   type DockerRestart,
   type DockerSettings,
@@ -6,7 +7,6 @@ import {
 } from "./docker-settings.ts";
 import { type OptionValues, readOptions } from "./options/all-options.ts";
 import { shortName } from "./options/stateful.ts";
-import type { ServiceSpec } from "./service-spec.ts";
 
 export interface RestartPolicyMs extends DockerRestart {
   /** The longest delay after repeated fast failures. Equal to delayMs if backoff is off. */

@@ -1,8 +1,8 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
 import type { StateView } from "../state/view.ts";
 import { toolIn, understands } from "./foreign-labels.ts";
 import type { Schedule } from "./options/schedule.ts";
 import { readService } from "./read-service.ts";
-import type { ServiceSpec } from "./service-spec.ts";
 
 /** The due times of an expression in its time zone, in epoch milliseconds. */
 export interface DueTimes {

@@ -1,4 +1,4 @@
-import type { PortConfig } from "./service-spec.ts";
+import type { PortConfig } from "../api/service-spec.ts";
 
 /** A port of a service with all its fields. `PublishedPort` is 0 until the cluster has chosen it. */
 export type ServicePort = PortConfig & Required<Omit<PortConfig, "Name">>;

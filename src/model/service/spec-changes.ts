@@ -1,4 +1,4 @@
-import { serviceSpecDto } from "../api/spec-json.ts";
+import { serviceSpecDto } from "./spec-json.ts";
 
 /** One difference between two specs of a service. */
 export interface SpecChange {

@@ -1,10 +1,10 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { PLACEMENT, SERVICE_SPEC_SHAPE } from "../api/api-shapes.ts";
+import type { Labels, Mount, RestartPolicy, ServiceSpec } from "../api/service-spec.ts";
 import { fieldShape, type Shape } from "../api/shape.ts";
 import { SERVICE_DEFAULTS } from "./defaults.ts";
 import { ALL_OPTIONS } from "./options/all-options.ts";
 import { readService } from "./read-service.ts";
-import type { Labels, Mount, RestartPolicy, ServiceSpec } from "./service-spec.ts";
 
 /**
  * Compares the meaning of specs. Docker's clients read a spec, change one field and send all of it

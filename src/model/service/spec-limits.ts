@@ -1,9 +1,9 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import type { NetworkAttachmentConfig, ServiceSpec } from "../api/service-spec.ts";
 import { refusal } from "../api/validate-errors.ts";
 import { hostRequirements } from "./options/container-options.ts";
 import { AFTER_LABEL } from "./options/start-order.ts";
 import { readService } from "./read-service.ts";
-import type { NetworkAttachmentConfig, ServiceSpec } from "./service-spec.ts";
 
 /**
  * Limits of lists in the spec of a service. The work or memory for such a list grows with the number

@@ -1,9 +1,9 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Service, StartWait, Task, UpdateStatus } from "../state/rows.ts";
 import { scoped, stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
 import { dependenciesOf, type StartCondition } from "./options/start-order.ts";
 import { readService, type ServiceSettings } from "./read-service.ts";
-import type { ServiceSpec } from "./service-spec.ts";
 import { sameTasks } from "./spec-equality.ts";
 
 /** The full names that the name in a label can stand for. The first one has priority. */

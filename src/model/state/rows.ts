@@ -4,14 +4,14 @@ import type {
   NETWORK_SPEC_SHAPE,
   SECRET_SPEC_SHAPE,
 } from "../api/api-shapes.ts";
-import type { TypeOf } from "../api/shape.ts";
 import type {
   EndpointSpec,
   GenericResourceSpec,
   Labels,
   PortConfig,
   ServiceSpec,
-} from "../service/service-spec.ts";
+} from "../api/service-spec.ts";
+import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";

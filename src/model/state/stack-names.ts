@@ -1,4 +1,4 @@
-import type { Labels } from "../service/service-spec.ts";
+import type { Labels } from "../api/service-spec.ts";
 
 /** `docker stack deploy` gives this label to all objects of a stack. Its value is the stack's name. */
 export const STACK_LABEL = "com.docker.stack.namespace";

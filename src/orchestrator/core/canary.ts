@@ -1,5 +1,5 @@
 import type { UpdatePolicy } from "../../model/service/read-service.ts";
-import { isNotReady } from "../../model/state/task-counts.ts";
+import { isNotReady } from "../../model/service/task-counts.ts";
 import { DirtyCheck } from "./dirty.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";

@@ -1,5 +1,6 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
@@ -8,7 +9,6 @@ import {
   type Planner,
 } from "../../model/state/planner.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { holdBackUnproven } from "./canary.ts";

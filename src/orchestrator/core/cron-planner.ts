@@ -2,14 +2,6 @@ import { deepEqual } from "../../base/deep-equal.ts";
 import { concernsTool } from "../../model/service/foreign-labels.ts";
 import type { Schedule } from "../../model/service/options/schedule.ts";
 import { type ReadDueTimes, scheduleIn } from "../../model/service/schedule.ts";
-import type { Change, RowEvent } from "../../model/state/change.ts";
-import {
-  EMPTY_PLAN,
-  type Plan,
-  type PlanContext,
-  type Planner,
-} from "../../model/state/planner.ts";
-import type { ScheduleState, Service } from "../../model/state/rows.ts";
 import {
   currentRun,
   endRun,
@@ -19,7 +11,15 @@ import {
   SKIP_TEXTS,
   skip,
   startDueRun,
-} from "../../model/state/schedule-state.ts";
+} from "../../model/service/schedule-state.ts";
+import type { Change, RowEvent } from "../../model/state/change.ts";
+import {
+  EMPTY_PLAN,
+  type Plan,
+  type PlanContext,
+  type Planner,
+} from "../../model/state/planner.ts";
+import type { ScheduleState, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { failureOfRun } from "./jobs.ts";
 import { problemOf } from "./task-words.ts";

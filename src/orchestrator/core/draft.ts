@@ -1,7 +1,7 @@
 import { assert } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { Change } from "../../model/state/change.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
 import { type Service, type SlotVolume, specRowId, type Task } from "../../model/state/rows.ts";

@@ -1,5 +1,5 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
 import { predefinedName } from "../../model/state/predefined-networks.ts";
 import type { Service, ServiceSpecVersion, Task } from "../../model/state/rows.ts";

@@ -1,7 +1,7 @@
 import { NO_IDS } from "../../base/ids.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { currentRun, endRun, isScheduled } from "../../model/service/schedule-state.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { currentRun, endRun, isScheduled } from "../../model/state/schedule-state.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { compareByAge, ServiceDraft, type Slot, wantedOf } from "./draft.ts";

@@ -1,8 +1,8 @@
 import { groupBy } from "../../base/group-by.ts";
 import { replicaName } from "../../model/answers/slot-views.ts";
-import { isServing } from "../../model/node/serving.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
+import { isServing } from "../../model/state/serving.ts";
 import { compareTaskStates } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";

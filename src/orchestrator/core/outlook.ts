@@ -1,7 +1,7 @@
 import { NO_IDS } from "../../base/ids.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Service, Task, UpdateStatus } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "./dirty.ts";

@@ -1,7 +1,7 @@
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { sharedIdentities, type TaskPart } from "./identity-check.ts";

@@ -1,10 +1,10 @@
 import { groupBy } from "../../base/group-by.ts";
 import { DEFAULT_SWARM_SPEC } from "../../model/service/defaults.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import { earliest, type Plan, type PlanContext, type Planner } from "../../model/state/planner.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { countedFailures } from "../../scheduler/core/failures.ts";

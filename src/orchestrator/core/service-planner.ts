@@ -1,6 +1,7 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { ModeKind } from "../../model/service/docker-settings.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
@@ -9,7 +10,6 @@ import {
   type Planner,
 } from "../../model/state/planner.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { holdBackUnproven } from "./canary.ts";

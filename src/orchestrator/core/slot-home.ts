@@ -1,12 +1,12 @@
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
-import type { Task } from "../../model/state/rows.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import {
   isTie,
   mayHaveLocalVolumes,
   slotVolumeId,
   volumesOfSlot,
   volumesOn,
-} from "../../model/state/slot-volumes.ts";
+} from "../../model/service/slot-volumes.ts";
+import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";

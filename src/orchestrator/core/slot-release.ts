@@ -1,6 +1,6 @@
+import { tiesOf } from "../../model/service/slot-volumes.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service, SlotVolume, Task } from "../../model/state/rows.ts";
-import { tiesOf } from "../../model/state/slot-volumes.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";

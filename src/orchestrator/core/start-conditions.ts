@@ -1,9 +1,9 @@
-import { isServing } from "../../model/node/serving.ts";
 import type { Dependency } from "../../model/service/options/start-order.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isScheduled } from "../../model/service/schedule-state.ts";
 import { findDependency, fullNames, neverMeets } from "../../model/service/start-order.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { isScheduled } from "../../model/state/schedule-state.ts";
+import { isServing } from "../../model/state/serving.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";

@@ -1,6 +1,6 @@
 import type { FoundVolume } from "../../model/node/questions.ts";
+import { slotVolumeId } from "../../model/service/slot-volumes.ts";
 import type { Node, Service, SlotVolume, Task } from "../../model/state/rows.ts";
-import { slotVolumeId } from "../../model/state/slot-volumes.ts";
 import type { StateView } from "../../model/state/view.ts";
 
 /** The answer of one node. */

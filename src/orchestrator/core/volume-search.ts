@@ -1,12 +1,12 @@
 import { readService } from "../../model/service/read-service.ts";
-import type { Change } from "../../model/state/change.ts";
-import type { Node, RowMeta, SlotVolume, Task } from "../../model/state/rows.ts";
 import {
   hasSameVolumesOnAllNodes,
   slotVolumeId,
   tiesOf,
   volumesOn,
-} from "../../model/state/slot-volumes.ts";
+} from "../../model/service/slot-volumes.ts";
+import type { Change } from "../../model/state/change.ts";
+import type { Node, RowMeta, SlotVolume, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { isUnplaced } from "./free-places.ts";

@@ -1,3 +1,8 @@
+import type {
+  GenericResourceSpec,
+  PlatformSpec,
+  ServiceSpec,
+} from "../../model/api/service-spec.ts";
 import { type Constraint, labelReader, type NodeTest } from "../../model/service/constraint.ts";
 import { type EngineFeature, engineFeatures } from "../../model/service/engine-features.ts";
 import { abilitiesFor } from "../../model/service/options/all-options.ts";
@@ -6,11 +11,6 @@ import type { NodeAbility } from "../../model/service/options/option.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import { readService, type ServiceSettings } from "../../model/service/read-service.ts";
 import { isHostPort, publishedKey } from "../../model/service/service-port.ts";
-import type {
-  GenericResourceSpec,
-  PlatformSpec,
-  ServiceSpec,
-} from "../../model/service/service-spec.ts";
 import { PREFERENCES_MAX } from "../../model/service/spec-limits.ts";
 import type { Node } from "../../model/state/rows.ts";
 import { type GenericDemand, genericPool } from "./generic.ts";

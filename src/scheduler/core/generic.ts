@@ -1,4 +1,4 @@
-import type { GenericResourceSpec } from "../../model/service/service-spec.ts";
+import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 
 /**
  * The free generic resources of one kind on a node: names (GPU-1, GPU-2) or a number. A node

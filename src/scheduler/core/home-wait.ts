@@ -1,5 +1,5 @@
+import { tiesOf } from "../../model/service/slot-volumes.ts";
 import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
-import { tiesOf } from "../../model/state/slot-volumes.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 

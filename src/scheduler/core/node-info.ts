@@ -1,4 +1,4 @@
-import type { GenericResourceSpec } from "../../model/service/service-spec.ts";
+import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { Demand } from "./demand.ts";

@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type Demand, demandOf } from "./demand.ts";
 import type { GenericDemand, GenericWish } from "./generic.ts";

@@ -1,6 +1,6 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { ServiceSpec } from "../../model/service/service-spec.ts";
 import type { RowEvent } from "../../model/state/change.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";

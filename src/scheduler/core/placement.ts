@@ -1,4 +1,4 @@
-import type { GenericResourceSpec } from "../../model/service/service-spec.ts";
+import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import type { Task } from "../../model/state/rows.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { claimGeneric } from "./generic.ts";

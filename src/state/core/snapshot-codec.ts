@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { type Cluster, type RowMeta, TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import type { StateFeature } from "../../model/state/state-feature.ts";
-import { STATE_FEATURES } from "../../model/state/state-features.ts";
+import { STATE_FEATURES } from "../../model/validation/state-features.ts";
 import { checkFeatures } from "./check-features.ts";
 import { deepFreeze } from "./freeze.ts";
 import { sortInSlices } from "./sort-in-slices.ts";

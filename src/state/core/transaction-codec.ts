@@ -2,8 +2,8 @@ import { SwarmError } from "../../base/errors.ts";
 import type { Change, Transaction } from "../../model/state/change.ts";
 import { TABLE_NAMES } from "../../model/state/rows.ts";
 import type { StateFeature } from "../../model/state/state-feature.ts";
-import { featuresIn, firstUnknown, STATE_FEATURES } from "../../model/state/state-features.ts";
 import { TASK_STATES } from "../../model/state/task-state.ts";
+import { featuresIn, firstUnknown, STATE_FEATURES } from "../../model/validation/state-features.ts";
 import { checkFeatures } from "./check-features.ts";
 
 /** The format of an entry without state features. Every release can read it. */

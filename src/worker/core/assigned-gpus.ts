@@ -1,5 +1,5 @@
+import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import type { HostOptions } from "../../model/service/options/container-options.ts";
-import type { GenericResourceSpec } from "../../model/service/service-spec.ts";
 
 const GPU_KIND = /gpu/i;
 /** NVIDIA's container runtime reads this variable. Without it, the container gets all GPUs. */

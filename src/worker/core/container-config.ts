@@ -1,5 +1,13 @@
 import { SwarmError } from "../../base/errors.ts";
-import { taskName, templateContext } from "../../model/node/task-context.ts";
+import type {
+  ContainerSpec,
+  Driver,
+  GenericResourceSpec,
+  HealthConfig,
+  Labels,
+  Mount,
+  Privileges,
+} from "../../model/api/service-spec.ts";
 import { containerHostname } from "../../model/service/container-hostname.ts";
 import { nameOnNode } from "../../model/service/options/cluster-image.ts";
 import {
@@ -9,15 +17,7 @@ import {
 } from "../../model/service/options/publish-address.ts";
 import { readService, type ServiceSettings } from "../../model/service/read-service.ts";
 import { isHostPort, type ServicePort, targetKey } from "../../model/service/service-port.ts";
-import type {
-  ContainerSpec,
-  Driver,
-  GenericResourceSpec,
-  HealthConfig,
-  Labels,
-  Mount,
-  Privileges,
-} from "../../model/service/service-spec.ts";
+import { taskName, templateContext } from "../../model/service/task-context.ts";
 import { base64Bytes } from "../../model/text/base64.ts";
 import type { GoStruct } from "../../model/text/go-template/values.ts";
 import { expandTemplate } from "../../model/text/template.ts";

@@ -1,4 +1,4 @@
-import type { PortConfig } from "../../model/service/service-spec.ts";
+import type { PortConfig } from "../../model/api/service-spec.ts";
 
 /** What the container is doing; `absent` if the task has none. */
 export type ContainerPhase =

@@ -1,5 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
-import type { Mount } from "../../model/service/service-spec.ts";
+import type { Mount } from "../../model/api/service-spec.ts";
 
 /**
  * Checks of mounts that only the task's node can do, with the texts of moby's executor

@@ -1,5 +1,5 @@
-import { isUnhealthy } from "../../model/node/serving.ts";
 import type { TaskStatus } from "../../model/state/rows.ts";
+import { isUnhealthy } from "../../model/state/serving.ts";
 import {
   compareTaskStates,
   type DesiredState,

@@ -1,9 +1,9 @@
 import { SwarmError } from "../../base/errors.ts";
+import type { FileTarget } from "../../model/api/service-spec.ts";
 import type { AssignedTask } from "../../model/node/assignment.ts";
 import { type PayloadFile, Payloads } from "../../model/node/payload.ts";
-import { type NodeFacts, templateContext } from "../../model/node/task-context.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { FileTarget } from "../../model/service/service-spec.ts";
+import { type NodeFacts, templateContext } from "../../model/service/task-context.ts";
 import type { Config, Secret } from "../../model/state/rows.ts";
 
 /** A secret or config as a file in the container. */

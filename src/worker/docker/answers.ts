@@ -1,5 +1,5 @@
 import { keyValue } from "../../base/text.ts";
-import type { GenericResourceSpec, PortConfig } from "../../model/service/service-spec.ts";
+import type { GenericResourceSpec, PortConfig } from "../../model/api/service-spec.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
 import { CLUSTER_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../core/container-config.ts";
 import {

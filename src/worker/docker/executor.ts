@@ -5,13 +5,13 @@ import type { Logger } from "../../base/logger.ts";
 import { createContainer } from "../../engine/create-container.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { Question } from "../../model/node/questions.ts";
-import { taskName } from "../../model/node/task-context.ts";
 import { engineFeatures, hasFeature, lackOfFeature } from "../../model/service/engine-features.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import type { CheckTarget } from "../../model/service/options/checks.ts";
 import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
 import {
   CLUSTER_LABEL,

@@ -3,6 +3,7 @@ import type { IdSource } from "../../../src/base/ids.ts";
 import { statusAfter } from "../../../src/control/core/service-rows.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { nextScheduleState, suspend } from "../../../src/model/service/schedule-state.ts";
 import { nextStartWait, servicesAfter } from "../../../src/model/service/start-order.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { type Planner, PlannerCaches } from "../../../src/model/state/planner.ts";
@@ -13,7 +14,6 @@ import {
   specRowId,
   type Task,
 } from "../../../src/model/state/rows.ts";
-import { nextScheduleState, suspend } from "../../../src/model/state/schedule-state.ts";
 import {
   compareTaskStates,
   INTERRUPTED_TEXT,

@@ -1,6 +1,6 @@
+import type { Mount, ServiceSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
 import { NS_PER_MS } from "../../../src/model/service/defaults.ts";
 import { WITH_LABEL } from "../../../src/model/service/options/companion.ts";
-import type { Mount, ServiceSpec, UpdateConfig } from "../../../src/model/service/service-spec.ts";
 import { parseDurationMs } from "../../../src/model/text/durations.ts";
 
 /** The `key=value` words of a script line. A word without `=` is a key with an empty value. */

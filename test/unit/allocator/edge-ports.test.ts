@@ -1,6 +1,6 @@
 import t from "tap";
 import { allocateEdgePorts, edgePortsGivingWay } from "../../../src/allocator/core/ports.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { EdgePort, Service } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aService, createService } from "../../support/rows.ts";

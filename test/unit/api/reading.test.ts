@@ -6,7 +6,7 @@ import { goSyntaxProblem } from "../../../src/api/http/json-syntax.ts";
 import { filtersParam, strictBoolParam, versionParam } from "../../../src/api/http/query.ts";
 import { specOfVersion } from "../../../src/api/service-fields.ts";
 import { toSwarmError } from "../../../src/base/errors.ts";
-import { validateServiceSpec } from "../../../src/model/api/validate-service.ts";
+import { validateServiceSpec } from "../../../src/model/validation/service.ts";
 
 /** Golden texts are those of Engine 20.10.24. */
 

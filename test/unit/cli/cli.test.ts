@@ -28,7 +28,7 @@ import {
 } from "../../../cli/service/parse.ts";
 import { parseMount } from "../../../cli/service/parse-mount.ts";
 import type { ApiService } from "../../../cli/types.ts";
-import type { PortConfig } from "../../../src/model/service/service-spec.ts";
+import type { PortConfig } from "../../../src/model/api/service-spec.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 t.test("values of flags", async t => {

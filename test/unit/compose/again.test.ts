@@ -4,8 +4,8 @@ import { addStackFileCommands } from "../../../cli/commands/stack-deploy.ts";
 import type { StackApi } from "../../../cli/compose/api.ts";
 import { deployStack } from "../../../cli/compose/deploy.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { HostRoutes } from "../../../src/model/service/host-routes.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
 import { type ManagerRig, managerRig } from "../../support/manager-rig.ts";
 

@@ -12,7 +12,7 @@ import { readYaml } from "../../../cli/compose/yaml-read.ts";
 import { writeYaml } from "../../../cli/compose/yaml-write.ts";
 import { addCommands } from "../../../cli/program.ts";
 import { splitShell } from "../../../src/base/shell-words.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { csvFields } from "../../../src/model/text/csv-pairs.ts";
 import {
   formatDuration,

@@ -1,11 +1,11 @@
 import t from "tap";
 import type { OperationArgs, OperationName } from "../../../src/control/operations.ts";
 import type { Right } from "../../../src/model/access/person.ts";
-import { serviceSpecDto } from "../../../src/model/api/spec-json.ts";
+import type { Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { withNetworks } from "../../../src/model/service/edit-spec.ts";
 import { toolIn } from "../../../src/model/service/foreign-labels.ts";
-import type { Mount, ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import { serviceSpecDto } from "../../../src/model/service/spec-json.ts";
 import { fillProjects } from "../../support/access-samples.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { PortConfig, ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { PortConfig, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { DESCRIPTION } from "../../support/sim-node.ts";

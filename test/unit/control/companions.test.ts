@@ -1,7 +1,7 @@
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
-import { featuresIn } from "../../../src/model/state/state-features.ts";
+import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
 import { aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import { planNetwork } from "../../../src/control/core/network-plan.ts";
 import type { Network } from "../../../src/model/state/rows.ts";
-import { featuresIn } from "../../../src/model/state/state-features.ts";
+import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refusal, refused } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { aCluster, aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";

@@ -3,7 +3,7 @@ import { planText } from "../../../cli/commands/plan.ts";
 import { REHEARSED_TASKS_MAX, rehearse } from "../../../src/control/core/rehearsal.ts";
 import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
 import type { ServicePlan, TasksPlan } from "../../../src/model/answers/service-plan.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { anId, aSpec, create, never, refused } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";

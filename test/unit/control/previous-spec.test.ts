@@ -1,6 +1,6 @@
 import t from "tap";
 import { previousSpecAfter } from "../../../src/control/core/previous-spec.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Service, Task, UpdateState } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aService, aStatus, aTask, createService } from "../../support/rows.ts";

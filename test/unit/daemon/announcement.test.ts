@@ -4,7 +4,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { isRecorded, joinRequestOf } from "../../../src/daemon/membership/announcement.ts";
 import { foundingRows } from "../../../src/daemon/membership/founding.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
-import { OWN_FEATURES } from "../../../src/model/state/state-features.ts";
+import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { createRootCa } from "../../../src/pki/ca.ts";
 import { KernelRng, newIdSource } from "../../../src/system/kernel-rng.ts";
 import { MemoryStore } from "../../support/memory-store.ts";

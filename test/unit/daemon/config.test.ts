@@ -12,8 +12,8 @@ import {
 } from "../../../src/daemon/membership/addresses.ts";
 
 import { withSettings } from "../../../src/daemon/node/own-resources.ts";
+import type { GenericResourceSpec } from "../../../src/model/api/service-spec.ts";
 import type { AgentPort } from "../../../src/model/node/assignment.ts";
-import type { GenericResourceSpec } from "../../../src/model/service/service-spec.ts";
 import type { NodeDescription } from "../../../src/model/state/rows.ts";
 
 function scratch(t: Test): string {

@@ -9,8 +9,8 @@ import { BeatPace } from "../../../src/dispatcher/core/beat-pace.ts";
 import { Liveness } from "../../../src/dispatcher/core/liveness.ts";
 import { Dispatcher } from "../../../src/dispatcher/dispatcher.ts";
 import { Witnesses } from "../../../src/dispatcher/witnesses.ts";
+import type { GenericResourceSpec } from "../../../src/model/api/service-spec.ts";
 import type { AssignmentChange, LogSubscription } from "../../../src/model/node/assignment.ts";
-import type { GenericResourceSpec } from "../../../src/model/service/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import type { Node, Task } from "../../../src/model/state/rows.ts";
 import type {

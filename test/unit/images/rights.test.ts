@@ -6,10 +6,10 @@ import {
   mayTake,
   neededImages,
 } from "../../../src/images/core/rights.ts";
-import type { ContainerSpec } from "../../../src/model/service/service-spec.ts";
+import type { ContainerSpec } from "../../../src/model/api/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { type Node, specRowId } from "../../../src/model/state/rows.ts";
-import { STATE_FEATURES } from "../../../src/model/state/state-features.ts";
+import { STATE_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aTask, createService } from "../../support/rows.ts";
 

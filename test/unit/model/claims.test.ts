@@ -1,11 +1,11 @@
 import t from "tap";
-import { claimsOf, powersOf } from "../../../src/model/service/claims.ts";
 import type {
   ContainerSpec,
   Labels,
   Mount,
   ServiceSpec,
-} from "../../../src/model/service/service-spec.ts";
+} from "../../../src/model/api/service-spec.ts";
+import { claimsOf, powersOf } from "../../../src/model/service/claims.ts";
 
 const withContainer = (ContainerSpec: ContainerSpec): ServiceSpec => ({
   Name: "shop_web",

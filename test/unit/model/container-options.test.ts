@@ -7,6 +7,7 @@ import { planServices } from "../../../cli/compose/core/convert-service.ts";
 import { loadFiles } from "../../../cli/compose/core/load.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { validateServiceLabels } from "../../../src/model/service/labels.ts";
 import {
@@ -14,10 +15,9 @@ import {
   hostRequirements,
 } from "../../../src/model/service/options/container-options.ts";
 import { type DeviceRequest, gpuText } from "../../../src/model/service/options/devices.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { sameTasks } from "../../../src/model/service/spec-equality.ts";
 import type { Change } from "../../../src/model/state/change.ts";
-import { featuresIn } from "../../../src/model/state/state-features.ts";
+import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import {
   type ContainerCreateBody,
   containerConfig,

@@ -6,7 +6,7 @@ import { newDeferred } from "../../../src/base/async.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { readBytes } from "../../../src/base/read-bytes.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
-import type { Mount } from "../../../src/model/service/service-spec.ts";
+import type { Mount } from "../../../src/model/api/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { DockerExecutor } from "../../../src/worker/docker/executor.ts";
 import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";

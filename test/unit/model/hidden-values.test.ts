@@ -1,6 +1,6 @@
 import t from "tap";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { withoutValues, withStoredValues } from "../../../src/model/service/hidden-values.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 
 const withEnv = (...Env: string[]): ServiceSpec => ({
   Name: "web",

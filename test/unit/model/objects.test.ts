@@ -1,10 +1,11 @@
 import t from "tap";
 import { goFloat, goQuote } from "../../../src/base/go-text.ts";
+import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import {
   normalizeSwarmSpec,
   validateNodeSpec,
   validateSwarmSpec,
-} from "../../../src/model/api/validate-cluster.ts";
+} from "../../../src/model/validation/cluster.ts";
 import {
   normalizeConfigSpec,
   normalizeNetworkSpec,
@@ -12,8 +13,7 @@ import {
   validateConfigSpec,
   validateNetworkSpec,
   validateSecretSpec,
-} from "../../../src/model/api/validate-objects.ts";
-import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
+} from "../../../src/model/validation/objects.ts";
 import { refusalOf } from "../../support/refusal.ts";
 
 type Json = Record<string, unknown>;

@@ -1,9 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import {
-  normalizeServiceSpec,
-  validateServiceSpec,
-} from "../../../src/model/api/validate-service.ts";
+import type { Labels } from "../../../src/model/api/service-spec.ts";
 import { validateOptions } from "../../../src/model/service/labels.ts";
 import {
   addressesAt,
@@ -13,8 +10,11 @@ import {
   withPublishAddresses,
 } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import type { Labels } from "../../../src/model/service/service-spec.ts";
 import { networkContains, parseCidr, parseIp } from "../../../src/model/text/ip.ts";
+import {
+  normalizeServiceSpec,
+  validateServiceSpec,
+} from "../../../src/model/validation/service.ts";
 
 /** Tests published ports that answer only at some addresses (label swarmd.publish.address). */
 

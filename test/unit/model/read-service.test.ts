@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import t from "tap";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { containerConfig } from "../../../src/worker/core/container-config.ts";
 import { SPECS } from "../../support/random-specs.ts";
 import { readingOf } from "../../support/service-reading.ts";

@@ -1,11 +1,11 @@
 import t from "tap";
 import { errorMessage } from "../../../src/base/errors.ts";
 import { SERVICE_SPEC_SHAPE } from "../../../src/model/api/api-shapes.ts";
-import { unusedFields } from "../../../src/model/api/validate-decode.ts";
+import { unusedFields } from "../../../src/model/validation/decode.ts";
 import {
   normalizeServiceSpec,
   validateServiceSpec,
-} from "../../../src/model/api/validate-service.ts";
+} from "../../../src/model/validation/service.ts";
 import { containerConfig } from "../../../src/worker/core/container-config.ts";
 import { taskFiles } from "../../../src/worker/core/task-work.ts";
 import { FIELDS, type Json, specWith } from "../../support/spec-fields.ts";

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
-import { serviceSpecDto } from "../../../src/model/api/spec-json.ts";
-import { normalizeServiceSpec } from "../../../src/model/api/validate-service.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { sameService } from "../../../src/model/service/spec-equality.ts";
+import { serviceSpecDto } from "../../../src/model/service/spec-json.ts";
+import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
 import { SPECS } from "../../support/random-specs.ts";
 
 const ContainerSpec = { Image: "app:1" };

@@ -1,6 +1,6 @@
 import t from "tap";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { compileConstraints, parseConstraints } from "../../../src/model/service/constraint.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { circleThrough } from "../../../src/model/service/start-order.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
 import { demandOf } from "../../../src/scheduler/core/demand.ts";

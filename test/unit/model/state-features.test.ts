@@ -3,7 +3,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { TABLE_NAMES } from "../../../src/model/state/rows.ts";
 import type { StateFeature } from "../../../src/model/state/state-feature.ts";
-import { managerWithout, STATE_FEATURES } from "../../../src/model/state/state-features.ts";
+import { managerWithout, STATE_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { encodeTransaction } from "../../../src/state/core/transaction-codec.ts";
 import { ReplicatedStore } from "../../../src/state/store.ts";
 import { realClock } from "../../../src/system/real.ts";

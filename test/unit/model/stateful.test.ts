@@ -1,11 +1,11 @@
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
-import { validateServiceSpec } from "../../../src/model/api/validate-service.ts";
+import type { Labels, Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { withHostname } from "../../../src/model/service/edit-spec.ts";
-import type { Labels, Mount, ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import { volumesOn } from "../../../src/model/service/slot-volumes.ts";
 import { sameTasks } from "../../../src/model/service/spec-equality.ts";
-import { volumesOn } from "../../../src/model/state/slot-volumes.ts";
+import { validateServiceSpec } from "../../../src/model/validation/service.ts";
 import { VolumeDrivers } from "../../../src/worker/docker/volume-drivers.ts";
 import { aNode } from "../../support/rows.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
+import type { Labels } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import type { Labels } from "../../../src/model/service/service-spec.ts";
 import { readRule } from "../../../src/model/service/traefik-rule.ts";
 
 const ON = { "traefik.enable": "true" };

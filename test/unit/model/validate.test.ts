@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
-import { JSON_ENTRIES_MAX } from "../../../src/model/api/validate-decode.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { LABEL_KEYS } from "../../../src/model/service/labels.ts";
+import { JSON_ENTRIES_MAX } from "../../../src/model/validation/decode.ts";
 import {
   normalizeServiceSpec,
   validateServiceSpec,
   validateServiceUpdate,
-} from "../../../src/model/api/validate-service.ts";
-import { LABEL_KEYS } from "../../../src/model/service/labels.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+} from "../../../src/model/validation/service.ts";
 import { refusalOf } from "../../support/refusal.ts";
 
 type Json = Record<string, unknown>;

@@ -1,7 +1,7 @@
 import t from "tap";
 import { updateServiceChanges } from "../../../src/control/core/service-rows.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 

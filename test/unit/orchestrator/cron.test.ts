@@ -2,7 +2,7 @@ import fc from "fast-check";
 import t from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
-import { nextScheduleState } from "../../../src/model/state/schedule-state.ts";
+import { nextScheduleState } from "../../../src/model/service/schedule-state.ts";
 import { newCronPlanner } from "../../../src/orchestrator/core/cron-planner.ts";
 import { newDueTimesReader, readDueTimes } from "../../../src/orchestrator/due-times.ts";
 import { MemoryStore } from "../../support/memory-store.ts";

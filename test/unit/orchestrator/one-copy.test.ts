@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { MemoryStore } from "../../support/memory-store.ts";

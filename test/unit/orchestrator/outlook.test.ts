@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Service, Task, TaskStatus } from "../../../src/model/state/rows.ts";
 import type { TaskState } from "../../../src/model/state/task-state.ts";
 import { hopelessStatus } from "../../../src/orchestrator/core/outlook.ts";

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import t from "tap";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import {
   formatDependencies,
   parseDependencies,
 } from "../../../src/model/service/options/start-order.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import {
   circleThrough,
   findDependency,

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import { addressOwner } from "../../../src/model/service/stateful.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isTerminal } from "../../../src/model/state/task-state.ts";

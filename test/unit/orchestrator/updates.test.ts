@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
-import type { ServiceSpec } from "../../../src/model/service/service-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { aCluster } from "../../support/rows.ts";

@@ -10,15 +10,15 @@ import {
   updateServiceChanges,
 } from "../../../src/control/core/service-rows.ts";
 import { checkStartOrder } from "../../../src/control/core/start-order.ts";
+import type { ServiceSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
+import { DEFAULT_SWARM_SPEC, NS_PER_S } from "../../../src/model/service/defaults.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import type { Service } from "../../../src/model/state/rows.ts";
+import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import {
   validateServiceSpec,
   validateServiceUpdate,
-} from "../../../src/model/api/validate-service.ts";
-import { DEFAULT_SWARM_SPEC, NS_PER_S } from "../../../src/model/service/defaults.ts";
-import { readService } from "../../../src/model/service/read-service.ts";
-import type { ServiceSpec, TaskSpec } from "../../../src/model/service/service-spec.ts";
-import type { Service } from "../../../src/model/state/rows.ts";
-import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
+} from "../../../src/model/validation/service.ts";
 import { DirtyCheck } from "../../../src/orchestrator/core/dirty.ts";
 import { newPlanners } from "../../../src/orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Mount, ServiceSpec } from "../../../src/model/service/service-spec.ts";
+import type { Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { releaseChanges } from "../../../src/orchestrator/core/slot-release.ts";
 import type { VolumeAnswer } from "../../../src/orchestrator/core/volume-answers.ts";
 import {

@@ -143,7 +143,7 @@ t.test("each limit has a name", async t => {
 });
 
 /** Where code may know the fields of a service's spec. The command line and its reader of files write specs. */
-const READS_SPECS = /^(src\/model\/(api|service)|cli)\//;
+const READS_SPECS = /^(src\/model\/(api|service|validation)|cli)\//;
 
 t.test("only readService reads the spec of a service", async t => {
   const found: string[] = [];

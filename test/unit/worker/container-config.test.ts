@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
-import { type NodeFacts, taskName } from "../../../src/model/node/task-context.ts";
-import type { Mount } from "../../../src/model/service/service-spec.ts";
+import type { Mount } from "../../../src/model/api/service-spec.ts";
+import { type NodeFacts, taskName } from "../../../src/model/service/task-context.ts";
 import type { Config, Secret } from "../../../src/model/state/rows.ts";
 import { expandTemplate, placeholderContext } from "../../../src/model/text/template.ts";
 import {

@@ -1,7 +1,7 @@
+import type { Labels } from "../../api/service-spec.ts";
 import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
-import type { Labels } from "../service-spec.ts";
 import { CHECKS } from "./checks.ts";
 import { CLUSTER_IMAGE_OPTION } from "./cluster-image.ts";
 import { COMPANION } from "./companion.ts";

@@ -1,6 +1,6 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { parseDurationMs } from "../../text/durations.ts";
-import type { Labels } from "../service-spec.ts";
 import {
   type LabelRow,
   labelsWith,

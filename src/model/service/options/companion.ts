@@ -1,8 +1,8 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { isDnsName } from "../../api/validate-names.ts";
 import { scoped, stackOf, unscoped } from "../../state/stack-names.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import type { Labels } from "../service-spec.ts";
 import { type CheckedService, labelsWith, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 /**

@@ -1,7 +1,7 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import { parseSize } from "../../text/quantities.ts";
 import type { Claim } from "../claim.ts";
-import type { Labels } from "../service-spec.ts";
 import { type DeviceOptions, parseDevices, parseGpus } from "./devices.ts";
 import { labelsWith, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 

@@ -1,5 +1,5 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { csvPairs } from "../../text/csv-pairs.ts";
-import type { Labels } from "../service-spec.ts";
 
 /** Docker API `DeviceMapping`. */
 export interface DeviceMapping {

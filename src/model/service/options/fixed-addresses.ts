@@ -1,6 +1,6 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { canonicalIp, familyOf, type IpFamily } from "../../text/ip.ts";
-import type { Labels } from "../service-spec.ts";
 import { type CheckedService, NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 /** Labels of a service for fixed addresses: `swarmd.network.NETWORK.KIND`. */

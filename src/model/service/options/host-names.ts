@@ -1,14 +1,12 @@
+import type { Labels } from "../../api/service-spec.ts";
+import { HOST_PROTOCOLS, type HostProtocol } from "../../state/edge.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import type { Labels } from "../service-spec.ts";
 import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
 
 /** Service label with the host names at which the edge serves the service. */
 export const HOST_LABEL = "swarmd.host";
 /** Service label: how the program in the containers speaks. */
 const HOST_PROTOCOL_LABEL = "swarmd.host.protocol";
-
-const HOST_PROTOCOLS = ["http", "https", "h2c"] as const;
-export type HostProtocol = (typeof HOST_PROTOCOLS)[number];
 
 /** Limit of entries in one label. */
 const ROUTES_MAX = 64;

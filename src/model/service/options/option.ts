@@ -1,9 +1,9 @@
+import type { Labels } from "../../api/service-spec.ts";
 import type { AbilityFlag } from "../../state/abilities.ts";
 import type { StateFeature } from "../../state/state-feature.ts";
 import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
-import type { Labels } from "../service-spec.ts";
 
 /** A row of the reference. */
 export interface LabelRow {

@@ -1,8 +1,8 @@
 import { addTo, groupBy } from "../../../base/group-by.ts";
+import type { Labels, PortConfig } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { familyOf, ipText, masked, networkContains, parseCidr, parseIp } from "../../text/ip.ts";
 import { completePort, isHostPort, type ServicePort } from "../service-port.ts";
-import type { Labels, PortConfig } from "../service-spec.ts";
 import {
   type CheckedService,
   NO_CLAIMS,

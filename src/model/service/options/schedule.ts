@@ -1,7 +1,7 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import { parseDurationMs } from "../../text/durations.ts";
-import type { Labels } from "../service-spec.ts";
 import {
   type CheckedService,
   GO_TRUE,

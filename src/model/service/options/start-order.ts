@@ -1,5 +1,5 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import type { Labels } from "../service-spec.ts";
 import { NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 /**

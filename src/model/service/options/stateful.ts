@@ -1,9 +1,9 @@
+import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { stackOf, unscoped } from "../../state/stack-names.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import type { DockerUpdate } from "../docker-settings.ts";
 import { sharedVolume, unsteadyVolume } from "../local-volumes.ts";
-import type { Labels } from "../service-spec.ts";
 import {
   type CheckedService,
   NO_CLAIMS,

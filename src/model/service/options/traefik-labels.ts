@@ -1,6 +1,7 @@
-import type { Labels } from "../service-spec.ts";
+import type { Labels } from "../../api/service-spec.ts";
+import type { HostProtocol } from "../../state/edge.ts";
 import { readRule } from "../traefik-rule.ts";
-import { type HostProtocol, type HostRoute, routeKey } from "./host-names.ts";
+import { type HostRoute, routeKey } from "./host-names.ts";
 import { GO_TRUE, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
 /**

@@ -1,5 +1,4 @@
-import { SERVICE_DEFAULTS } from "../service/defaults.ts";
-import { withoutContent } from "../service/edit-spec.ts";
+import { CONTAINER_SPEC, NETWORK_ATTACHMENT, PRIVILEGES, TASK_SPEC } from "../api/api-shapes.ts";
 import type {
   ContainerSpec,
   EndpointSpec,
@@ -11,10 +10,11 @@ import type {
   ServiceSpec,
   TaskSpec,
   UpdateConfig,
-} from "../service/service-spec.ts";
+} from "../api/service-spec.ts";
+import { fieldShape, type Shape } from "../api/shape.ts";
 import { shownTarget } from "../state/predefined-networks.ts";
-import { CONTAINER_SPEC, NETWORK_ATTACHMENT, PRIVILEGES, TASK_SPEC } from "./api-shapes.ts";
-import { fieldShape, type Shape } from "./shape.ts";
+import { SERVICE_DEFAULTS } from "./defaults.ts";
+import { withoutContent } from "./edit-spec.ts";
 
 /** A client's object as Docker would return it, without the fields that Go leaves out. */
 export function asGoJson(shape: Shape | undefined, value: unknown): unknown {

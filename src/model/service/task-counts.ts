@@ -1,8 +1,8 @@
-import { isFit } from "../node/serving.ts";
-import { readService } from "../service/read-service.ts";
-import type { Service, Task, TaskStatus } from "./rows.ts";
+import type { Service, Task, TaskStatus } from "../state/rows.ts";
+import { isFit } from "../state/serving.ts";
+import { isWanted } from "../state/task-state.ts";
+import { readService } from "./read-service.ts";
 import { isScheduled } from "./schedule-state.ts";
-import { isWanted } from "./task-state.ts";
 
 /** The fields of a task that the counts depend on. */
 export type CountedTask = Pick<Task, "slot" | "nodeId" | "desiredState"> & {

@@ -5,8 +5,8 @@ import type {
   NETWORK_ATTACHMENT,
   SERVICE_SPEC_SHAPE,
   TASK_SPEC,
-} from "../api/api-shapes.ts";
-import type { TypeOf } from "../api/shape.ts";
+} from "./api-shapes.ts";
+import type { TypeOf } from "./shape.ts";
 
 /**
  * The spec of a service in the form of Docker's API (api-shapes.ts). It is stored exactly as the

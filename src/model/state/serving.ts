@@ -1,6 +1,6 @@
-import type { Task, TaskStatus } from "../state/rows.ts";
-import { isWanted, UNHEALTHY_TEXT } from "../state/task-state.ts";
-import type { StateView } from "../state/view.ts";
+import type { Task, TaskStatus } from "./rows.ts";
+import { isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
+import type { StateView } from "./view.ts";
 
 /** COMPAT(0.1): nodes of release 0.1 report the health only through the error text. */
 export function isUnhealthy({ health, err }: Pick<TaskStatus, "health" | "err">): boolean {

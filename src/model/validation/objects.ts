@@ -1,15 +1,15 @@
 import { SwarmError } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
+import { CONFIG_SPEC_SHAPE, NETWORK_SPEC_SHAPE, SECRET_SPEC_SHAPE } from "../api/api-shapes.ts";
+import type { Shape } from "../api/shape.ts";
+import { badRequest, refusal } from "../api/validate-errors.ts";
+import { validateDnsName, validateObjectName } from "../api/validate-names.ts";
 import { validateLabelCount } from "../service/labels.ts";
 import { MTU_MAX, MTU_MIN, MTU_OPTION, parseMtu } from "../state/overlay.ts";
 import type { Config, Network, Secret } from "../state/rows.ts";
 import { base64ByteLength } from "../text/base64.ts";
 import { familyOf, networkContains, parseCidr, parseIp } from "../text/ip.ts";
-import { CONFIG_SPEC_SHAPE, NETWORK_SPEC_SHAPE, SECRET_SPEC_SHAPE } from "./api-shapes.ts";
-import type { Shape } from "./shape.ts";
-import { decodeJson } from "./validate-decode.ts";
-import { badRequest, refusal } from "./validate-errors.ts";
-import { validateDnsName, validateObjectName } from "./validate-names.ts";
+import { decodeJson } from "./decode.ts";
 
 /**
  * Secrets must be smaller than this, and configs smaller than the next limit (SwarmKit

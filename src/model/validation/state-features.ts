@@ -1,8 +1,8 @@
 import { ALL_OPTIONS } from "../service/options/all-options.ts";
-import type { Change } from "./change.ts";
-import { hostnameOf, type Node } from "./rows.ts";
-import { fieldsFor, type StateFeature } from "./state-feature.ts";
-import type { StateView } from "./view.ts";
+import type { Change } from "../state/change.ts";
+import { hostnameOf, type Node } from "../state/rows.ts";
+import { fieldsFor, type StateFeature } from "../state/state-feature.ts";
+import type { StateView } from "../state/view.ts";
 
 /** An earlier release would obey everybody without asking who it is. */
 export const ACCESS_FEATURE = "access for people";

@@ -1,8 +1,8 @@
-import { localMounts, volumeNames } from "../service/local-volumes.ts";
-import { readService } from "../service/read-service.ts";
-import type { ServiceSpec } from "../service/service-spec.ts";
-import type { Node, RowMeta, Service, SlotVolume } from "./rows.ts";
-import type { StateView } from "./view.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { Node, RowMeta, Service, SlotVolume } from "../state/rows.ts";
+import type { StateView } from "../state/view.ts";
+import { localMounts, volumeNames } from "./local-volumes.ts";
+import { readService } from "./read-service.ts";
 
 /** Volumes with data of one slot of a stateful service. They tie the slot to their node. */
 

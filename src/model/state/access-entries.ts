@@ -1,6 +1,6 @@
-import type { AccessEntry } from "../state/rows.ts";
-import type { TableView } from "../state/view.ts";
-import type { Person, Right } from "./person.ts";
+import type { Person, Right } from "../access/person.ts";
+import type { AccessEntry } from "./rows.ts";
+import type { TableView } from "./view.ts";
 
 /** The last use of a key is stored no more often, so that requests cause few writes. */
 export const USE_STEP_MS = 3_600_000;

@@ -1,7 +1,7 @@
+import type { AssignedTask } from "../node/assignment.ts";
 import type { Task } from "../state/rows.ts";
 import type { GoStruct } from "../text/go-template/values.ts";
 import { placeholderContext } from "../text/template.ts";
-import type { AssignedTask } from "./assignment.ts";
 
 /** The values of the node that containers can use. */
 export interface NodeFacts {

@@ -1,13 +1,13 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
-import type { Mount, ServiceSpec } from "../service/service-spec.ts";
+import { CONTAINER_SPEC } from "../api/api-shapes.ts";
+import type { Mount, ServiceSpec } from "../api/service-spec.ts";
+import { refusal } from "../api/validate-errors.ts";
 import { sameSpec } from "../service/spec-equality.ts";
 import { TemplateBudget } from "../text/go-template/budget.ts";
 import type { GoStruct } from "../text/go-template/values.ts";
 import { expandName, expandTemplate, placeholderContext } from "../text/template.ts";
-import { CONTAINER_SPEC } from "./api-shapes.ts";
-import { refusal } from "./validate-errors.ts";
 
 /** A budget for all templates of one service together. It takes less time than an election. */
 export function serviceBudget(): TemplateBudget {

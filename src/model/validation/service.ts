@@ -1,19 +1,5 @@
 import { type ErrorDetails, SwarmError } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
-import { validateOptions, validateServiceLabels } from "../service/labels.ts";
-import { CRON_LABEL } from "../service/options/schedule.ts";
-import { readService } from "../service/read-service.ts";
-import type {
-  ContainerSpec,
-  EndpointSpec,
-  FileTarget,
-  Mount,
-  PortConfig,
-  ServiceMode,
-  ServiceSpec,
-  UpdateConfig,
-} from "../service/service-spec.ts";
-import { checkSpecLimits } from "../service/spec-limits.ts";
 import {
   FAILURE_ACTION,
   MOUNT_PROPAGATION,
@@ -23,13 +9,27 @@ import {
   RESTART_CONDITION,
   SERVICE_SPEC_SHAPE,
   UPDATE_ORDER,
-} from "./api-shapes.ts";
-import { isOneOf } from "./shape.ts";
-import { decodeJson } from "./validate-decode.ts";
-import { badRequest, oddlyInternal, refusal } from "./validate-errors.ts";
-import { validateDnsName } from "./validate-names.ts";
-import { validateTaskSpec } from "./validate-task.ts";
-import { validateTemplates } from "./validate-templates.ts";
+} from "../api/api-shapes.ts";
+import type {
+  ContainerSpec,
+  EndpointSpec,
+  FileTarget,
+  Mount,
+  PortConfig,
+  ServiceMode,
+  ServiceSpec,
+  UpdateConfig,
+} from "../api/service-spec.ts";
+import { isOneOf } from "../api/shape.ts";
+import { badRequest, oddlyInternal, refusal } from "../api/validate-errors.ts";
+import { validateDnsName } from "../api/validate-names.ts";
+import { validateOptions, validateServiceLabels } from "../service/labels.ts";
+import { CRON_LABEL } from "../service/options/schedule.ts";
+import { readService } from "../service/read-service.ts";
+import { checkSpecLimits } from "../service/spec-limits.ts";
+import { decodeJson } from "./decode.ts";
+import { validateTaskSpec } from "./task.ts";
+import { validateTemplates } from "./templates.ts";
 
 /**
  * Reads a ServiceSpec from parsed JSON as moby does before it calls its control API

@@ -1,7 +1,4 @@
 import { goFloat, goQuote } from "../../base/go-text.ts";
-import { parseConstraints } from "../service/constraint.ts";
-import { validateContainerLabels } from "../service/labels.ts";
-import { MIN_MEMORY_BYTES, MIN_NANO_CPUS, NANO_CPUS_PER_CPU } from "../service/resources.ts";
 import type {
   ConfigReference,
   ContainerSpec,
@@ -12,9 +9,12 @@ import type {
   RestartPolicy,
   SecretReference,
   TaskSpec,
-} from "../service/service-spec.ts";
+} from "../api/service-spec.ts";
+import { refusal } from "../api/validate-errors.ts";
+import { parseConstraints } from "../service/constraint.ts";
+import { validateContainerLabels } from "../service/labels.ts";
+import { MIN_MEMORY_BYTES, MIN_NANO_CPUS, NANO_CPUS_PER_CPU } from "../service/resources.ts";
 import { isImageReference } from "../text/reference.ts";
-import { refusal } from "./validate-errors.ts";
 
 /**
  * Checks a task spec as SwarmKit does, in the same order and with the same errors

@@ -1,9 +1,9 @@
-import type { Schedule } from "../service/options/schedule.ts";
-import { readService } from "../service/read-service.ts";
-import { type DueTimes, scheduleIn } from "../service/schedule.ts";
-import type { ServiceSpec } from "../service/service-spec.ts";
-import type { ScheduledRun, ScheduleState, Service, TimeSpan } from "./rows.ts";
-import type { StateView } from "./view.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { ScheduledRun, ScheduleState, Service, TimeSpan } from "../state/rows.ts";
+import type { StateView } from "../state/view.ts";
+import type { Schedule } from "./options/schedule.ts";
+import { readService } from "./read-service.ts";
+import { type DueTimes, scheduleIn } from "./schedule.ts";
 
 /** Changes the state of a schedule: which due times were handled, and which runs were started. */
 

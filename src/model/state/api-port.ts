@@ -1,5 +1,5 @@
-import type { AccessEntry, Member, Node } from "../state/rows.ts";
-import type { StateView } from "../state/view.ts";
+import type { AccessEntry, Member, Node } from "./rows.ts";
+import type { StateView } from "./view.ts";
 
 /** The usual port of Docker's API with TLS. */
 export const DEFAULT_API_PORT = 2376;

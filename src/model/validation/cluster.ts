@@ -1,9 +1,9 @@
 import { goQuote } from "../../base/go-text.ts";
+import { NODE_SPEC_SHAPE, SWARM_SPEC_SHAPE } from "../api/api-shapes.ts";
+import { badRequest, refusal } from "../api/validate-errors.ts";
 import { validateLabelCount } from "../service/labels.ts";
 import type { NodeSpec, SwarmSpec } from "../state/rows.ts";
-import { NODE_SPEC_SHAPE, SWARM_SPEC_SHAPE } from "./api-shapes.ts";
-import { decodeJson } from "./validate-decode.ts";
-import { badRequest, refusal } from "./validate-errors.ts";
+import { decodeJson } from "./decode.ts";
 
 const ROLES = ["worker", "manager"] as const;
 const AVAILABILITIES = ["active", "pause", "drain"] as const;

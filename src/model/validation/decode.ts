@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
+import type { Shape, ShapeOf } from "../api/shape.ts";
+import { badRequest } from "../api/validate-errors.ts";
 import { base64Problem } from "../text/base64.ts";
-import type { Shape, ShapeOf } from "./shape.ts";
-import { badRequest } from "./validate-errors.ts";
 
 /** Limit of entries in one JSON object or array. */
 export const JSON_ENTRIES_MAX = 10_000;
