@@ -3,8 +3,8 @@ import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { Answerers } from "../model/node/questions.ts";
 import type { OverlayNetwork } from "../model/state/overlay.ts";
 import { NoNetworks, type TaskNetworks } from "../worker/networks.ts";
+import type { OverlayCounts } from "./counters.ts";
 import type { LeaseSource } from "./leases.ts";
-import type { OverlayCounts } from "./reports/counters.ts";
 
 /** This node's connection to the managers. */
 export interface ManagerLink {

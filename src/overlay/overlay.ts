@@ -11,6 +11,7 @@ import type { OverlayNetwork } from "../model/state/overlay.ts";
 import type { AskedAddress, OverlayCapability } from "../model/state/rows.ts";
 import { canonicalIp, familyOf } from "../model/text/ip.ts";
 import type { NetworkUpdate, PreparedNetworks } from "../worker/networks.ts";
+import { AuditFindings } from "./audit-findings.ts";
 import type { HostRules } from "./core/nft.ts";
 import {
   ipv6Problem,
@@ -21,6 +22,7 @@ import {
 } from "./core/plan.ts";
 import { OverlayTable } from "./core/table.ts";
 import { type GuardRules, planGuard } from "./core/tunnel-guard.ts";
+import { OverlayCounters } from "./counters.ts";
 import type { DataPath, DataPathAnswers, DataPathCounts, ManagerLink } from "./data-path.ts";
 import type { HostProbe } from "./host-probe.ts";
 import { ChangeMonitors } from "./kernel/change-monitors.ts";
@@ -28,6 +30,7 @@ import { NamespaceCommandPool } from "./kernel/command-pool.ts";
 import { Flows } from "./kernel/flows.ts";
 import { type HostFacts, type LocalHost, type Underlay, underlayOf } from "./kernel/host-facts.ts";
 import { HostProgram } from "./kernel/host-rules.ts";
+import { NamespaceRepairs } from "./kernel/namespace-repairs.ts";
 import { Namespaces } from "./kernel/namespaces.ts";
 import { NetworkPrograms } from "./kernel/network-programs.ts";
 import { Sandboxes } from "./kernel/sandboxes.ts";
@@ -40,13 +43,10 @@ import { Naming } from "./names/naming.ts";
 import type { EngineSide } from "./plugin/engine-side.ts";
 import { ipamMethods, networkDriverMethods } from "./plugin/network-driver.ts";
 import { PluginServer } from "./plugin/plugin-server.ts";
-import { AuditLog } from "./reports/audit-log.ts";
-import { OverlayCounters } from "./reports/counters.ts";
 import { Prober } from "./reports/prober.ts";
 import { Reports } from "./reports/reports.ts";
 import { TaskNetworkAttachments } from "./task-attachments.ts";
 import { DataPathAuditor } from "./upkeep/data-path-auditor.ts";
-import { NamespaceRepairs } from "./upkeep/namespace-repairs.ts";
 
 /** Most tables are saved this long after a change. Managers send them again if they are lost. */
 const SAVE_TABLES_DELAY_MS = 2_000;
@@ -130,7 +130,7 @@ export class Overlay implements DataPath {
     const counters = this.#counters;
     const table = this.#table;
     const local = this.#local;
-    const audits = new AuditLog({ ...deps, counters });
+    const audits = new AuditFindings({ ...deps, counters });
     const retrying = { ...deps, audits, counters, signal: this.#stop.signal };
     this.#leases = new LocalLeases({
       ...deps,

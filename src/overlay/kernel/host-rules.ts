@@ -3,6 +3,7 @@ import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { ENCRYPTED_PORT } from "../../model/state/overlay.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
+import { type AuditFindings, HOST_SCOPE } from "../audit-findings.ts";
 import { type IsStranded, strandedOnHost } from "../core/flows.ts";
 import {
   ACCEPT_RULES,
@@ -14,8 +15,7 @@ import {
 import { UPLINK } from "../core/names.ts";
 import { guardScript, HOST_TABLE, type HostRules, hostTableScript } from "../core/nft.ts";
 import type { NetworkPlan } from "../core/plan.ts";
-import { type AuditLog, HOST_SCOPE } from "../reports/audit-log.ts";
-import { RetryingWorker, type RetryingWorkerDeps } from "../upkeep/retrying-worker.ts";
+import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
 import type { Flows } from "./flows.ts";
 import { localAddresses } from "./host-facts.ts";
@@ -51,7 +51,7 @@ export interface HostProgramDeps extends RetryingWorkerDeps {
    * an earlier daemon stay.
    */
   readonly rules: (plans: readonly NetworkPlan[]) => HostRules | null;
-  readonly audits: AuditLog;
+  readonly audits: AuditFindings;
   readonly logger: Logger;
 }
 

@@ -1,24 +1,28 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { familyOf } from "../../model/text/ip.ts";
+import type { AuditFindings } from "../audit-findings.ts";
 import { type IsStranded, strandedIn } from "../core/flows.ts";
 import { judgeRules, type RuleBase } from "../core/listing.ts";
 import { namespaceOf } from "../core/names.ts";
 import { type NetworkPlan, type PlanFacts, planNetwork, type TunnelConfig } from "../core/plan.ts";
 import { diffNetwork, isEmpty, nothingYet, type Programmed } from "../core/program.ts";
 import type { OverlayTable } from "../core/table.ts";
+import type { OverlayCounters } from "../counters.ts";
 import type { LocalEndpoint } from "../local-state.ts";
-import type { DnsServer } from "../names/dns-server.ts";
-import type { AuditLog } from "../reports/audit-log.ts";
-import type { OverlayCounters } from "../reports/counters.ts";
-import type { NamespaceRepairs } from "../upkeep/namespace-repairs.ts";
-import { RetryingWorker, type RetryingWorkerDeps } from "../upkeep/retrying-worker.ts";
+import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
 import type { Flows } from "./flows.ts";
 import { inodeOf } from "./host-facts.ts";
 import type { HostProgram } from "./host-rules.ts";
+import type { NamespaceRepairs } from "./namespace-repairs.ts";
 import type { Namespaces } from "./namespaces.ts";
 import type { TunnelGuard } from "./tunnel-guard.ts";
+
+/** The name server of a network. */
+interface DnsServer {
+  close(): void;
+}
 
 export interface NetworkProgramsDeps extends RetryingWorkerDeps {
   readonly namespaces: Namespaces;
@@ -32,7 +36,7 @@ export interface NetworkProgramsDeps extends RetryingWorkerDeps {
   /** The host's rules depend on the programmed plans. */
   readonly host: Pick<HostProgram, "sync">;
   readonly guard: Pick<TunnelGuard, "update">;
-  readonly audits: AuditLog;
+  readonly audits: AuditFindings;
   readonly counters: OverlayCounters;
   readonly logger: Logger;
 }

@@ -2,6 +2,7 @@ import type { Commands } from "../../base/commands.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
+import { type AuditFindings, HOST_SCOPE } from "../audit-findings.ts";
 import { tableFamily } from "../core/nft.ts";
 import {
   GUARD_TABLE,
@@ -9,8 +10,7 @@ import {
   guardTableScript,
   noGuardScript,
 } from "../core/tunnel-guard.ts";
-import { type AuditLog, HOST_SCOPE } from "../reports/audit-log.ts";
-import { RetryingWorker, type RetryingWorkerDeps } from "../upkeep/retrying-worker.ts";
+import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
 import { inOrder } from "./namespaces.ts";
 
@@ -18,7 +18,7 @@ export interface TunnelGuardDeps extends RetryingWorkerDeps {
   readonly commands: Commands;
   /** Null for none. "unknown" keeps those of an earlier daemon. */
   readonly rules: () => GuardRules | null | "unknown";
-  readonly audits: AuditLog;
+  readonly audits: AuditFindings;
   readonly logger: Logger;
 }
 

@@ -1,8 +1,8 @@
 import type { Timer } from "../../base/clock.ts";
+import type { AuditFindings } from "../audit-findings.ts";
+import { HOST_SCOPE } from "../audit-findings.ts";
 import type { MeshFacts } from "../core/plan.ts";
-import type { AuditLog } from "../reports/audit-log.ts";
-import { HOST_SCOPE } from "../reports/audit-log.ts";
-import { RetryingWorker, type RetryingWorkerDeps } from "../upkeep/retrying-worker.ts";
+import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import type { Mesh } from "./mesh.ts";
 
 /** While keys change, look for new handshakes this often, */
@@ -12,7 +12,7 @@ const MAX_QUICK = 60;
 
 export interface MeshKeeperDeps extends RetryingWorkerDeps {
   readonly mesh: Mesh;
-  readonly audits: AuditLog;
+  readonly audits: AuditFindings;
 }
 
 /** Maintains the encrypted mesh, and moves routes while its keys change. */

@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import { type NetworkReport, type ProgramSummary, summarize } from "../../model/node/data-path.ts";
+import { type AuditFindings, HOST_SCOPE } from "../audit-findings.ts";
 import { type NetworkPlan, type PlanFacts, planNetwork } from "../core/plan.ts";
 import type { Programmed } from "../core/program.ts";
 import type { OverlayTable } from "../core/table.ts";
@@ -8,7 +9,6 @@ import type { LocalHost } from "../kernel/host-facts.ts";
 import type { HostProgram } from "../kernel/host-rules.ts";
 import type { NetworkPrograms } from "../kernel/network-programs.ts";
 import type { Mesh } from "../mesh/mesh.ts";
-import { type AuditLog, HOST_SCOPE } from "./audit-log.ts";
 import type { Prober } from "./prober.ts";
 
 export interface ReportsDeps {
@@ -16,7 +16,7 @@ export interface ReportsDeps {
   readonly programs: NetworkPrograms;
   readonly mesh: Mesh;
   readonly prober: Prober;
-  readonly audits: AuditLog;
+  readonly audits: AuditFindings;
   readonly facts: () => PlanFacts;
   readonly local: Readonly<LocalHost>;
   readonly host: Pick<HostProgram, "problem">;

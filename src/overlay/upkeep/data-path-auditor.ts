@@ -7,6 +7,7 @@ import { type ChangeMonitors, HOST_NAMESPACE } from "../kernel/change-monitors.t
 import type { Flows } from "../kernel/flows.ts";
 import { hasOldIptables } from "../kernel/host-facts.ts";
 import type { HostProgram } from "../kernel/host-rules.ts";
+import { isThere, type NamespaceRepairs } from "../kernel/namespace-repairs.ts";
 import type { Namespaces } from "../kernel/namespaces.ts";
 import type { NetworkPrograms } from "../kernel/network-programs.ts";
 import type { TunnelGuard } from "../kernel/tunnel-guard.ts";
@@ -16,7 +17,6 @@ import type { MeshKeeper } from "../mesh/mesh-keeper.ts";
 import type { EngineSide } from "../plugin/engine-side.ts";
 import type { PluginServer } from "../plugin/plugin-server.ts";
 import { Lasting } from "./lasting.ts";
-import { isThere, type NamespaceRepairs } from "./namespace-repairs.ts";
 
 /** Time between two audits, which compare the kernel with the plan. */
 export const AUDIT_INTERVAL_MS = 3_000;

@@ -3,10 +3,10 @@ import { newDeferred } from "../../../src/base/async.ts";
 import type { Commands } from "../../../src/base/commands.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
+import { AuditFindings } from "../../../src/overlay/audit-findings.ts";
 import type { HostRules } from "../../../src/overlay/core/nft.ts";
+import { OverlayCounters } from "../../../src/overlay/counters.ts";
 import { HostProgram } from "../../../src/overlay/kernel/host-rules.ts";
-import { AuditLog } from "../../../src/overlay/reports/audit-log.ts";
-import { OverlayCounters } from "../../../src/overlay/reports/counters.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const NO_TABLE = "Error: No such file or directory";
@@ -87,7 +87,7 @@ async function programmed(test: Test): Promise<{
     commands: nft,
     rules: () => rules,
     flows: { release: () => undefined },
-    audits: new AuditLog({ ...deps, counters }),
+    audits: new AuditFindings({ ...deps, counters }),
   });
   await program.sync();
   const publish = (port: number, { ipv6 } = { ipv6: false }): void => {

@@ -3,10 +3,10 @@ import type { Commands } from "../../../src/base/commands.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { NetworkPlan } from "../../../src/overlay/core/plan.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
+import { NamespaceRepairs } from "../../../src/overlay/kernel/namespace-repairs.ts";
 import { Namespaces } from "../../../src/overlay/kernel/namespaces.ts";
 import { Sandboxes } from "../../../src/overlay/kernel/sandboxes.ts";
 import { LocalState } from "../../../src/overlay/local-state.ts";
-import { NamespaceRepairs } from "../../../src/overlay/upkeep/namespace-repairs.ts";
 import { homeNamespace } from "../../../src/sockets/network-namespace.ts";
 
 /** The devices of a container, as `ip` lists and renames them. */

@@ -4,14 +4,14 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import type { OverlayChange } from "../../../src/model/state/overlay.ts";
+import { AuditFindings } from "../../../src/overlay/audit-findings.ts";
 import { namespaceOf } from "../../../src/overlay/core/names.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
+import { OverlayCounters } from "../../../src/overlay/counters.ts";
 import { Flows } from "../../../src/overlay/kernel/flows.ts";
 import { Namespaces } from "../../../src/overlay/kernel/namespaces.ts";
 import { NetworkPrograms } from "../../../src/overlay/kernel/network-programs.ts";
 import type { DnsServer } from "../../../src/overlay/names/dns-server.ts";
-import { AuditLog } from "../../../src/overlay/reports/audit-log.ts";
-import { OverlayCounters } from "../../../src/overlay/reports/counters.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const SELF = "n1";
@@ -82,7 +82,7 @@ t.test("a removed network's device does not keep its VXLAN id from the next netw
       plugAgain: async () => true,
     },
     host: { sync: async () => undefined },
-    audits: new AuditLog(deps),
+    audits: new AuditFindings(deps),
   });
   commands.tunnels.set(VNI, namespaceOf("old"));
   await programs.sync("new");

@@ -6,10 +6,10 @@ import { NAMESPACE_PREFIX, namespaceOf } from "../core/names.ts";
 import type { NetworkPlan } from "../core/plan.ts";
 import type { OverlayTable } from "../core/table.ts";
 import { ingressWayOf } from "../ingress-way.ts";
-import { listNamespaces } from "../kernel/host-facts.ts";
-import type { Namespaces } from "../kernel/namespaces.ts";
-import type { Sandboxes } from "../kernel/sandboxes.ts";
 import type { LocalState } from "../local-state.ts";
+import { listNamespaces } from "./host-facts.ts";
+import type { Namespaces } from "./namespaces.ts";
+import type { Sandboxes } from "./sandboxes.ts";
 
 export interface NamespaceRepairsDeps {
   readonly table: OverlayTable;

@@ -1,9 +1,9 @@
-import { newDeferred, withSignal } from "../../base/async.ts";
-import { Backoff, type BackoffOptions } from "../../base/backoff.ts";
-import { type Clock, sleep } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
-import type { Logger } from "../../base/logger.ts";
-import type { Rng } from "../../base/rng.ts";
+import { newDeferred, withSignal } from "../base/async.ts";
+import { Backoff, type BackoffOptions } from "../base/backoff.ts";
+import { type Clock, sleep } from "../base/clock.ts";
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Rng } from "../base/rng.ts";
 
 const RETRY: BackoffOptions = { baseMs: 100, maxMs: 5_000 };
 

@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import type { AuditFinding } from "../../model/node/data-path.ts";
+import type { Clock } from "../base/clock.ts";
+import type { AuditFinding } from "../model/node/data-path.ts";
 import type { OverlayCounters } from "./counters.ts";
 
 /** Findings kept for each network, the newest last. */
@@ -16,7 +16,7 @@ export interface AuditRecord {
 const NEVER: AuditRecord = { auditedAtMs: 0, repairs: 0, findings: [] };
 
 /** Findings of audits, for each network and for the host. */
-export class AuditLog {
+export class AuditFindings {
   readonly #clock: Clock;
   readonly #counters: OverlayCounters;
   readonly #records = new Map<string, AuditRecord>();
