@@ -35,13 +35,6 @@ import { MembershipFiles } from "./disk/membership-files.ts";
 import type { NodeState } from "./disk/node-state.ts";
 import type { RequestLog } from "./disk/request-log.ts";
 import { AddressWatch } from "./membership/address-watch.ts";
-import {
-  type AskedAddresses,
-  hostOf,
-  type Interfaces,
-  type NodeAddresses,
-  resolveAddresses,
-} from "./membership/addresses.ts";
 import { askAdmission, takeBackAdmission } from "./membership/admission.ts";
 import { refuseEngineInSwarm } from "./membership/engine-swarm.ts";
 import { foundCluster, newFounding } from "./membership/founding.ts";
@@ -55,6 +48,13 @@ import {
   type NodeControl,
   readRestorable,
 } from "./membership/new-cluster.ts";
+import {
+  type AskedAddresses,
+  hostOf,
+  type Interfaces,
+  type NodeAddresses,
+  resolveAddresses,
+} from "./node/addresses.ts";
 import { OwnApiCredentials } from "./node/api-credentials.ts";
 import { clusterOf } from "./node/ca-backend.ts";
 import type { ClusterNode, LocalEngine } from "./node/cluster-node.ts";

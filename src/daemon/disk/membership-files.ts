@@ -4,9 +4,8 @@ import { join } from "node:path";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Credentials, IdentityStore } from "../../tls/identity-store.ts";
-import { eraseNewGroups } from "../membership/new-group.ts";
-import { eraseLog, raftDirOf } from "../node/manager.ts";
-import { eraseWorker } from "../node/worker-side.ts";
+import { eraseLog, eraseWorker, raftDirOf } from "./folders.ts";
+import { eraseNewGroups } from "./new-group.ts";
 import { type NodeState, NodeStateFile } from "./node-state.ts";
 
 /** The files of a node's membership: certificate, `node.json`, log and worker data. */

@@ -2,7 +2,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { NodeState } from "../disk/node-state.ts";
-import type { Interfaces } from "./addresses.ts";
+import type { Interfaces } from "../node/addresses.ts";
 
 /** Between two looks at the addresses of the host. An address that is renewed is gone for less. */
 const LOOK_EVERY_MS = 10_000;

@@ -6,12 +6,9 @@ import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { RpcClients } from "../../rpc/clients.ts";
-import { callLeader } from "../../rpc/leader-call.ts";
 import type { Identity } from "../../rpc/ports.ts";
 import { joinRequest } from "../../tls/join.ts";
-import { requestLeave } from "./group-service.ts";
-
-export const LEAVE_GROUP_TIMEOUT_MS = 3_000;
+import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-service.ts";
 
 export interface AdmissionDeps {
   readonly clock: Clock;
@@ -64,23 +61,4 @@ export async function takeBackAdmission(
   } finally {
     clients.close();
   }
-}
-
-/** Leaves the Raft group, and with `forget` also the cluster. The leader does it. */
-export async function leaveThrough(
-  clients: RpcClients,
-  how: {
-    readonly addrs: readonly string[];
-    readonly forget: boolean;
-    readonly signal: AbortSignal;
-  },
-  deps: { readonly clock: Clock; readonly rng: Rng },
-): Promise<void> {
-  const { addrs, forget, signal } = how;
-  const timeoutMs = LEAVE_GROUP_TIMEOUT_MS;
-  await callLeader(
-    addr => requestLeave(clients, addr, { forget }, { signal, timeoutMs }),
-    { addrs, signal, timeoutMs, idempotent: true },
-    deps,
-  );
 }

@@ -20,9 +20,9 @@ import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
 import { signTrialNode, tryRoot } from "../../tls/root-trial.ts";
 import { newUnlockKey } from "../../tls/unlock-key.ts";
+import { hostOf } from "../node/addresses.ts";
 import { nodeRow } from "../node/ca-backend.ts";
 import type { RunningNode } from "../node/running-node.ts";
-import { hostOf } from "./addresses.ts";
 
 export interface FoundingDeps {
   readonly clock: Clock;

@@ -9,7 +9,7 @@ import {
   resolveAdvertiseAddr,
   resolveDataPathAddr,
   resolveListenAddr,
-} from "./addresses.ts";
+} from "../node/addresses.ts";
 
 type Settings = Pick<DaemonConfig, "advertiseAddr" | "listenAddr">;
 

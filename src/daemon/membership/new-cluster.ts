@@ -4,10 +4,10 @@ import { SwarmError } from "../../base/errors.ts";
 import { PRODUCT_VERSION } from "../../base/version.ts";
 import { loadBackup, takeBackup } from "../../recovery/backup.ts";
 import type { NodeState, NodeStateFile } from "../disk/node-state.ts";
+import type { AskedAddresses, NodeAddresses } from "../node/addresses.ts";
 import type { ClusterNode } from "../node/cluster-node.ts";
 import type { Manager } from "../node/manager.ts";
 import type { RunningNode } from "../node/running-node.ts";
-import type { AskedAddresses, NodeAddresses } from "./addresses.ts";
 import {
   checkClusterGone,
   checkQuorumLost,

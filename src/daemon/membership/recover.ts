@@ -17,13 +17,13 @@ import type { LoadedBackup } from "../../recovery/backup.ts";
 import { firstIndexOfGroup, imageOfNewGroup } from "../../recovery/core/new-group.ts";
 import { ExternalCa, type OwnCertificate } from "../../tls/external-ca.ts";
 import type { Credentials, IdentityStore } from "../../tls/identity-store.ts";
+import { prepareNewGroup, readOldGroup } from "../disk/new-group.ts";
 import type { NodeState } from "../disk/node-state.ts";
+import { askAll } from "../group/ask-group.ts";
+import { hostOf } from "../node/addresses.ts";
 import { clusterOf, nodeRow } from "../node/ca-backend.ts";
 import type { Manager } from "../node/manager.ts";
 import { newRaftId } from "../node/manager-side.ts";
-import { hostOf } from "./addresses.ts";
-import { askAll } from "./ask-group.ts";
-import { prepareNewGroup, readOldGroup } from "./new-group.ts";
 
 /** Time for all external CAs of the cluster together. */
 const EXTERNAL_CA_TIMEOUT_MS = 20_000;

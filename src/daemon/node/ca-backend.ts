@@ -7,6 +7,7 @@ import type { SigningRoot } from "../../pki/ca.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import type { StateStore } from "../../state/ports.ts";
 import type { CaBackend, NewNode, RecordedCertificate } from "../../tls/ports.ts";
+import { leaderAddrOf } from "../group/group-service.ts";
 
 export interface CaBackendDeps {
   readonly store: StateStore;
@@ -32,15 +33,6 @@ export function effectiveRole(view: StateView, nodeId: string): NodeRole | null 
   if (node.spec.Role === "manager") return "manager";
   for (const member of view.table("members").all()) if (member.nodeId === nodeId) return "manager";
   return "worker";
-}
-
-/** host:port of the leader's cluster port; empty without a leader. */
-export function leaderAddrOf(raft: RaftNode, view: StateView): string {
-  const { leaderId } = raft.status();
-  for (const member of view.table("members").all()) {
-    if (member.raftId === leaderId) return member.addr;
-  }
-  return "";
 }
 
 /**

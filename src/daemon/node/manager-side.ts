@@ -10,18 +10,19 @@ import type { PeerInfo } from "../../raft/ports.ts";
 import type { AskGroupRequest } from "../../rpc/gen/swarmd/v1/group.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import type { DaemonConfig } from "../config.ts";
+import { eraseLog } from "../disk/folders.ts";
+import { adoptNewGroup } from "../disk/new-group.ts";
 import type { NodeRecord } from "../disk/node-record.ts";
 import type { NodeState } from "../disk/node-state.ts";
-import { announce, joinGroup, joinRequestOf, nextLeader } from "../membership/announcement.ts";
+import { announce, joinGroup, joinRequestOf, nextLeader } from "../group/announcement.ts";
 import {
   askBeforeStart,
   type GroupAsking,
   hearsWholeGroup,
   untilRetired,
-} from "../membership/ask-group.ts";
-import { adoptNewGroup } from "../membership/new-group.ts";
+} from "../group/ask-group.ts";
 import type { OwnApiCredentials } from "./api-credentials.ts";
-import { eraseLog, Manager, type ManagerDeps } from "./manager.ts";
+import { Manager, type ManagerDeps } from "./manager.ts";
 
 const CATCH_UP_POLL_MS = 20;
 /** Pause before a manager tries again to listen or to join the group. */

@@ -1,5 +1,3 @@
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import { aborted, TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
@@ -46,10 +44,11 @@ import type { IdentityStore } from "../../tls/identity-store.ts";
 import { Switchboard, type SwitchboardDeps } from "../../tunnel/switchboard.ts";
 import { KeyGuard } from "../disk/autolock.ts";
 import { loadDek } from "../disk/dek-file.ts";
+import { raftDirOf } from "../disk/folders.ts";
+import { GROUP_ACCESS, groupHandlers } from "../group/ask-group.ts";
+import { leaderAddrOf, MEMBERSHIP_ACCESS, membershipHandlers } from "../group/group-service.ts";
 import { Leadership } from "../leader/leadership.ts";
-import { GROUP_ACCESS, groupHandlers } from "../membership/ask-group.ts";
-import { MEMBERSHIP_ACCESS, membershipHandlers } from "../membership/group-service.ts";
-import { leaderAddrOf, StateCaBackend } from "./ca-backend.ts";
+import { StateCaBackend } from "./ca-backend.ts";
 import { logLimitsOf, oldSnapshotsOf } from "./log-limits.ts";
 import { ManagerRecord } from "./manager-record.ts";
 import { NodeStanding, takesRights } from "./node-standing.ts";
@@ -313,17 +312,6 @@ interface ManagerParts {
   readonly transport: GrpcRaftTransport;
   readonly record: ManagerRecord;
   readonly sealer: AesGcmSealer;
-}
-
-/**
- * Deletes the log, before the node becomes a manager or after it was one. No `Manager` may be open.
- */
-export async function eraseLog(dataDir: string): Promise<void> {
-  await rm(raftDirOf(dataDir), { recursive: true, force: true });
-}
-
-export function raftDirOf(dataDir: string): string {
-  return join(dataDir, "raft");
 }
 
 function feedStatus({ leaderNodeId, managers }: RaftView): FeedStatus {

@@ -1,4 +1,3 @@
-import { rm } from "node:fs/promises";
 import { hostname, uptime } from "node:os";
 import { join } from "node:path";
 import type { ServiceError } from "@grpc/grpc-js";
@@ -39,6 +38,7 @@ import { LevelLocalStore } from "../../worker/local-store.ts";
 import { SESSION_LIMITS, SessionClient } from "../../worker/session/client.ts";
 import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
+import { workerDirOf } from "../disk/folders.ts";
 import type { RequestLog } from "../disk/request-log.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
@@ -337,15 +337,6 @@ async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): P
     { nodeId, dir, memoryDir, pluginSocket, addr, allowedSources: options.dataPathSources },
     { engine: networks, commands, probe, clock, rng, logger },
   );
-}
-
-/** Deletes the worker's data. No `WorkerSide` may be open. */
-export async function eraseWorker(dataDir: string): Promise<void> {
-  await rm(workerDirOf(dataDir), { recursive: true, force: true });
-}
-
-function workerDirOf(dataDir: string): string {
-  return join(dataDir, "worker");
 }
 
 function toSessionError(error: unknown): SwarmError {

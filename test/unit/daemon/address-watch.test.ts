@@ -9,7 +9,7 @@ import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
 import { RequestLog } from "../../../src/daemon/disk/request-log.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
 import { AddressWatch } from "../../../src/daemon/membership/address-watch.ts";
-import type { Interfaces } from "../../../src/daemon/membership/addresses.ts";
+import type { Interfaces } from "../../../src/daemon/node/addresses.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
 import { HostCommands } from "../../../src/system/host-commands.ts";

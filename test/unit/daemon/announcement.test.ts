@@ -1,7 +1,7 @@
 import t from "tap";
 import type { InitRequest } from "../../../src/api/ports.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
-import { isRecorded, joinRequestOf } from "../../../src/daemon/membership/announcement.ts";
+import { isRecorded, joinRequestOf } from "../../../src/daemon/group/announcement.ts";
 import { foundingRows } from "../../../src/daemon/membership/founding.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";

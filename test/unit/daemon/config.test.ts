@@ -9,7 +9,7 @@ import {
   resolveAddresses,
   resolveAdvertiseAddr,
   resolveListenAddr,
-} from "../../../src/daemon/membership/addresses.ts";
+} from "../../../src/daemon/node/addresses.ts";
 
 import { withSettings } from "../../../src/daemon/node/own-resources.ts";
 import type { GenericResourceSpec } from "../../../src/model/api/service-spec.ts";

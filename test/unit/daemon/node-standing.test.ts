@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { CONTROL_ACCESS } from "../../../src/control/rpc.ts";
-import { GROUP_ACCESS } from "../../../src/daemon/membership/ask-group.ts";
-import { MEMBERSHIP_ACCESS } from "../../../src/daemon/membership/group-service.ts";
+import { GROUP_ACCESS } from "../../../src/daemon/group/ask-group.ts";
+import { MEMBERSHIP_ACCESS } from "../../../src/daemon/group/group-service.ts";
 import { RAFT_ACCESS } from "../../../src/daemon/node/manager.ts";
 import { NodeStanding } from "../../../src/daemon/node/node-standing.ts";
 import { DISPATCHER_ACCESS } from "../../../src/dispatcher/server.ts";

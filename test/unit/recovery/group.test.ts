@@ -4,16 +4,16 @@ import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import {
+  adoptNewGroup,
+  eraseNewGroups,
+  prepareNewGroup,
+} from "../../../src/daemon/disk/new-group.ts";
+import {
   type GroupAsking,
   groupHandlers,
   hearsWholeGroup,
   untilRetired,
-} from "../../../src/daemon/membership/ask-group.ts";
-import {
-  adoptNewGroup,
-  eraseNewGroups,
-  prepareNewGroup,
-} from "../../../src/daemon/membership/new-group.ts";
+} from "../../../src/daemon/group/ask-group.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import type { StateView } from "../../../src/model/state/view.ts";
 import { RaftCore } from "../../../src/raft/core/raft-core.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import t from "tap";
 import { type NodeState, NodeStateFile } from "../../../src/daemon/disk/node-state.ts";
-import type { Interfaces } from "../../../src/daemon/membership/addresses.ts";
 import { movedState } from "../../../src/daemon/membership/new-address.ts";
+import type { Interfaces } from "../../../src/daemon/node/addresses.ts";
 import { eventually } from "../../support/eventually.ts";
 import { GrpcNode } from "../../support/raft-grpc-node.ts";
 

@@ -13,8 +13,8 @@ import {
 } from "../../recovery/raft-log.ts";
 import type { StateImage } from "../../state/core/snapshot-codec.ts";
 import { syncPrivateDir } from "../../tls/private-files.ts";
-import { loadDek } from "../disk/dek-file.ts";
-import { raftDirOf } from "../node/manager.ts";
+import { loadDek } from "./dek-file.ts";
+import { raftDirOf } from "./folders.ts";
 
 /*
  * The log of a new group is written beside the old one, to `raft.building`. When it is complete and

@@ -1,9 +1,11 @@
 import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import type { Rng } from "../../base/rng.ts";
 import { nodeRemoval } from "../../control/ops/nodes.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { NodeSpec } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
 import type { PeerInfo, RaftNode } from "../../raft/ports.ts";
 import type { CallContext } from "../../rpc/call.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
@@ -16,10 +18,10 @@ import {
 } from "../../rpc/gen/swarmd/v1/membership.ts";
 import { RaftService } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Handlers } from "../../rpc/handlers.ts";
+import { callLeader } from "../../rpc/leader-call.ts";
 import type { Access } from "../../rpc/ports.ts";
 import type { FeatureGate } from "../../state/feature-gate.ts";
 import type { StateStore } from "../../state/ports.ts";
-import { leaderAddrOf } from "../node/ca-backend.ts";
 
 export const MEMBERSHIP_ACCESS: Readonly<Record<string, Access>> = {
   join: "manager",
@@ -167,4 +169,34 @@ export function requestLeave(
   options: { readonly signal: AbortSignal; readonly timeoutMs: number },
 ): Promise<LeaveGroupResponse> {
   return clients.unary(MembershipService.leave, addr, request, options);
+}
+
+/** host:port of the leader's cluster port; empty without a leader. */
+export function leaderAddrOf(raft: RaftNode, view: StateView): string {
+  const { leaderId } = raft.status();
+  for (const member of view.table("members").all()) {
+    if (member.raftId === leaderId) return member.addr;
+  }
+  return "";
+}
+
+export const LEAVE_GROUP_TIMEOUT_MS = 3_000;
+
+/** Leaves the Raft group, and with `forget` also the cluster. The leader does it. */
+export async function leaveThrough(
+  clients: RpcClients,
+  how: {
+    readonly addrs: readonly string[];
+    readonly forget: boolean;
+    readonly signal: AbortSignal;
+  },
+  deps: { readonly clock: Clock; readonly rng: Rng },
+): Promise<void> {
+  const { addrs, forget, signal } = how;
+  const timeoutMs = LEAVE_GROUP_TIMEOUT_MS;
+  await callLeader(
+    addr => requestLeave(clients, addr, { forget }, { signal, timeoutMs }),
+    { addrs, signal, timeoutMs, idempotent: true },
+    deps,
+  );
 }

@@ -1,0 +1,22 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+/**
+ * Deletes the log, before the node becomes a manager or after it was one. No `Manager` may be open.
+ */
+export async function eraseLog(dataDir: string): Promise<void> {
+  await rm(raftDirOf(dataDir), { recursive: true, force: true });
+}
+
+export function raftDirOf(dataDir: string): string {
+  return join(dataDir, "raft");
+}
+
+/** Deletes the worker's data. No `WorkerSide` may be open. */
+export async function eraseWorker(dataDir: string): Promise<void> {
+  await rm(workerDirOf(dataDir), { recursive: true, force: true });
+}
+
+export function workerDirOf(dataDir: string): string {
+  return join(dataDir, "worker");
+}
