@@ -1,4 +1,4 @@
-import type { HostRequest } from "../../src/model/access/request-log.ts";
+import type { HostRequest } from "../../src/model/access/audit-log.ts";
 import type { CliContext } from "../context.ts";
 import { localTime } from "../format/human.ts";
 import { type Column, printList } from "../format/list.ts";

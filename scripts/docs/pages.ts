@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { exampleOf } from "../../cli/help/help.ts";
 import { addCommands, newContext, newProgram } from "../../cli/program.ts";
-import { KNOWN_ROUTES } from "../../src/api/access/known-requests.ts";
+import { KNOWN_ROUTES } from "../../src/api/routes/known-requests.ts";
 import { SETTINGS, variableOf } from "../../src/daemon/config.ts";
 import type { Family } from "../../src/metrics/core/exposition.ts";
 import { LABEL_ROWS } from "../../src/model/service/labels.ts";

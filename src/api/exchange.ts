@@ -22,7 +22,7 @@ import type { SharedNetworks } from "./engine/shared-networks.ts";
 import { jsonKind, parseJson, readBody } from "./http/json-body.ts";
 import type { Params } from "./http/router.ts";
 import { noManager } from "./node-state.ts";
-import type { NodeLifecycle, RequestStore } from "./ports.ts";
+import type { AuditStore, NodeLifecycle } from "./ports.ts";
 
 /** Clients accept 16 KB of headers. */
 const WARNING_CHARS_MAX = 150;
@@ -33,7 +33,7 @@ export interface ApiDeps {
   readonly engine: EngineClient;
   readonly proxy: EngineProxy;
   readonly networks: SharedNetworks;
-  readonly requests: RequestStore;
+  readonly requests: AuditStore;
   readonly ids: { newId(): string };
   readonly rng: { uint32(): number };
   readonly clock: Clock;

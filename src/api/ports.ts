@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 import type { ControlClient } from "../control/operations.ts";
 import type { SwarmEventFeed } from "../control/swarm-events.ts";
 import type { ImageOffers } from "../images/offers.ts";
-import type { RequestFilter, RequestLine, RequestPage } from "../model/access/request-log.ts";
+import type { RequestFilter, RequestLine, RequestPage } from "../model/access/audit-log.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { TunnelTarget } from "../model/node/tunnel.ts";
 import type { AccessEntry, Availability, SwarmSpec } from "../model/state/rows.ts";
@@ -76,7 +76,7 @@ export interface ClusterFeed {
 }
 
 /** The log of the requests to this manager. */
-export interface RequestStore {
+export interface AuditStore {
   /** Never delays the request. */
   add(line: RequestLine): void;
   read(filter: RequestFilter, signal: AbortSignal): Promise<RequestPage>;

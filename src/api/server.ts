@@ -21,8 +21,7 @@ import {
 import { parseHostPort } from "../rpc/address.ts";
 import { callerOf } from "./access/caller.ts";
 import { PeoplePort } from "./access/port.ts";
-import { noteAnswer, type RequestNote, RequestNotes } from "./access/request-notes.ts";
-import { checkRequest } from "./access/rules.ts";
+import { noteAnswer, type RequestNote, RequestNotes } from "./audit/request-notes.ts";
 import { EngineProxy, refuseRaw } from "./engine/proxy.ts";
 import { RemoteContainers } from "./engine/remote-containers.ts";
 import { SharedNetworks } from "./engine/shared-networks.ts";
@@ -32,7 +31,8 @@ import { Connection } from "./http/connection.ts";
 import { FileLimit } from "./http/file-limit.ts";
 import { Router } from "./http/router.ts";
 import { isSameFile, listenOnPassed, listenOnSocket } from "./http/socket.ts";
-import type { NodeLifecycle, RequestStore } from "./ports.ts";
+import type { AuditStore, NodeLifecycle } from "./ports.ts";
+import { checkRequest } from "./routes/access-rules.ts";
 import { API_ROUTES } from "./routes/table.ts";
 
 /** Connections to the Engine that are kept for the next request. */
@@ -63,7 +63,7 @@ export interface ApiServerDeps {
   /** How promptly this process' event loop runs; absent: not measured. */
   readonly loopHealth?: () => LoopHealth;
   readonly ids: IdSource;
-  readonly requests: RequestStore;
+  readonly requests: AuditStore;
   readonly rng: Rng;
   readonly clock: Clock;
   readonly logger: Logger;

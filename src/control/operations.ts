@@ -1,6 +1,7 @@
 import type { LogMessage } from "../model/node/assignment.ts";
 import type { Operation } from "./operation.ts";
 import { ACCESS_OPERATIONS } from "./ops/access.ts";
+import { AUDIT_LOG_OPERATIONS } from "./ops/audit-log.ts";
 import { CRON_OPERATIONS } from "./ops/cron.ts";
 import { DATA_PATH_OPERATIONS } from "./ops/data-path.ts";
 import { EDGE_OPERATIONS } from "./ops/edge.ts";
@@ -14,7 +15,6 @@ import { NETWORK_OPERATIONS } from "./ops/networks.ts";
 import { NODE_OPERATIONS } from "./ops/nodes.ts";
 import { OBJECT_NAME_OPERATIONS } from "./ops/object-names.ts";
 import { PRIVILEGED_OPERATIONS } from "./ops/privileged.ts";
-import { REQUEST_LOG_OPERATIONS } from "./ops/request-log.ts";
 import { SECRET_OPERATIONS } from "./ops/secrets.ts";
 import { SERVICE_PORT_OPERATIONS } from "./ops/service-ports.ts";
 import { SERVICE_OPERATIONS } from "./ops/services.ts";
@@ -39,7 +39,7 @@ const DECLARED = {
   ...NODE_OPERATIONS,
   ...OBJECT_NAME_OPERATIONS,
   ...PRIVILEGED_OPERATIONS,
-  ...REQUEST_LOG_OPERATIONS,
+  ...AUDIT_LOG_OPERATIONS,
   ...SECRET_OPERATIONS,
   ...SERVICE_OPERATIONS,
   ...SERVICE_PORT_OPERATIONS,

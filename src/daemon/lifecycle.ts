@@ -1,3 +1,4 @@
+import type { AuditLog } from "../api/audit/audit-log.ts";
 import { NODE_STATE_TEXT } from "../api/node-state.ts";
 import type {
   ClusterFeed,
@@ -33,7 +34,6 @@ import { EngineInfo } from "../worker/docker/engine-info.ts";
 import type { DaemonConfig } from "./config.ts";
 import { MembershipFiles } from "./disk/membership-files.ts";
 import type { NodeState } from "./disk/node-state.ts";
-import type { RequestLog } from "./disk/request-log.ts";
 import { AddressWatch } from "./membership/address-watch.ts";
 import { askAdmission, takeBackAdmission } from "./membership/admission.ts";
 import { refuseEngineInSwarm } from "./membership/engine-swarm.ts";
@@ -80,7 +80,7 @@ export interface LifecycleDeps {
   readonly commands: HostCommands;
   readonly probe: HostProbe;
   /** The requests to this host's API. */
-  readonly requests: RequestLog;
+  readonly requests: AuditLog;
   /** The resources of the daemon's settings, which may change. */
   readonly ownResources: () => readonly GenericResourceSpec[];
   readonly clock: Clock;

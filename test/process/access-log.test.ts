@@ -5,7 +5,7 @@ import { startProcessLab } from "./test-lab.ts";
 
 t.setTimeout(NO_TIMEOUT);
 
-t.test("the log of requests names who changed what, and managers that are silent", async t => {
+t.test("the audit log names who changed what, and managers that are silent", async t => {
   const lab = await startProcessLab(t, "access-log", { managers: 2, workers: 0, mode: "cluster" });
   const [m1, m2] = [lab.host("m1"), lab.host("m2")];
   await m1.swarmd(["service", "create", "--detach", "--name", "shop_web", "swarmd/app:1"]);

@@ -19,7 +19,7 @@ import type {
 import { ControlService } from "../../src/control/service.ts";
 import { SwarmEventLog } from "../../src/control/swarm-events.ts";
 import { OwnApiCredentials } from "../../src/daemon/node/api-credentials.ts";
-import type { RequestLine } from "../../src/model/access/request-log.ts";
+import type { RequestLine } from "../../src/model/access/audit-log.ts";
 import type { AttachedNetwork } from "../../src/model/node/name-resolution.ts";
 import { newAccessRoot, signPerson } from "../../src/pki/access.ts";
 import type { PeerInfo, RaftNode } from "../../src/raft/ports.ts";
@@ -310,7 +310,7 @@ export function controlRig(options: ControlRigOptions = {}): ControlRig {
 
 export interface ApiRig {
   readonly server: ApiServer;
-  /** The lines for the log of requests. */
+  /** The lines for the audit log. */
   readonly logged: RequestLine[];
   readonly socketPath: string;
   close(): Promise<void>;

@@ -1,8 +1,8 @@
 import { CheckedArchive } from "../../images/checked-archive.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
-import { checkPush, offersOf } from "../access/images.ts";
-import { askRegistry } from "../engine/distribution.ts";
 import type { Exchange } from "../exchange.ts";
+import { askRegistry } from "../images/distribution.ts";
+import { checkPush, offersOf } from "../images/rights.ts";
 import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function distribution(exchange: Exchange): Promise<void> {

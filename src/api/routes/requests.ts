@@ -1,6 +1,6 @@
 import { isSwarmError } from "../../base/errors.ts";
+import type { AuditLogPage, RequestFilter } from "../../model/access/audit-log.ts";
 import { isLimited } from "../../model/access/projects.ts";
-import type { RequestFilter, RequestLogPage } from "../../model/access/request-log.ts";
 import type { Exchange } from "../exchange.ts";
 import { countParam, textParam } from "../http/query.ts";
 import { type ApiRoute, ownRoute } from "../route.ts";
@@ -10,7 +10,7 @@ async function ownRequests(
   exchange: Exchange,
   filter: RequestFilter,
   cause: unknown,
-): Promise<RequestLogPage> {
+): Promise<AuditLogPage> {
   const { deps, person, signal } = exchange;
   if (!isSwarmError(cause, "unavailable") || isLimited(person)) throw cause;
   const hostOf = (ref: string): Promise<string> =>

@@ -47,7 +47,7 @@ function nameObject(
 }
 
 export const OBJECT_NAME_OPERATIONS = {
-  /** The name of an object, for the log of requests. `kind` is as in the path: `services`. */
+  /** The name of an object, for the audit log. `kind` is as in the path: `services`. */
   "object.name": operation({
     kind: "local",
     // Only the API itself asks for names.

@@ -1,5 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
+import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { aborted, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { timeoutSignal } from "../../base/deadline.ts";
@@ -29,7 +30,6 @@ import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import type { DaemonConfig } from "../config.ts";
 import { NodeRecord } from "../disk/node-record.ts";
 import type { NodeState, NodeStateFile } from "../disk/node-state.ts";
-import type { RequestLog } from "../disk/request-log.ts";
 import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-service.ts";
 import { dataPathAddrOf } from "./addresses.ts";
 import type { OwnApiCredentials } from "./api-credentials.ts";
@@ -62,7 +62,7 @@ export interface ClusterNodeDeps extends LocalEngine {
   readonly commands: HostCommands;
   readonly probe: HostProbe;
   /** The requests to this host's API. */
-  readonly requests: RequestLog;
+  readonly requests: AuditLog;
   /** The resources of the daemon's settings, which may change. */
   readonly ownResources: () => readonly GenericResourceSpec[];
   readonly clock: Clock;

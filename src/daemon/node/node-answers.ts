@@ -1,4 +1,5 @@
 import { connect } from "node:net";
+import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
@@ -13,7 +14,6 @@ import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
 import type { SessionClient } from "../../worker/session/client.ts";
 import { reaches } from "../../worker/session/reach.ts";
 import type { UsageMeter } from "../../worker/usage-meter.ts";
-import type { RequestLog } from "../disk/request-log.ts";
 
 /** The parts of a node that know the answers. */
 export interface NodeAnswersDeps {
@@ -25,7 +25,7 @@ export interface NodeAnswersDeps {
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests">;
   readonly usage: Pick<UsageMeter, "read">;
-  readonly requests: Pick<RequestLog, "read">;
+  readonly requests: Pick<AuditLog, "read">;
   readonly session: () => Pick<SessionClient, "wasServedBy">;
 }
 

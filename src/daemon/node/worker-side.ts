@@ -1,6 +1,7 @@
 import { hostname, uptime } from "node:os";
 import { join } from "node:path";
 import type { ServiceError } from "@grpc/grpc-js";
+import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { aborted, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
@@ -39,7 +40,6 @@ import { SESSION_LIMITS, SessionClient } from "../../worker/session/client.ts";
 import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
 import { workerDirOf } from "../disk/folders.ts";
-import type { RequestLog } from "../disk/request-log.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
 
@@ -73,7 +73,7 @@ export interface WorkerSideDeps extends OwnFacts {
   readonly probe: HostProbe;
   readonly engine: DockerEngine;
   readonly engineInfo: EngineInfo;
-  readonly requests: RequestLog;
+  readonly requests: AuditLog;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly logger: Logger;

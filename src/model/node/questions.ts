@@ -1,8 +1,4 @@
-import {
-  decodeRequestPage,
-  type RequestPage,
-  type RequestsQuestion,
-} from "../access/request-log.ts";
+import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
 import { fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
 import type { HeardReport, NetworkReport, ProbePlan, ProbeReport } from "./data-path.ts";
 import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";

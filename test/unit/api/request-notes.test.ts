@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import t from "tap";
-import { loggedRoute } from "../../../src/api/access/logged-routes.ts";
-import { RequestNotes } from "../../../src/api/access/request-notes.ts";
+import { loggedRoute } from "../../../src/api/audit/logged-routes.ts";
+import { RequestNotes } from "../../../src/api/audit/request-notes.ts";
 import { controlRig } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 import { managerRig, SPEC } from "../../support/manager-rig.ts";

@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import t from "tap";
+import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
-import { RequestLog } from "../../../src/daemon/disk/request-log.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
 import { AddressWatch } from "../../../src/daemon/membership/address-watch.ts";
 import type { Interfaces } from "../../../src/daemon/node/addresses.ts";
@@ -61,7 +61,7 @@ t.test("a running manager follows the interface of its setting to another addres
       logger: silentLogger,
       commands,
       probe: new HostProbe({ commands }),
-      requests: new RequestLog({ dataDir }, { clock, logger: silentLogger }),
+      requests: new AuditLog({ dataDir }, { clock, logger: silentLogger }),
       ownResources: () => [],
       interfaces: async () => ({ lo: address === "" ? [] : [{ address, internal: true }] }),
     },

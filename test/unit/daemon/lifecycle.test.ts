@@ -2,6 +2,7 @@ import { createPublicKey } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
 import { newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
@@ -9,7 +10,6 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { NodeStateFile } from "../../../src/daemon/disk/node-state.ts";
-import { RequestLog } from "../../../src/daemon/disk/request-log.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
@@ -94,7 +94,7 @@ async function newHost(t: Test, dataDir: string): Promise<Host> {
           ...shared,
           commands,
           probe: new HostProbe({ commands }),
-          requests: new RequestLog({ dataDir }, shared),
+          requests: new AuditLog({ dataDir }, shared),
           ownResources: () => [],
           ...(interfaces !== undefined && { interfaces }),
         },

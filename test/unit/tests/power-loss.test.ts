@@ -3,10 +3,10 @@ import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import t from "tap";
+import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
-import { RequestLog } from "../../../src/daemon/disk/request-log.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
@@ -55,7 +55,7 @@ function open(dataDir: string, addr: string): Promise<Lifecycle> {
   ) as unknown as DaemonConfig;
   const own = { dataDir, listenAddr: addr, advertiseAddr: addr, pluginSocket: "" };
   const config = { ...defaults, ...own, engineSocket: engine.socketPath };
-  const requests = new RequestLog({ dataDir }, deps);
+  const requests = new AuditLog({ dataDir }, deps);
   return Lifecycle.open({ config, runDir: join(dataDir, "run") }, { ...deps, requests });
 }
 

@@ -7,10 +7,10 @@ import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { repositoryOf } from "../../model/text/reference.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
-import { askOnlyRegistry, askRegistry } from "../engine/distribution.ts";
 import type { Exchange } from "../exchange.ts";
 import { noManager } from "../node-state.ts";
 import type { NodeLifecycle } from "../ports.ts";
+import { askOnlyRegistry, askRegistry } from "./distribution.ts";
 
 /**
  * A node runs the copy of an image that it has, also if the registry refuses it. So another project's private

@@ -1,8 +1,4 @@
-import {
-  joinPages,
-  type RequestFilter,
-  type RequestLogPage,
-} from "../../model/access/request-log.ts";
+import { type AuditLogPage, joinPages, type RequestFilter } from "../../model/access/audit-log.ts";
 import { askAll } from "../../model/node/ask.ts";
 import { ADMINS } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
@@ -13,7 +9,7 @@ import { operation } from "../operation.ts";
 const REQUESTS_TIMEOUT_MS = 10_000;
 
 /** Asks all managers for the requests to their APIs. */
-async function listRequests(ctx: OperationContext, filter: RequestFilter): Promise<RequestLogPage> {
+async function listRequests(ctx: OperationContext, filter: RequestFilter): Promise<AuditLogPage> {
   const { view, signal } = ctx;
   const ids = [...view.table("members").all()].map(({ nodeId }) => nodeId);
   const { answers, silent } = await askAll(
@@ -32,7 +28,7 @@ async function listRequests(ctx: OperationContext, filter: RequestFilter): Promi
   };
 }
 
-export const REQUEST_LOG_OPERATIONS = {
+export const AUDIT_LOG_OPERATIONS = {
   /** The requests to the APIs of all managers, in order of time. */
   "access.log": operation({
     kind: "leader",

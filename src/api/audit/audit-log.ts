@@ -1,6 +1,5 @@
 import { appendFile, mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { RequestStore } from "../../api/ports.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -12,7 +11,8 @@ import {
   type RequestFilter,
   type RequestLine,
   type RequestPage,
-} from "../../model/access/request-log.ts";
+} from "../../model/access/audit-log.ts";
+import type { AuditStore } from "../ports.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 const KEPT_MS = 30 * DAY_MS;
@@ -26,7 +26,7 @@ const MAX_WAITING = 10_000;
 const FILE_TIME_LAG_MS = 2_000;
 const ENDING = ".jsonl";
 
-export interface RequestLogOptions {
+export interface AuditLogOptions {
   readonly dataDir: string;
   /** Limit of all files together, and of one file. */
   readonly maxBytes?: number;
@@ -46,7 +46,7 @@ interface OpenFile {
  * oldest files are removed first. Writing never delays or fails a request, and lines of the last
  * seconds may be lost if the host loses power.
  */
-export class RequestLog implements RequestStore {
+export class AuditLog implements AuditStore {
   readonly #dir: string;
   readonly #maxBytes: number;
   readonly #maxFileBytes: number;
@@ -60,10 +60,7 @@ export class RequestLog implements RequestStore {
   /** Number of lines that were dropped since the last one that was written. */
   #dropped = 0;
 
-  constructor(
-    options: RequestLogOptions,
-    deps: { readonly clock: Clock; readonly logger: Logger },
-  ) {
+  constructor(options: AuditLogOptions, deps: { readonly clock: Clock; readonly logger: Logger }) {
     this.#dir = join(options.dataDir, "requests");
     this.#maxBytes = options.maxBytes ?? MAX_BYTES;
     this.#maxFileBytes = options.maxFileBytes ?? MAX_FILE_BYTES;

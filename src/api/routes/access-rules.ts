@@ -3,8 +3,8 @@ import type { Person } from "../../model/access/person.ts";
 import { isAtLeast, isLimited, roleAnywhere } from "../../model/access/projects.ts";
 import { FALLBACK_API_VERSION, splitVersion } from "../../model/api/version.ts";
 import { reachableRequest } from "../../model/node/container-requests.ts";
+import { onlyAdmins } from "../access/refusals.ts";
 import { KNOWN_REQUESTS } from "./known-requests.ts";
-import { onlyAdmins } from "./refusals.ts";
 
 /**
  * Throws permission_denied if the person may not send such a request. `url` is as the client sent it.

@@ -50,7 +50,7 @@ export interface RequestPage<Request extends LoggedRequest = LoggedRequest> {
 }
 
 /** The answer of the API, with the requests to all managers. */
-export interface RequestLogPage extends RequestPage<HostRequest> {
+export interface AuditLogPage extends RequestPage<HostRequest> {
   /** Managers whose requests are missing, with the reason. */
   readonly silent: readonly { readonly host: string; readonly problem: string }[];
 }

@@ -1,9 +1,9 @@
 import { appendFile, chmod, readdir, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import { type LogFields, silentLogger } from "../../../src/base/logger.ts";
-import { RequestLog } from "../../../src/daemon/disk/request-log.ts";
-import { joinPages, type LoggedRequest } from "../../../src/model/access/request-log.ts";
+import { joinPages, type LoggedRequest } from "../../../src/model/access/audit-log.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const DAY_MS = 86_400_000;
@@ -23,7 +23,7 @@ function world(
   const told: [string, LogFields | undefined][] = [];
   const tell = (message: string, fields?: LogFields): void => void told.push([message, fields]);
   const logger = { ...silentLogger, info: tell, error: tell };
-  const log = new RequestLog({ dataDir, ...options }, { clock, logger });
+  const log = new AuditLog({ dataDir, ...options }, { clock, logger });
   const dir = join(dataDir, "requests");
   const objects = async (filter = {}): Promise<readonly string[]> => {
     const { requests } = await log.read({ ...ALL, ...filter }, signal);

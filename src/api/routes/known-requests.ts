@@ -1,7 +1,7 @@
 import { Router } from "../http/router.ts";
 import type { RouteTraits } from "../route.ts";
-import { API_ROUTES } from "../routes/table.ts";
 import { ENGINE_ROUTES } from "./engine-routes.ts";
+import { API_ROUTES } from "./table.ts";
 
 export const KNOWN_ROUTES: readonly RouteTraits[] = [...API_ROUTES, ...ENGINE_ROUTES];
 

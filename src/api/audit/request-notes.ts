@@ -2,11 +2,11 @@ import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
-import type { LoggedRequest, RequestLine } from "../../model/access/request-log.ts";
+import type { LoggedRequest, RequestLine } from "../../model/access/audit-log.ts";
 import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
 import { FALLBACK_API_VERSION, splitVersion } from "../../model/api/version.ts";
 import type { BodyReader } from "../exchange.ts";
-import type { NodeLifecycle, RequestStore } from "../ports.ts";
+import type { AuditStore, NodeLifecycle } from "../ports.ts";
 import { isPlainRead, type LoggedRoute, loggedRoute } from "./logged-routes.ts";
 
 /** The same read or refusal gets another line after this time. Some clients ask every second. */
@@ -17,7 +17,7 @@ const REFUSALS: ReadonlySet<number> = new Set([401, 403]);
 const LEFT = 499;
 
 export interface RequestNotesDeps {
-  readonly requests: Pick<RequestStore, "add">;
+  readonly requests: Pick<AuditStore, "add">;
   readonly lifecycle: Pick<NodeLifecycle, "control" | "state">;
   readonly clock: Clock;
 }

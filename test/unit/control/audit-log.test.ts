@@ -1,6 +1,6 @@
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
-import type { LoggedRequest } from "../../../src/model/access/request-log.ts";
+import type { LoggedRequest } from "../../../src/model/access/audit-log.ts";
 import { never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { aNode } from "../../support/rows.ts";

@@ -1,7 +1,7 @@
 import { isSwarmError } from "../../base/errors.ts";
 import type { Router } from "../http/router.ts";
 import type { RouteTraits } from "../route.ts";
-import { KNOWN_REQUESTS, KNOWN_ROUTES, routerOf } from "./known-requests.ts";
+import { KNOWN_REQUESTS, KNOWN_ROUTES, routerOf } from "../routes/known-requests.ts";
 
 const READ_ROUTES = routerOf(KNOWN_ROUTES.filter(({ isLogged }) => isLogged === true));
 
