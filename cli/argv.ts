@@ -75,3 +75,8 @@ export function takesNext(command: Command, word: string): boolean {
   const option = command.options.find(one => one.long === word || one.short === word);
   return option?.required === true;
 }
+
+/** Collects the values of a repeatable flag. */
+export function collect(value: string, all: readonly string[]): readonly string[] {
+  return [...all, value];
+}

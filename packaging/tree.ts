@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, cp, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
-import { startLine } from "../scripts/node-flags.ts";
 import { PRODUCT_VERSION } from "../src/base/version.ts";
 import { homeFolder } from "./home.ts";
 import { type Architecture, findRuntime } from "./node.ts";
+import { startLine } from "./node-flags.ts";
 
 /** A package outside of the bundle. Its native part is loaded from its own folder. */
 interface NativePackage {

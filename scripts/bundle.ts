@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
-import { SCRIPT_HEAD } from "./node-flags.ts";
+import { SCRIPT_HEAD } from "../packaging/node-flags.ts";
 
 /**
  * `dist/swarmd.js` is a small entry that answers at once. It loads other files when a command needs

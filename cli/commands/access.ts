@@ -5,11 +5,11 @@ import type { AccessView } from "../../src/model/answers/access-view.ts";
 import { USE_STEP_MS } from "../../src/model/state/access-entries.ts";
 import { contextFile } from "../access/context-file.ts";
 import { type AccessLogFlags, printAccessLog } from "../access/log.ts";
+import { eachOf } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { eachOf } from "./shared.ts";
 
 const DAY_MS = 24 * 3_600_000;
 

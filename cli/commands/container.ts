@@ -1,12 +1,11 @@
 import type { Command } from "commander";
-import { passOn } from "../argv.ts";
+import { collect, passOn } from "../argv.ts";
 import type { CopyFlags } from "../container/archive.ts";
 import { type ExecFlags, execInTask } from "../container/exec.ts";
 import { forward, parsePorts } from "../container/forward.ts";
 import { printStats, type StatsFlags } from "../container/stats.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
-import { collect } from "./shared.ts";
 
 async function copy(
   context: CliContext,

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import type { CronJob } from "../../src/model/answers/cron-job.ts";
+import { eachOf } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { lastText, nextText, resultText } from "../cron-jobs.ts";
 import { capitalize } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { eachOf } from "./shared.ts";
 
 function columns(nowMs: number): readonly Column<CronJob>[] {
   return [

@@ -2,13 +2,14 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import type { EdgeView, SiteView } from "../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
+import { collect } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, printList } from "../format/list.ts";
 import { visibleCell } from "../format/visible.ts";
 import { parseCount } from "../service/parse.ts";
-import { addListFlags, collect, type FilterFlags, selectRows } from "./shared.ts";
+import { addListFlags, type FilterFlags, selectRows } from "./shared.ts";
 
 function certificateText(nowMs: number, { expiresAtMs, nextTryMs }: SiteView): string {
   if (expiresAtMs > 0) {

@@ -1,7 +1,8 @@
 import type { Command } from "commander";
+import { collect } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { parseInteger } from "../service/parse.ts";
-import { collect, parseLabels } from "./shared.ts";
+import { parseLabels } from "./shared.ts";
 
 interface ConnectFlags {
   readonly alias: readonly string[];

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { LeaseView } from "../../src/model/answers/data-path-status.ts";
+import { eachOf } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { eachOf } from "./shared.ts";
 
 const columns = (nowMs: number): readonly Column<LeaseView>[] => [
   { name: "ID", title: "LEASE", of: lease => lease.id },

@@ -1,17 +1,18 @@
 import type { Command } from "commander";
-import { offSwitch } from "../argv.ts";
+import { collect, offSwitch } from "../argv.ts";
+import { eachOf } from "../changes.ts";
 import { filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { type ApiNetwork, prettyNetwork } from "../format/pretty-network.ts";
+import { networkDoctor } from "../network/doctor.ts";
 import { poolsOf } from "../network/ipam.ts";
 import { addAttachCommands } from "./network-attach.ts";
-import { networkDoctor } from "./network-doctor.ts";
 import { addLeaseCommands } from "./network-leases.ts";
 import { labelText } from "./objects.ts";
 import { rotateKeys } from "./rotate-keys.ts";
-import { addListFlags, collect, eachOf, parseLabels } from "./shared.ts";
+import { addListFlags, parseLabels } from "./shared.ts";
 
 const COLUMNS: readonly Column<ApiNetwork>[] = [
   { name: "Name", title: "NAME", of: network => network.Name },

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
-import { type ApiClient, filtersQuery } from "../client.ts";
+import { collect } from "../argv.ts";
+import { eachOf } from "../changes.ts";
+import { filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { nodeColumns } from "../format/columns.ts";
@@ -7,29 +9,18 @@ import { inspectObjects } from "../format/inspect.ts";
 import { type ListFlags, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { resolveSelf, setRole, updateNode } from "../node/update.ts";
 import { timeoutFlag } from "../service/progress.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiInfo, ApiNode, ApiTask } from "../types.ts";
 import { replicaOf, volumesOn } from "../volumes.ts";
-import { addListFlags, againIfOutdated, collect, eachOf, parseLabels } from "./shared.ts";
+import { addListFlags, parseLabels } from "./shared.ts";
 
 interface UpdateFlags {
   readonly availability?: string;
   readonly role?: string;
   readonly labelAdd: readonly string[];
   readonly labelRm: readonly string[];
-}
-
-async function selfId(client: ApiClient): Promise<string> {
-  return (await client.get<ApiInfo>("/info")).Swarm.NodeID;
-}
-
-async function resolveSelf(client: ApiClient, ref: string): Promise<string> {
-  if (ref !== "self") return ref;
-  const id = await selfId(client);
-  // If this node is in no cluster, this request fails with a clearer error.
-  if (id === "") await client.get("/nodes");
-  return id;
 }
 
 async function list(
@@ -77,21 +68,6 @@ async function ps(
     tasks.push(...(await client.get<ApiTask[]>("/tasks", { filters })));
   }
   await printTasks(context, tasks, flags);
-}
-
-/** Reads, edits and writes a node. */
-export async function updateNode(
-  client: ApiClient,
-  ref: string,
-  edit: (spec: ApiNode["Spec"]) => ApiNode["Spec"],
-): Promise<ApiNode> {
-  const path = `/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`;
-  return againIfOutdated(async () => {
-    const node = await client.get<ApiNode>(path);
-    const version = node.Version.Index;
-    await client.post(`/nodes/${node.ID}/update`, edit(node.Spec), { version });
-    return node;
-  });
 }
 
 /** Names the replicas that will wait for the node, because it has their volumes. */
@@ -150,28 +126,6 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   if (!(await untilEmpty(context, node, replicas, flags.timeout))) return;
   const name = node.Description?.Hostname ?? node.ID;
   context.out(` After your work: swarmd node update --availability active ${name}\n`);
-}
-
-export async function setRole(
-  context: CliContext,
-  refs: readonly string[],
-  role: "manager" | "worker",
-): Promise<void> {
-  const client = context.client();
-  await eachOf(context, refs, async ref => {
-    const id = await resolveSelf(client, ref);
-    const node = await client.get<ApiNode>(`/nodes/${encodeURIComponent(id)}`);
-    if (node.Spec.Role === role) {
-      context.out(`Node ${ref} is already a ${role}.\n`);
-      return;
-    }
-    await updateNode(client, ref, spec => ({ ...spec, Role: role }));
-    context.out(
-      role === "manager"
-        ? `Node ${ref} promoted to a manager in the swarm.\n`
-        : `Manager ${ref} demoted in the swarm.\n`,
-    );
-  });
 }
 
 async function remove(

@@ -1,4 +1,6 @@
 import type { Command } from "commander";
+import { collect } from "../argv.ts";
+import { eachOf } from "../changes.ts";
 import { filtersQuery } from "../client.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import type { CliContext } from "../context.ts";
@@ -6,7 +8,7 @@ import { CliError } from "../errors.ts";
 import { ago } from "../format/human.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
-import { addListFlags, collect, eachOf, type FilterFlags, parseLabels } from "./shared.ts";
+import { addListFlags, type FilterFlags, parseLabels } from "./shared.ts";
 
 /** A secret or a config as the API shows it. */
 interface ApiObject {

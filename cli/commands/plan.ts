@@ -8,8 +8,8 @@ import { formatTable } from "../format/table.ts";
 import { tellContainerOptions } from "../service/container-options.ts";
 import type { Draft } from "../service/fields.ts";
 import { addCreateFlags, addUpdateFlags, type Flags, isSet } from "../service/flags.ts";
+import { editService, newService, servicePath } from "../service/write.ts";
 import type { ApiService } from "../types.ts";
-import { editService, newService, servicePath } from "./service-write.ts";
 
 async function planCreate(
   context: CliContext,

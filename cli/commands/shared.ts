@@ -1,14 +1,8 @@
 import type { Command } from "commander";
 import { keyValue } from "../../src/base/text.ts";
-import { isRefusal } from "../../src/model/api/answer-notes.ts";
-import type { CliContext } from "../context.ts";
+import { collect } from "../argv.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { ListFlags } from "../format/list.ts";
-
-/** Collects the values of a repeatable flag. */
-export function collect(value: string, all: readonly string[]): readonly string[] {
-  return [...all, value];
-}
 
 export function addListFlags(command: Command): Command {
   return command
@@ -59,42 +53,4 @@ export function parseLabels(words: readonly string[]): Record<string, string> {
     labels[key] = value;
   }
   return labels;
-}
-
-/**
- * Calls `work` for each item, also after a failure. Reports all failures at the end, with exit code
- * 1. Ctrl-C leaves out the items that have not begun.
- */
-export async function eachOf(
-  context: CliContext,
-  refs: readonly string[],
-  work: (ref: string) => Promise<void>,
-): Promise<void> {
-  const failures: string[] = [];
-  for (const [i, ref] of refs.entries()) {
-    if (context.interrupt.aborted) {
-      failures.push(`interrupted before ${refs.slice(i).join(" ")}`);
-      break;
-    }
-    try {
-      await work(ref);
-    } catch (error) {
-      if (!(error instanceof Error)) throw error;
-      const { message } = error;
-      failures.push(message.includes(ref) ? message : `${ref}: ${message}`);
-    }
-  }
-  if (failures.length > 0) throw new CliError(failures.join("\n"));
-}
-
-/** Reads, edits and writes an object. Starts again, once, if another client wrote in between. */
-export async function againIfOutdated<T>(change: () => Promise<T>): Promise<T> {
-  try {
-    return await change();
-  } catch (error) {
-    // Docker's API has no status of its own for this refusal, so only the text tells it.
-    const outdated = isRefusal(error, "outdated");
-    if (!outdated) throw error;
-    return change();
-  }
 }

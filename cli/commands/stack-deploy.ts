@@ -1,11 +1,10 @@
 import { Argument, type Command, Option } from "commander";
 import { csvFields } from "../../src/model/text/csv-pairs.ts";
-import { offSwitch } from "../argv.ts";
+import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { usage } from "../service/parse.ts";
 import { timeoutFlag } from "../service/progress.ts";
 import type { ConfigFlags, DeployFlags, Surroundings } from "../stack/deploy.ts";
-import { collect } from "./shared.ts";
 
 /**
  * As in docker, the flag can be repeated and can contain several paths as CSV.

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
 import { offSwitch } from "../argv.ts";
+import { eachOf } from "../changes.ts";
 import { ApiError, filtersQuery } from "../client.ts";
 import { removeStack } from "../compose/remove.ts";
 import type { CliContext } from "../context.ts";
@@ -13,7 +14,7 @@ import { endOfWait, timeoutFlag } from "../service/progress.ts";
 import { stackApi } from "../stack/api.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
-import { addListFlags, eachOf, type FilterFlags, selectRows } from "./shared.ts";
+import { addListFlags, type FilterFlags, selectRows } from "./shared.ts";
 import { addStackFileCommands } from "./stack-deploy.ts";
 
 const GONE_POLL_MS = 250;

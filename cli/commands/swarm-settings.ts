@@ -1,11 +1,10 @@
 import type { Command } from "commander";
-import { offSwitch } from "../argv.ts";
+import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { type ExternalCa, parseExternalCa, readPem } from "../service/external-ca.ts";
 import { parseCount, parseDuration, parseInteger } from "../service/parse.ts";
 import type { ApiNode } from "../types.ts";
-import { collect } from "./shared.ts";
 
 /**
  * The settings of a cluster as the API has them. Fields that are missing here are passed on

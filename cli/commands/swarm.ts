@@ -4,11 +4,11 @@ import { mkdir } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { DAEMON_FLAGS } from "../../src/base/node-flags.ts";
+import { collect } from "../argv.ts";
 import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { parseCount } from "../service/parse.ts";
-import { collect } from "./shared.ts";
 import {
   addSettingsCommands,
   addSpecFlags,

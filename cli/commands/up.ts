@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { DEFAULT_API_PORT } from "../../src/model/state/api-port.ts";
+import { collect } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { isApiAddr, isManagerCount, isNetwork } from "../hosts/core/flags.ts";
@@ -9,7 +10,7 @@ import { Fleet } from "../hosts/fleet.ts";
 import { PackageSource } from "../hosts/packages.ts";
 import { parseTargets } from "../hosts/targets.ts";
 import { up } from "../hosts/up.ts";
-import { collect, parseLabels } from "./shared.ts";
+import { parseLabels } from "./shared.ts";
 
 interface UpFlags {
   readonly apiAddr?: string;

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import { eachOf } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { capitalize } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { replicaOf } from "../volumes.ts";
-import { eachOf } from "./shared.ts";
 
 const COLUMNS: readonly Column<VolumeView>[] = [
   { name: "Name", title: "VOLUME", of: volume => volume.name },

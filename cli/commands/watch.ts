@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { collect } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { compileTemplate } from "../format/template.ts";
@@ -13,7 +14,6 @@ import {
 import { followCluster } from "../watch/follow.ts";
 import { pastEvents } from "../watch/past.ts";
 import { runTop, type TopFlags } from "../watch/top.ts";
-import { collect } from "./shared.ts";
 
 interface EventFlags {
   readonly filter: readonly string[];

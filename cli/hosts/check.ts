@@ -1,8 +1,8 @@
 import type { DoctorReport } from "../../src/model/answers/data-path-status.ts";
 import type { ApiClient } from "../client.ts";
-import { doctorText } from "../commands/network-doctor.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { doctorText } from "../network/doctor.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { CLUSTER_PORT, nameOf } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";

@@ -1,5 +1,5 @@
 import type { ApiClient } from "../client.ts";
-import { updateNode } from "../commands/node.ts";
+import { updateNode } from "../node/update.ts";
 import type { ApiNode } from "../types.ts";
 
 /** Adds labels to a node, if it does not have them. */

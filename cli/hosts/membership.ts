@@ -1,7 +1,7 @@
 import type { NodeRole } from "../../src/model/state/rows.ts";
+import { againIfOutdated } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
-import { updateNode } from "../commands/node.ts";
-import { againIfOutdated } from "../commands/shared.ts";
+import { updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import type { Remembered, SeenCluster } from "./core/facts.ts";
 import { isApiAddr, isManagerCount } from "./core/flags.ts";

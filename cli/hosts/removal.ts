@@ -1,9 +1,9 @@
 import type { ApiClient } from "../client.ts";
-import { setRole, updateNode } from "../commands/node.ts";
 import type { CliContext } from "../context.ts";
 import { sshContextsOf } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { setRole, updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { openApiPort } from "./api-port.ts";
 import { untilManager } from "./check.ts";

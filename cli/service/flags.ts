@@ -1,6 +1,5 @@
 import { type Command, Option } from "commander";
-import { offSwitch } from "../argv.ts";
-import { collect } from "../commands/shared.ts";
+import { collect, offSwitch } from "../argv.ts";
 import { OPTION_FLAGS } from "./container-options.ts";
 import { FIELD_FLAGS, FIELD_SWITCHES } from "./fields.ts";
 import { addGrouped } from "./flag-groups.ts";

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { NODE_FLAGS } from "../../scripts/node-flags.ts";
+import { NODE_FLAGS } from "../../packaging/node-flags.ts";
 import { type LoopRun, type Run, runBare, runInLoop } from "./scheduler/run.ts";
 import { SHAPES, type Shape } from "./scheduler/shapes.ts";
 

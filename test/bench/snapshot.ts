@@ -8,7 +8,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
-import { NODE_FLAGS } from "../../scripts/node-flags.ts";
+import { NODE_FLAGS } from "../../packaging/node-flags.ts";
 import type { PeerInfo } from "../../src/raft/ports.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Order, Report } from "./snapshot-member.ts";

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { NODE_FLAGS } from "../../scripts/node-flags.ts";
+import { NODE_FLAGS } from "../../packaging/node-flags.ts";
 import { binPath, engineOf, type LabContext } from "./context.ts";
 import { engineStart } from "./engines.ts";
 import { withHeldSocket } from "./held-socket.ts";

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { NODE_FLAGS } from "../../scripts/node-flags.ts";
+import { NODE_FLAGS } from "../../packaging/node-flags.ts";
 import { LabError } from "../lab/errors.ts";
 import { type Answer, accepts, type RequestOptions, request } from "../lab/http.ts";
 import { type HostRole, labTag } from "../lab/plan.ts";

@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { startLine } from "../../../scripts/node-flags.ts";
+import { startLine } from "../../../packaging/node-flags.ts";
 import { Lab } from "../../lab/lab.ts";
 import { must } from "../../lab/run.ts";
 import { buildSwarmd } from "../../support/build.ts";

@@ -1,7 +1,7 @@
 import { fork } from "node:child_process";
 import { join, resolve } from "node:path";
 import { build } from "esbuild";
-import { NODE_FLAGS } from "../../../scripts/node-flags.ts";
+import { NODE_FLAGS } from "../../../packaging/node-flags.ts";
 import type { PeerInfo } from "../../../src/raft/ports.ts";
 import type { Identity } from "../../../src/rpc/ports.ts";
 import { eventually } from "../../support/eventually.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
-import { doctorText } from "../../../cli/commands/network-doctor.ts";
 import { prettyNetwork } from "../../../cli/format/pretty-network.ts";
+import { doctorText } from "../../../cli/network/doctor.ts";
 import { newDeferred } from "../../../src/base/async.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t from "tap";
-import { NODE_FLAGS, SCRIPT_HEAD } from "../../../scripts/node-flags.ts";
+import { NODE_FLAGS, SCRIPT_HEAD } from "../../../packaging/node-flags.ts";
 import { DAEMON_FLAGS } from "../../../src/base/node-flags.ts";
 import { plainEnv } from "../../lab/run.ts";
 
