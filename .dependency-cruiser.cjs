@@ -154,6 +154,14 @@ module.exports = {
       to: { circular: true },
     },
     {
+      name: "no-cycles-of-folders",
+      comment: "Move what both need to a lower folder, or to the folder that contains both.",
+      severity: "error",
+      scope: "folder",
+      from: { path: "^(src|cli|ui)/" },
+      to: { circular: true },
+    },
+    {
       name: "src-not-to-test",
       severity: "error",
       from: { path: "^(src|cli)/" },
