@@ -10,7 +10,7 @@ import { usage } from "./parse.ts";
 
 /**
  * Flags of `docker run` that the API of services has no field for. The service stores them as
- * labels (src/model/service/container-options.ts).
+ * labels (src/model/service/options/container-options.ts).
  */
 
 /** Sets the option, or removes it if the value is empty. */

@@ -18,7 +18,7 @@ export interface Partner {
   invalidate(): void;
 }
 
-/** Connects the runners of main tasks and companions of this node (model/companions.ts). */
+/** Connects the runners of main tasks and companions of this node (options/companion.ts). */
 export class TaskPairs {
   readonly #partners: ReadonlyMap<string, Partner>;
   /** Ids of companions by main task. */

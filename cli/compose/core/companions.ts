@@ -5,7 +5,7 @@ import type { ComposeFile, ComposeService } from "./model.ts";
 
 /**
  * `network_mode: service:NAME` makes a service a companion of another one in the file
- * (src/model/service/companions.ts). Other values have no effect in a stack.
+ * (src/model/service/options/companion.ts). Other values have no effect in a stack.
  */
 const SHARED_NETWORK = /^service:(.*)$/;
 

@@ -8,7 +8,7 @@ import type { ComposeFile, ComposeService, DeviceSettings } from "./model.ts";
 
 /**
  * Keys for options that the API of services does not have. They become labels for swarmd
- * (src/model/service/container-options.ts).
+ * (src/model/service/options/container-options.ts).
  */
 
 /**

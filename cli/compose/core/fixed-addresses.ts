@@ -7,7 +7,7 @@ import { type ComposeFile, type ComposeNetwork, networkOf, serviceOf } from "./m
 
 /**
  * `ipv4_address`, `ipv6_address` and `mac_address` of a network become labels for swarmd
- * (src/model/service/network-labels.ts), if the service can have such an address.
+ * (src/model/service/options/fixed-addresses.ts), if the service can have such an address.
  */
 const KEYS = [
   ["ipv4_address", "ipv4"],

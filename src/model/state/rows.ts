@@ -248,7 +248,7 @@ export interface ScheduleState {
   readonly failed: number;
 }
 
-/** A service whose new tasks wait for other services (model/start-order.ts). */
+/** A service whose new tasks wait for other services (service/start-order.ts). */
 export interface StartWait {
   readonly sinceMs: number;
   /** The spec version whose tasks run until the wait ends. 0 if there is none. */

@@ -23,9 +23,9 @@ import { withRunningSpec } from "./start-order-planner.ts";
 import { planUpdate } from "./update.ts";
 
 /**
- * Plans the tasks of companions (src/model/service/companions.ts): one for each task of the main service,
- * on the same node. Runs after the planner of services, because it follows that planner's
- * decisions.
+ * Plans the tasks of companions (src/model/service/options/companion.ts): one for each task of the
+ * main service, on the same node. Runs after the planner of services, because it follows that
+ * planner's decisions.
  */
 export const companionPlanner: Planner = {
   name: "companions",

@@ -23,7 +23,7 @@ import {
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
 import { RecordingSwarm, type SwarmWorld } from "../../support/recording-swarm.ts";
 
-/** Tests what the comparison with docker (stack-golden.test.ts) does not show. */
+/** Tests what the comparison with docker (golden.test.ts) does not show. */
 function folder(t: Test): string {
   const dir = mkdtempSync(join(tmpdir(), "swarmd-stack-"));
   t.teardown(() => rmSync(dir, { recursive: true, force: true }));

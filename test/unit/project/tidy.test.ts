@@ -186,6 +186,21 @@ t.test("code for earlier releases names the release that it serves", async t => 
   t.same(faults, []);
 });
 
+t.test("comments name only files that exist", async t => {
+  const paths = tracked().map(path => `/${path}`);
+  const found: string[] = [];
+  for (const file of [...product, ...tests]) {
+    file.text.split("\n").forEach((line, i) => {
+      if (!/^\s*(\/\/|\/?\*)/.test(line)) return;
+      for (const [name] of line.matchAll(/(?<![\w./*…-])\w[\w./-]*\.tsx?\b/g)) {
+        const exists = paths.some(path => path.endsWith(`/${name}`));
+        if (!exists) found.push(`${file.path}:${i + 1}: ${name}`);
+      }
+    });
+  }
+  t.same(found, [], "name the file where it is now");
+});
+
 t.test("no notes and no dead code", async t => {
   const found: string[] = [];
   for (const file of [...product, ...tests]) {
