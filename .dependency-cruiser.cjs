@@ -45,7 +45,8 @@ module.exports = {
     },
     {
       name: "planners-know-no-planner",
-      comment: "Each part of the leader plans for itself; model/state/planner.ts is what they share.",
+      comment:
+        "Each part of the leader plans for itself; model/state/planner.ts is what they share.",
       severity: "error",
       from: { path: "^src/(scheduler|allocator)/" },
       to: { path: "^src/", pathNot: [FOUNDATION, "^src/(scheduler|allocator)/"] },

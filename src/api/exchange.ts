@@ -21,15 +21,14 @@ import type { EngineProxy } from "./engine/proxy.ts";
 import type { SharedNetworks } from "./engine/shared-networks.ts";
 import { jsonKind, parseJson, readBody } from "./http/json-body.ts";
 import type { Params } from "./http/router.ts";
-import { noManager } from "./node-state.ts";
-import type { AuditStore, NodeLifecycle } from "./ports.ts";
+import { managerOf } from "./node-state.ts";
+import type { AuditStore, LocalNode } from "./ports.ts";
 
 /** Clients accept 16 KB of headers. */
 const WARNING_CHARS_MAX = 150;
 
 /** What every route can use. */
-export interface ApiDeps {
-  readonly lifecycle: NodeLifecycle;
+export interface ApiDeps extends LocalNode {
   readonly engine: EngineClient;
   readonly proxy: EngineProxy;
   readonly networks: SharedNetworks;
@@ -104,9 +103,7 @@ export class Exchange {
 
   /** Returns the cluster. If this node cannot answer for it, throws Docker's error. */
   control(): ControlClient {
-    const control = this.controlOrNull();
-    if (control === null) throw noManager(this.deps.lifecycle.state());
-    return control;
+    return managerOf(this.deps).control.as(this.caller.key);
   }
 
   /** Runs an operation for the caller. Its warnings become headers of the answer. */
@@ -120,7 +117,7 @@ export class Exchange {
   }
 
   controlOrNull(): ControlClient | null {
-    return this.deps.lifecycle.control(this.caller.key);
+    return this.deps.manager()?.control.as(this.caller.key) ?? null;
   }
 
   /** The person who asks, if not an admin: then the rules of access apply. Else null. */

@@ -1,5 +1,5 @@
 import { SwarmError } from "../base/errors.ts";
-import type { LocalNodeInfo } from "./ports.ts";
+import type { LocalNode, LocalNodeInfo, ManagerParts } from "./ports.ts";
 
 /** Docker's texts (moby daemon/cluster/errors.go and errNoManager). */
 export const NODE_STATE_TEXT = {
@@ -34,6 +34,13 @@ export function noManager(state: LocalNodeInfo): SwarmError {
   }
   if (state.isManager) return unavailable(NODE_STATE_TEXT.preparing);
   return new SwarmError("unavailable", NODE_STATE_TEXT.worker, { refusal: "worker" });
+}
+
+/** The manager part of the node. Throws Docker's error if it has none. */
+export function managerOf(node: Pick<LocalNode, "lifecycle" | "manager">): ManagerParts {
+  const manager = node.manager();
+  if (manager === null) throw noManager(node.lifecycle.state());
+  return manager;
 }
 
 /** The value of the `Swarm` header of `/_ping`. */

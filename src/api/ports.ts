@@ -132,6 +132,22 @@ export interface NodeLifecycle {
   unlock(key: string, signal: AbortSignal): Promise<void>;
   /** The key that unlocks managers, `SWMKEY-1-…`; empty without autolock. Managers only. */
   unlockKey(signal: AbortSignal): Promise<string>;
+}
+
+/** What the API uses of a working manager. */
+export interface ManagerParts {
+  /** `as` returns the cluster for the requests of a person, or of a user of the socket for null. */
+  readonly control: { as(key: string | null): ControlClient };
+  /** Connections to containers on any node. */
+  readonly tunnels: Tunnels;
+  /** Images for the whole cluster. */
+  readonly images: Pick<ImageOffers, "mayOffer" | "offer" | "noteCopies" | "pushRefusal" | "load">;
+  /** All changes of the cluster. */
+  readonly feed: ClusterFeed;
+}
+
+/** What the API uses of the worker part, which every node of a cluster has. */
+export interface WorkerParts {
   /**
    * Creates an attachable network of the cluster on this node's Engine, for a plain container. The
    * network is given by id or name. Throws `not_found`, `permission_denied` if it is not
@@ -140,18 +156,16 @@ export interface NodeLifecycle {
   attachNetwork(networkRef: string, signal: AbortSignal): Promise<AttachedNetwork>;
   /** Releases what `attachNetwork` has reserved for containers that have not started. */
   releaseNetwork(networkId: string): Promise<void>;
-  /**
-   * The cluster for the requests of a person, or of a user of the socket for null; null unless this
-   * node is a working manager.
-   */
-  control(key: string | null): ControlClient | null;
-  /** Connections to containers on any node; null unless this node is a working manager. */
-  tunnels(): Tunnels | null;
-  /** Images for the whole cluster; null unless this node is a working manager. */
-  images(): Pick<ImageOffers, "mayOffer" | "offer" | "noteCopies" | "pushRefusal" | "load"> | null;
-  /** All changes of the cluster; null unless this node is a working manager. */
-  feed(): ClusterFeed | null;
-  credentials(): ApiCredentialsSource;
+}
+
+/** The node that the API belongs to. Its parts come and go with its membership and its role. */
+export interface LocalNode {
+  readonly lifecycle: NodeLifecycle;
+  /** Null unless this node is a working manager. */
+  readonly manager: () => ManagerParts | null;
+  /** Null outside a cluster, and while the node starts. */
+  readonly worker: () => WorkerParts | null;
+  readonly credentials: ApiCredentialsSource;
   /** The cluster's events. There are none while this node is no manager. */
-  events(): SwarmEventFeed;
+  readonly events: SwarmEventFeed;
 }

@@ -31,7 +31,7 @@ import { Connection } from "./http/connection.ts";
 import { FileLimit } from "./http/file-limit.ts";
 import { Router } from "./http/router.ts";
 import { isSameFile, listenOnPassed, listenOnSocket } from "./http/socket.ts";
-import type { AuditStore, NodeLifecycle } from "./ports.ts";
+import type { AuditStore, LocalNode } from "./ports.ts";
 import { checkRequest } from "./routes/access-rules.ts";
 import { API_ROUTES } from "./routes/table.ts";
 
@@ -58,8 +58,7 @@ export interface ApiServerOptions {
   readonly productVersion: string;
 }
 
-export interface ApiServerDeps {
-  readonly lifecycle: NodeLifecycle;
+export interface ApiServerDeps extends LocalNode {
   /** How promptly this process' event loop runs; absent: not measured. */
   readonly loopHealth?: () => LoopHealth;
   readonly ids: IdSource;
@@ -207,7 +206,7 @@ export class ApiServer {
     const [method = "", url = ""] = start.toString("latin1", 0, start.indexOf("\r\n")).split(" ");
     const note = this.#notes.begin(socket, method, url);
     try {
-      const caller = await callerOf(socket, this.#deps.lifecycle, gone.signal);
+      const caller = await callerOf(socket, this.#deps, gone.signal);
       checkRequest(caller.person, method, url);
       const joined = await this.#remote.join(socket, start, caller, gone.signal);
       note?.answered(PASSED_ON);
@@ -227,7 +226,7 @@ export class ApiServer {
   ): Promise<void> {
     const { engine, proxy } = this.#deps;
     const signal = abortedOnClose(response);
-    const caller = await callerOf(request.socket, this.#deps.lifecycle, signal);
+    const caller = await callerOf(request.socket, this.#deps, signal);
     checkRequest(caller.person, request.method ?? "", request.url ?? "/");
     const identity = await engine.identity();
     signal.throwIfAborted();

@@ -1,33 +1,18 @@
-import type { AuditLog } from "../api/audit/audit-log.ts";
 import { NODE_STATE_TEXT } from "../api/node-state.ts";
 import type {
-  ClusterFeed,
   InitRequest,
   JoinRequest,
   LocalNodeInfo,
   NodeLifecycle,
   RestoreRequest,
-  Tunnels,
 } from "../api/ports.ts";
 import { newDeferred } from "../base/async.ts";
-import type { Clock } from "../base/clock.ts";
 import { timeoutSignal } from "../base/deadline.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
-import type { IdSource } from "../base/ids.ts";
-import type { Logger } from "../base/logger.ts";
-import type { Rng } from "../base/rng.ts";
-import { SwarmEventRelay } from "../control/event-relay.ts";
-import type { ControlClient } from "../control/operations.ts";
-import type { SwarmEventFeed } from "../control/swarm-events.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
-import type { ImageOffers } from "../images/offers.ts";
-import type { GenericResourceSpec } from "../model/api/service-spec.ts";
-import type { AttachedNetwork } from "../model/node/name-resolution.ts";
-import type { HostProbe } from "../overlay/host-probe.ts";
 import type { StartMode } from "../raft/driver/options.ts";
 import { formatHostPort, parseHostPort } from "../rpc/address.ts";
 import { readInterfaces } from "../sockets/interfaces.ts";
-import type { HostCommands } from "../system/host-commands.ts";
 import { IdentityStore } from "../tls/identity-store.ts";
 import { parseUnlockKey } from "../tls/unlock-key.ts";
 import { EngineInfo } from "../worker/docker/engine-info.ts";
@@ -55,9 +40,8 @@ import {
   type NodeAddresses,
   resolveAddresses,
 } from "./node/addresses.ts";
-import { OwnApiCredentials } from "./node/api-credentials.ts";
 import { clusterOf } from "./node/ca-backend.ts";
-import type { ClusterNode, LocalEngine } from "./node/cluster-node.ts";
+import type { ClusterNode, ClusterNodeDeps, LocalEngine } from "./node/cluster-node.ts";
 import { newRaftId } from "./node/manager-side.ts";
 import { RunningNode } from "./node/running-node.ts";
 
@@ -76,17 +60,8 @@ const LEAVE_WAIT_MS = 60_000;
 
 type MembershipChange = "init" | "join" | "leave" | "move" | "unlock" | "restore";
 
-export interface LifecycleDeps {
-  readonly commands: HostCommands;
-  readonly probe: HostProbe;
-  /** The requests to this host's API. */
-  readonly requests: AuditLog;
-  /** The resources of the daemon's settings, which may change. */
-  readonly ownResources: () => readonly GenericResourceSpec[];
-  readonly clock: Clock;
-  readonly rng: Rng;
-  readonly ids: IdSource;
-  readonly logger: Logger;
+export interface LifecycleDeps
+  extends Omit<ClusterNodeDeps, keyof LocalEngine | "identity" | "stateFile"> {
   /** The addresses of this host. Tests have their own. */
   readonly interfaces?: () => Promise<Interfaces>;
 }
@@ -98,8 +73,6 @@ export class Lifecycle implements NodeLifecycle {
   readonly #deps: LifecycleDeps;
   readonly #identity: IdentityStore;
   readonly #files: MembershipFiles;
-  readonly #events = new SwarmEventRelay();
-  readonly #credentials: OwnApiCredentials;
   readonly #fatal = newDeferred<never>();
   readonly #addresses: AddressWatch;
   #running: RunningNode | null = null;
@@ -116,7 +89,6 @@ export class Lifecycle implements NodeLifecycle {
     this.#config = options.config;
     this.#runDir = options.runDir;
     this.#deps = deps;
-    this.#credentials = new OwnApiCredentials(deps);
     this.#identity = identity;
     const { dataDir } = options.config;
     this.#files = new MembershipFiles({ dataDir }, { identity, logger: deps.logger });
@@ -246,42 +218,6 @@ export class Lifecycle implements NodeLifecycle {
 
   get clusterId(): string {
     return this.#running === null ? "" : this.#identity.current().clusterId;
-  }
-
-  async attachNetwork(networkRef: string, signal: AbortSignal): Promise<AttachedNetwork> {
-    const node = this.#running?.node;
-    if (node === undefined) {
-      throw new SwarmError("failed_precondition", "this node is not part of a swarm");
-    }
-    return node.attachNetwork(networkRef, signal);
-  }
-
-  async releaseNetwork(networkId: string): Promise<void> {
-    await this.#running?.node.worker?.releaseNetwork(networkId);
-  }
-
-  control(key: string | null): ControlClient | null {
-    return this.#running?.node.manager?.control.as(key) ?? null;
-  }
-
-  tunnels(): Tunnels | null {
-    return this.#running?.node.manager?.tunnels ?? null;
-  }
-
-  images(): ImageOffers | null {
-    return this.#running?.node.manager?.images ?? null;
-  }
-
-  feed(): ClusterFeed | null {
-    return this.#running?.node.manager?.feed ?? null;
-  }
-
-  credentials(): OwnApiCredentials {
-    return this.#credentials;
-  }
-
-  events(): SwarmEventFeed {
-    return this.#events;
   }
 
   init(request: InitRequest, signal: AbortSignal): Promise<string> {
@@ -498,8 +434,6 @@ export class Lifecycle implements NodeLifecycle {
       ...local,
       identity: this.#identity,
       stateFile: this.#files.stateFile,
-      events: this.#events,
-      credentials: this.#credentials,
     });
     return this.#running;
   }

@@ -3,12 +3,14 @@ import { mkdir } from "node:fs/promises";
 import { Agent } from "node:http";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
+import { OwnApiCredentials } from "../api/access/credentials.ts";
 import { AuditLog } from "../api/audit/audit-log.ts";
 import { ApiServer } from "../api/server.ts";
 import { newDeferred } from "../base/async.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { PRODUCT_VERSION } from "../base/version.ts";
+import { SwarmEventRelay } from "../control/event-relay.ts";
 import { EngineClient } from "../engine/engine-client.ts";
 import { parseHttpAddress } from "../metrics/core/address.ts";
 import { MetricsServer } from "../metrics/server.ts";
@@ -168,7 +170,9 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
     await ensureDataFormat({ dataDir, productVersion: PRODUCT_VERSION }, { logger });
     const ownResources = (): DaemonConfig["genericResources"] => settings.current.genericResources;
     const requests = new AuditLog({ dataDir }, shared);
-    const deps = { ...shared, commands, probe, requests, ownResources };
+    const events = new SwarmEventRelay();
+    const credentials = new OwnApiCredentials(shared);
+    const deps = { ...shared, commands, probe, requests, events, credentials, ownResources };
     const lifecycle = await Lifecycle.open({ config, runDir }, deps);
     process.on("SIGHUP", () => void lifecycle.describeNow());
     const counters = (): Readonly<Record<string, number>> => lifecycle.counters();
@@ -182,7 +186,16 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
         maxOpenFiles: maxOpenFiles(),
         productVersion: PRODUCT_VERSION,
       },
-      { lifecycle, requests, loopHealth: () => loop.health(), ...shared },
+      {
+        ...shared,
+        lifecycle,
+        manager: () => lifecycle.node?.manager ?? null,
+        worker: () => lifecycle.node?.worker ?? null,
+        events,
+        credentials,
+        requests,
+        loopHealth: () => loop.health(),
+      },
     );
     const metrics = newMetricsServer(config, lifecycle, loop, logger);
     const trimmer = new MemoryTrimmer(shared);

@@ -1,7 +1,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ClusterFeed, LocalNodeInfo, NodeLifecycle, Tunnels } from "../../src/api/ports.ts";
+import { OwnApiCredentials } from "../../src/api/access/credentials.ts";
+import type {
+  ClusterFeed,
+  LocalNodeInfo,
+  ManagerParts,
+  NodeLifecycle,
+  Tunnels,
+  WorkerParts,
+} from "../../src/api/ports.ts";
 import { ApiServer } from "../../src/api/server.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { SwarmError } from "../../src/base/errors.ts";
@@ -18,7 +26,6 @@ import type {
 } from "../../src/control/ports.ts";
 import { ControlService } from "../../src/control/service.ts";
 import { SwarmEventLog } from "../../src/control/swarm-events.ts";
-import { OwnApiCredentials } from "../../src/daemon/node/api-credentials.ts";
 import type { RequestLine } from "../../src/model/access/audit-log.ts";
 import type { AttachedNetwork } from "../../src/model/node/name-resolution.ts";
 import { newAccessRoot, signPerson } from "../../src/pki/access.ts";
@@ -95,8 +102,21 @@ interface LifecycleParts extends Pick<ControlRig, "client" | "events"> {
   readonly credentials: OwnApiCredentials;
 }
 
-/** A lifecycle that records the calls. */
-class ScriptedLifecycle implements NodeLifecycle {
+function notScripted(): never {
+  throw new SwarmError("unavailable", "the test has not set this part of the manager");
+}
+
+/** Those of a manager without images of its own. */
+const NO_OFFERS: ManagerParts["images"] = {
+  mayOffer: async () => false,
+  offer: async () => null,
+  noteCopies: async () => "",
+  pushRefusal: async () => notScripted(),
+  load: async () => notScripted(),
+};
+
+/** A node that records the calls. */
+class ScriptedLifecycle implements NodeLifecycle, WorkerParts {
   info: LocalNodeInfo = {
     localNodeState: "active",
     nodeId: SELF_ID,
@@ -128,7 +148,10 @@ class ScriptedLifecycle implements NodeLifecycle {
     this.ready = state === "manager";
   }
   ready = true;
-  offers: ReturnType<NodeLifecycle["images"]> = null;
+  offers: ManagerParts["images"] = NO_OFFERS;
+  /** Set by tests that reach containers of other nodes. */
+  reach: Tunnels = { open: async () => notScripted() };
+  watched: ClusterFeed = { open: notScripted };
 
   async init(...args: unknown[]): Promise<string> {
     this.asked.push(["init", args[0]]);
@@ -169,20 +192,13 @@ class ScriptedLifecycle implements NodeLifecycle {
   async releaseNetwork(networkId: string): Promise<void> {
     this.asked.push(["release", networkId]);
   }
-  control(key: string | null): ControlClient | null {
-    return this.ready ? this.#rig.client.as(key) : null;
+  control(key: string | null): ControlClient {
+    return this.#rig.client.as(key);
   }
-  /** Set by tests that reach containers of other nodes. */
-  reach: Tunnels | null = null;
-  images(): ScriptedLifecycle["offers"] {
-    return this.offers;
-  }
-  tunnels(): Tunnels | null {
-    return this.reach;
-  }
-  watched: ClusterFeed | null = null;
-  feed(): ClusterFeed | null {
-    return this.watched;
+  manager(): ManagerParts | null {
+    if (!this.ready) return null;
+    const control = { as: (key: string | null) => this.control(key) };
+    return { control, tunnels: this.reach, images: this.offers, feed: this.watched };
   }
   events(): SwarmEventLog {
     return this.#rig.events;
@@ -331,6 +347,10 @@ export async function apiRig(
     { socketPath, engineSocketPath, apiAddr, productVersion: "0.1.0" },
     {
       lifecycle: rig.lifecycle,
+      manager: () => rig.lifecycle.manager(),
+      worker: () => rig.lifecycle,
+      credentials: rig.lifecycle.credentials(),
+      events: rig.lifecycle.events(),
       requests: {
         add: line => void logged.push(line),
         read: async () => ({

@@ -3,8 +3,8 @@ import { TLSSocket } from "node:tls";
 import { SwarmError } from "../../base/errors.ts";
 import type { Person } from "../../model/access/person.ts";
 import { keyDigest } from "../../pki/keys.ts";
-import { noManager } from "../node-state.ts";
-import type { NodeLifecycle } from "../ports.ts";
+import { managerOf } from "../node-state.ts";
+import type { LocalNode } from "../ports.ts";
 
 /** Who sends a request. */
 export interface Caller {
@@ -26,12 +26,11 @@ export function keyOf(socket: TLSSocket): string {
 /** Asks the cluster at each request, because an entry can be removed at any time. */
 export async function callerOf(
   socket: Socket,
-  lifecycle: Pick<NodeLifecycle, "control" | "state">,
+  node: Pick<LocalNode, "lifecycle" | "manager">,
   signal: AbortSignal,
 ): Promise<Caller> {
   if (!(socket instanceof TLSSocket)) return SOCKET_USER;
   const key = keyOf(socket);
-  const control = lifecycle.control(key);
-  if (control === null) throw noManager(lifecycle.state());
+  const control = managerOf(node).control.as(key);
   return { person: await control.call("access.self", {}, signal), key };
 }

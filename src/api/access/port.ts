@@ -13,7 +13,7 @@ import { RPC_LIMITS } from "../../rpc/limits.ts";
 import { ALPN_HTTP, TlsListener } from "../../rpc/listener.ts";
 import type { Credentials } from "../../rpc/ports.ts";
 import { httpRefusal } from "../../tunnel/http-refusal.ts";
-import type { ApiCredentials, NodeLifecycle } from "../ports.ts";
+import type { ApiCredentials, LocalNode } from "../ports.ts";
 import { keyOf } from "./caller.ts";
 
 /** Interval of the search for connections of people who have lost their access. */
@@ -44,8 +44,7 @@ interface Open {
   rights: readonly Right[];
 }
 
-export interface PeoplePortDeps {
-  readonly lifecycle: Pick<NodeLifecycle, "control" | "credentials">;
+export interface PeoplePortDeps extends Pick<LocalNode, "manager" | "credentials"> {
   /** Serves the API to a person, whose certificate is valid. */
   readonly serve: (socket: TLSSocket) => void;
   readonly clock: Clock;
@@ -79,9 +78,9 @@ export class PeoplePort {
 
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { lifecycle, clock } = this.#deps;
+    const { credentials, clock } = this.#deps;
     let changed = newDeferred<void>();
-    const stop = lifecycle.credentials().onChange(() => changed.resolve());
+    const stop = credentials.onChange(() => changed.resolve());
     try {
       while (!signal.aborted) {
         changed = newDeferred();
@@ -103,7 +102,7 @@ export class PeoplePort {
   /** Opens or closes the port, or shows another certificate. */
   async #follow(signal: AbortSignal): Promise<void> {
     const before = this.#shown;
-    const credentials = this.#deps.lifecycle.credentials().current();
+    const credentials = this.#deps.credentials.current();
     if (credentials === null) void this.#close(signal);
     else {
       this.#shown = credentials;
@@ -185,7 +184,7 @@ export class PeoplePort {
 
   /** Why the certificate of this key is not accepted. `code` is OpenSSL's. */
   #reasonFor(key: string, code: string): string {
-    const entry = this.#deps.lifecycle.credentials().entryOf(key);
+    const entry = this.#deps.credentials.entryOf(key);
     if (entry === null) return FOREIGN;
     const { name, role, project, expiresAtMs } = entry;
     if (code !== "CERT_HAS_EXPIRED") {
@@ -226,7 +225,7 @@ export class PeoplePort {
   }
 
   async #recheckKey(key: string, connections: readonly Open[], signal: AbortSignal): Promise<void> {
-    const control = this.#deps.lifecycle.control(key);
+    const control = this.#deps.manager()?.control.as(key);
     const { rights } = (await control?.call("access.self", {}, signal)) ?? { rights: [] };
     const keeps = (right: Right): boolean => rights.some(one => deepEqual(one, right));
     for (const open of connections) {
@@ -236,15 +235,15 @@ export class PeoplePort {
   }
 
   #noteUse(key: string): void {
-    const { lifecycle, clock, logger } = this.#deps;
+    const { manager, clock, logger } = this.#deps;
     const nowMs = clock.monoMs();
     const notedAtMs = this.#notedAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
     if (nowMs - notedAtMs < USE_STEP_MS) return;
     this.#notedAtMs.set(key, nowMs);
     const { signal } = new AbortController();
-    lifecycle
-      .control(null)
-      ?.call("access.used", { key }, signal)
+    manager()
+      ?.control.as(null)
+      .call("access.used", { key }, signal)
       .catch((error: unknown) => {
         this.#notedAtMs.delete(key);
         logger.debug("cannot store the use of a key", { error: errorMessage(error) });

@@ -6,7 +6,7 @@ import type { LoggedRequest, RequestLine } from "../../model/access/audit-log.ts
 import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
 import { FALLBACK_API_VERSION, splitVersion } from "../../model/api/version.ts";
 import type { BodyReader } from "../exchange.ts";
-import type { AuditStore, NodeLifecycle } from "../ports.ts";
+import type { AuditStore, LocalNode } from "../ports.ts";
 import { isPlainRead, type LoggedRoute, loggedRoute } from "./logged-routes.ts";
 
 /** The same read or refusal gets another line after this time. Some clients ask every second. */
@@ -16,9 +16,8 @@ const REFUSALS: ReadonlySet<number> = new Set([401, 403]);
 /** The client left before the answer. */
 const LEFT = 499;
 
-export interface RequestNotesDeps {
+export interface RequestNotesDeps extends Pick<LocalNode, "lifecycle" | "manager"> {
   readonly requests: Pick<AuditStore, "add">;
-  readonly lifecycle: Pick<NodeLifecycle, "control" | "state">;
   readonly clock: Clock;
 }
 
@@ -76,7 +75,7 @@ export class RequestNotes {
 
   /** The object may be gone after the request, so this looks for its name before. */
   async #nameOf({ ref, isLogged }: LoggedRoute, path: string): Promise<string> {
-    const control = this.#deps.lifecycle.control(null);
+    const control = this.#deps.manager()?.control.as(null) ?? null;
     if (ref === "" || !isLogged || control === null) return ref;
     const [, kind = ""] = path.split("/");
     const { signal } = new AbortController();

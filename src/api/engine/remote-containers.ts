@@ -15,16 +15,15 @@ import { plainExec, withoutVariables } from "../access/containers.ts";
 import { onlyAdmins } from "../access/refusals.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { decodeSegment } from "../http/router.ts";
-import { noManager } from "../node-state.ts";
-import type { NodeLifecycle } from "../ports.ts";
+import { managerOf } from "../node-state.ts";
+import type { LocalNode } from "../ports.ts";
 import { hideOwnMarks } from "./own-marks.ts";
 import { type EngineProxy, refuseRaw, type Upstream } from "./proxy.ts";
 
 /** The Engine's ids of containers have this length. */
 const ID_CHARS = 64;
 
-export interface RemoteContainersDeps {
-  readonly lifecycle: Pick<NodeLifecycle, "control" | "state" | "tunnels">;
+export interface RemoteContainersDeps extends Pick<LocalNode, "lifecycle" | "manager"> {
   readonly engine: Pick<EngineClient, "request">;
   readonly proxy: EngineProxy;
   readonly clock: Clock;
@@ -148,9 +147,8 @@ export class RemoteContainers {
     { key }: Caller,
     signal: AbortSignal,
   ): Promise<Duplex> {
-    const { lifecycle } = this.#deps;
-    const [control, tunnels] = [lifecycle.control(key), lifecycle.tunnels()];
-    if (control === null || tunnels === null) throw noManager(lifecycle.state());
+    const manager = managerOf(this.#deps);
+    const [control, tunnels] = [manager.control.as(key), manager.tunnels];
     const name = decodeSegment(ref);
     const found = await control.call("task.container", { ref: name, role: "deploy" }, signal);
     if (found === null) throw new SwarmError("not_found", `no task has a container ${name}`);
@@ -196,8 +194,8 @@ export class RemoteContainers {
   }
 
   async #open({ nodeId }: Pick<Place, "nodeId">, signal: AbortSignal): Promise<Duplex> {
-    const tunnels = this.#deps.lifecycle.tunnels();
-    if (tunnels === null) throw lost(nodeId, new Error("this node is no manager any more"));
+    const tunnels = this.#deps.manager()?.tunnels;
+    if (tunnels === undefined) throw lost(nodeId, new Error("this node is no manager any more"));
     return tunnels.open(nodeId, { kind: "engine" }, signal);
   }
 
@@ -253,9 +251,7 @@ export class RemoteContainers {
     signal: AbortSignal,
   ): Promise<Found> {
     const name = decodeSegment(ref);
-    const { lifecycle } = this.#deps;
-    const control = lifecycle.control(key);
-    if (control === null) throw noManager(lifecycle.state());
+    const control = managerOf(this.#deps).control.as(key);
     const isAnything = isForAnything(action, name);
     const found = await control
       .call("task.container", { ref: name, role }, signal)
@@ -275,7 +271,7 @@ export class RemoteContainers {
   ): Promise<Found | null> {
     const isOurs = ref.length > ID_CHARS;
     const asked = { ref: ref.slice(0, ID_CHARS), role };
-    const control = isOurs ? this.#deps.lifecycle.control(key) : null;
+    const control = isOurs ? this.#deps.manager()?.control.as(key) : null;
     const found = (await control?.call("task.container", asked, signal)) ?? null;
     if (!isLimited(person)) return found;
     if (found !== null && (await this.#hasExec(found, ref.slice(ID_CHARS), signal))) return found;
@@ -302,8 +298,8 @@ export class RemoteContainers {
     { person }: Caller,
     signal: AbortSignal,
   ): Promise<Found | null> {
-    const { lifecycle, engine } = this.#deps;
-    const control = lifecycle.control(null);
+    const { lifecycle, manager, engine } = this.#deps;
+    const control = manager()?.control.as(null) ?? null;
     const name = decodeSegment(ref);
     const isAnything = isForAnything(action, name);
     const isKnownHere = async (): Promise<boolean> => {

@@ -20,7 +20,7 @@ export async function askRegistry(exchange: Exchange, image: string): Promise<En
   const answer = await askOnlyRegistry(exchange, image);
   const name = answer.status === 200 ? null : nameWithTag(image);
   if (name === null || !mayOffer(exchange, name)) return answer;
-  const offered = await exchange.deps.lifecycle.images()?.offer(name, exchange.signal);
+  const offered = await exchange.deps.manager()?.images.offer(name, exchange.signal);
   if (!offered) return answer;
   const { digest, sizeBytes: size, architecture, os } = offered;
   const mediaType = "application/vnd.oci.image.manifest.v1+json";
@@ -80,7 +80,7 @@ export async function pinned(exchange: Exchange, image: string): Promise<PinnedI
 /** Null unless only this manager has the image. The registry is not asked about images that it lacks. */
 export async function ownImage(exchange: Exchange, image: string): Promise<PinnedImage | null> {
   const name = nameWithTag(image);
-  const offers = exchange.deps.lifecycle.images();
+  const offers = exchange.deps.manager()?.images;
   if (name === null || !mayOffer(exchange, name)) return null;
   if (!(await offers?.mayOffer(name, exchange.signal))) return null;
   const found = await pinned(exchange, image);

@@ -8,8 +8,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { repositoryOf } from "../../model/text/reference.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import type { Exchange } from "../exchange.ts";
-import { noManager } from "../node-state.ts";
-import type { NodeLifecycle } from "../ports.ts";
+import { managerOf } from "../node-state.ts";
 import { askOnlyRegistry, askRegistry } from "./distribution.ts";
 
 /**
@@ -43,14 +42,8 @@ export async function checkImages(exchange: Exchange, sent: object, ref = ""): P
  */
 export async function checkPush(exchange: Exchange, person: Person, image: string): Promise<void> {
   const reason =
-    (await offersOf(exchange).pushRefusal(person, image, exchange.signal)) ??
+    (await managerOf(exchange.deps).images.pushRefusal(person, image, exchange.signal)) ??
     ((await askOnlyRegistry(exchange, image)).status === 200 ? IN_REGISTRY : null);
   if (reason === null) return;
   throw new SwarmError("permission_denied", `${person.name} may not push ${image}: ${reason}`);
-}
-
-export function offersOf({ deps }: Exchange): NonNullable<ReturnType<NodeLifecycle["images"]>> {
-  const offers = deps.lifecycle.images();
-  if (offers === null) throw noManager(deps.lifecycle.state());
-  return offers;
 }

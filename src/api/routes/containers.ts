@@ -128,7 +128,10 @@ async function bring(exchange: Exchange, ref: string): Promise<AttachedNetwork |
   if (ref === "" || NOT_SHARED.has(ref.split(":")[0] ?? "")) return null;
   if (lifecycle.state().nodeId === "" || (await networks.isOwn(ref, signal))) return null;
   try {
-    return await lifecycle.attachNetwork(await clusterId(exchange, ref), signal);
+    const id = await clusterId(exchange, ref);
+    const worker = deps.worker();
+    if (worker === null) throw new SwarmError("unavailable", "the worker is starting");
+    return await worker.attachNetwork(id, signal);
   } catch (error) {
     if (isSwarmError(error, "not_found")) return null;
     if (!isSwarmError(error, "permission_denied")) throw error;

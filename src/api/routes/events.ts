@@ -34,10 +34,10 @@ const NO_FEED: SwarmEventFeed = { recent: () => [], subscribe: () => () => undef
  * time. The node may join, leave or be promoted meanwhile.
  */
 async function events(exchange: Exchange): Promise<void> {
-  const { lifecycle, clock } = exchange.deps;
+  const { events, clock } = exchange.deps;
   const filters = filtersParam(exchange.query);
   await addEngineIds(exchange, valuesOf(filters, "network"));
-  const feed = mayMatch(filters) ? ownEvents(exchange, lifecycle.events()) : NO_FEED;
+  const feed = mayMatch(filters) ? ownEvents(exchange, events) : NO_FEED;
   const range = {
     sinceMs: timeParam(exchange.query, "since"),
     untilMs: timeParam(exchange.query, "until"),

@@ -2,7 +2,8 @@ import { CheckedArchive } from "../../images/checked-archive.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { askRegistry } from "../images/distribution.ts";
-import { checkPush, offersOf } from "../images/rights.ts";
+import { checkPush } from "../images/rights.ts";
+import { managerOf } from "../node-state.ts";
 import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function distribution(exchange: Exchange): Promise<void> {
@@ -27,7 +28,10 @@ async function load(exchange: Exchange): Promise<void> {
   const check = (name: string): Promise<void> => checkPush(exchange, limited, name);
   const announced = query.get("image");
   if (announced !== null) await check(announced);
-  const messages = await offersOf(exchange).load(new CheckedArchive(request, check), signal);
+  const messages = await managerOf(exchange.deps).images.load(
+    new CheckedArchive(request, check),
+    signal,
+  );
   response.writeHead(200, { "Content-Type": "application/json" });
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
 }

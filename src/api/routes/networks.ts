@@ -305,7 +305,7 @@ async function remove(exchange: Exchange): Promise<void> {
  * started do not prevent this.
  */
 async function removeShared(exchange: Exchange, control: ControlClient, id: string): Promise<void> {
-  await exchange.deps.lifecycle.releaseNetwork(id);
+  await exchange.deps.worker()?.releaseNetwork(id);
   await control.call("network.remove", { ref: id }, exchange.signal);
 }
 

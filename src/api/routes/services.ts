@@ -62,7 +62,7 @@ function warningsOf(spec: object): readonly string[] {
 async function copiesOf({ deps, signal }: Exchange, accepted: object): Promise<readonly string[]> {
   const image = rawImage(fieldsOf(accepted));
   if (!isClusterImage(image)) return [];
-  const note = await deps.lifecycle.images()?.noteCopies(image, signal);
+  const note = await deps.manager()?.images.noteCopies(image, signal);
   return note ? [note] : [];
 }
 

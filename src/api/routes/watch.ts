@@ -2,7 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import { OwnFeed } from "../access/own-feed.ts";
 import type { Exchange } from "../exchange.ts";
 import { writeChunk } from "../http/stream.ts";
-import { noManager } from "../node-state.ts";
+import { managerOf } from "../node-state.ts";
 import type { ApiRoute } from "../route.ts";
 
 const INDEX = /^\d{1,15}$/;
@@ -10,8 +10,7 @@ const INDEX = /^\d{1,15}$/;
 /** Sends the state of the cluster and then every change, with one JSON object in each line. */
 async function watch(exchange: Exchange): Promise<void> {
   const { deps, query, response, signal } = exchange;
-  const feed = deps.lifecycle.feed();
-  if (feed === null) throw noManager(deps.lifecycle.state());
+  const { feed } = managerOf(deps);
   const since = query.get("since") ?? "";
   if (since !== "" && !INDEX.test(since)) {
     throw new SwarmError("invalid_argument", `invalid since "${since}": use the index of a line`);

@@ -1,10 +1,11 @@
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
+import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { aborted, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { timeoutSignal } from "../../base/deadline.ts";
-import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { errorMessage } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { OnRead } from "../../base/on-read.ts";
@@ -16,7 +17,6 @@ import { ImageStore } from "../../images/store.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
 import { ImageTaker, type NodeImages } from "../../images/taker.ts";
 import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
-import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
@@ -32,7 +32,6 @@ import { NodeRecord } from "../disk/node-record.ts";
 import type { NodeState, NodeStateFile } from "../disk/node-state.ts";
 import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-service.ts";
 import { dataPathAddrOf } from "./addresses.ts";
-import type { OwnApiCredentials } from "./api-credentials.ts";
 import type { Manager } from "./manager.ts";
 import { ManagerSide } from "./manager-side.ts";
 import { WorkerSide } from "./worker-side.ts";
@@ -156,12 +155,6 @@ export class ClusterNode {
   /** The worker part, when it is open. */
   get worker(): WorkerSide | null {
     return this.#worker;
-  }
-
-  /** Brings an attachable network to this node's Engine. */
-  async attachNetwork(networkRef: string, signal: AbortSignal): Promise<AttachedNetwork> {
-    if (this.#worker === null) throw new SwarmError("unavailable", "the worker is starting");
-    return this.#worker.attachNetwork(networkRef, signal);
   }
 
   /** Resolves when the node is connected to a manager and ready for tasks. */

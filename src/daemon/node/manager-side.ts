@@ -1,3 +1,4 @@
+import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import { aborted, type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import { sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
@@ -21,7 +22,6 @@ import {
   hearsWholeGroup,
   untilRetired,
 } from "../group/ask-group.ts";
-import type { OwnApiCredentials } from "./api-credentials.ts";
 import { Manager, type ManagerDeps } from "./manager.ts";
 
 const CATCH_UP_POLL_MS = 20;

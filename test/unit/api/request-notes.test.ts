@@ -58,7 +58,12 @@ t.test("a person is named, and what she was refused, but not once a second", asy
   const { lifecycle } = controlRig({ clock });
   const lines: object[] = [];
   const requests = { add: (line: object) => void lines.push(line) };
-  const notes = new RequestNotes({ requests, lifecycle, clock });
+  const notes = new RequestNotes({
+    requests,
+    lifecycle,
+    manager: () => lifecycle.manager(),
+    clock,
+  });
   const socket = Object.create(TLSSocket.prototype, {
     getPeerX509Certificate: { value: () => ({ subject: "CN=ann" }) },
     remoteAddress: { value: "::ffff:10.0.0.9" },

@@ -1,10 +1,12 @@
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import t from "tap";
+import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
@@ -62,6 +64,8 @@ t.test("a running manager follows the interface of its setting to another addres
       commands,
       probe: new HostProbe({ commands }),
       requests: new AuditLog({ dataDir }, { clock, logger: silentLogger }),
+      events: new SwarmEventRelay(),
+      credentials: new OwnApiCredentials({ clock, rng: new KernelRng() }),
       ownResources: () => [],
       interfaces: async () => ({ lo: address === "" ? [] : [{ address, internal: true }] }),
     },

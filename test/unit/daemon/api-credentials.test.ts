@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import t from "tap";
+import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
-import { OwnApiCredentials } from "../../../src/daemon/node/api-credentials.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { newAccessRoot } from "../../../src/pki/access.ts";
 import { MemoryStore } from "../../support/memory-store.ts";

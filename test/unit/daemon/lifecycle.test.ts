@@ -2,11 +2,13 @@ import { createPublicKey } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
 import { newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { NodeStateFile } from "../../../src/daemon/disk/node-state.ts";
@@ -95,6 +97,8 @@ async function newHost(t: Test, dataDir: string): Promise<Host> {
           commands,
           probe: new HostProbe({ commands }),
           requests: new AuditLog({ dataDir }, shared),
+          events: new SwarmEventRelay(),
+          credentials: new OwnApiCredentials(shared),
           ownResources: () => [],
           ...(interfaces !== undefined && { interfaces }),
         },

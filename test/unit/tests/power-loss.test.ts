@@ -1,11 +1,12 @@
 import { rmSync } from "node:fs";
-import type { AddressInfo } from "node:net";
-import { createServer } from "node:net";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import t from "tap";
+import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
@@ -56,7 +57,10 @@ function open(dataDir: string, addr: string): Promise<Lifecycle> {
   const own = { dataDir, listenAddr: addr, advertiseAddr: addr, pluginSocket: "" };
   const config = { ...defaults, ...own, engineSocket: engine.socketPath };
   const requests = new AuditLog({ dataDir }, deps);
-  return Lifecycle.open({ config, runDir: join(dataDir, "run") }, { ...deps, requests });
+  return Lifecycle.open(
+    { config, runDir: join(dataDir, "run") },
+    { ...deps, requests, events: new SwarmEventRelay(), credentials: new OwnApiCredentials(deps) },
+  );
 }
 
 function initRequest(addr: string): InitRequest {

@@ -1,4 +1,3 @@
-import type { ApiCredentials, ApiCredentialsSource } from "../../api/ports.ts";
 import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { Rng } from "../../base/rng.ts";
@@ -8,6 +7,7 @@ import type { AccessEntry, Cluster } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { signServer } from "../../pki/access.ts";
 import type { StateStore } from "../../state/ports.ts";
+import type { ApiCredentials, ApiCredentialsSource } from "../ports.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const LIFE_MS = 60 * DAY_MS;
