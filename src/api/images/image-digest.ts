@@ -22,12 +22,12 @@ export interface PinnedSpec {
  * With `ownImage=true`, which swarmd's own commands send, this only concerns images that no registry
  * has. These also get their platform.
  *
- * @param present - the image that the service has before an update.
+ * @param present - the image that the service has before an update; empty for a new service.
  */
 export async function pinImage(
   exchange: Exchange,
   spec: object,
-  present = "",
+  present: string,
 ): Promise<PinnedSpec> {
   const given = fieldsOf(spec);
   const image = rawImage(given);

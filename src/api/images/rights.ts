@@ -2,6 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import { IN_REGISTRY } from "../../images/offers.ts";
 import type { Person } from "../../model/access/person.ts";
 import { isAtLeast, roleAnywhere } from "../../model/access/projects.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -14,14 +15,16 @@ import { askOnlyRegistry, askRegistry } from "./distribution.ts";
 /**
  * A node runs the copy of an image that it has, also if the registry refuses it. So another project's private
  * image would start without credentials. This refuses a service of a person unless the registry gives them
- * its images. An update keeps those that the service has; `ref` is empty for a new service.
+ * its images. An update keeps those that the service has in `present`.
  */
-export async function checkImages(exchange: Exchange, sent: object, ref = ""): Promise<void> {
-  const { limited, signal } = exchange;
+export async function checkImages(
+  exchange: Exchange,
+  sent: object,
+  present: ServiceSpec,
+): Promise<void> {
+  const { limited } = exchange;
   // The cluster refuses other people anyway.
   if (limited === null || !isAtLeast(roleAnywhere(limited), "deploy")) return;
-  const present =
-    ref === "" ? {} : (await exchange.control().call("service.get", { ref }, signal)).spec;
   const had = new Set(imagesOf(readService(present)).map(repositoryOf));
   for (const image of imagesOf(readService(normalizeServiceSpec(sent)))) {
     // The leader decides about images that no registry has.

@@ -1,0 +1,83 @@
+import { SERVICE_SPEC_SHAPE } from "../model/api/api-shapes.ts";
+import { rawImage } from "../model/api/raw-spec.ts";
+import type { ServiceSpec } from "../model/api/service-spec.ts";
+import { fieldsOf } from "../model/api/untrusted.ts";
+import { isClusterImage } from "../model/service/options/cluster-image.ts";
+import { readService } from "../model/service/read-service.ts";
+import { unusedFields } from "../model/validation/decode.ts";
+import type { Exchange } from "./exchange.ts";
+import { pinImage } from "./images/image-digest.ts";
+import { checkImages } from "./images/rights.ts";
+import { randomName } from "./names.ts";
+import { specOfVersion } from "./service-fields.ts";
+
+/** The arguments that the operations `service.create` and `service.update` share. */
+interface WriteArgs {
+  readonly spec: object;
+  readonly fallbackName: string;
+  readonly registryAuth: string;
+}
+
+/**
+ * Does what surrounds the write of a service on the manager that was asked. Only that one has the
+ * client's credentials for registries, and perhaps the only copy of the image. Returns the warnings for
+ * the client.
+ *
+ * @param present - the spec before an update; null for a new service.
+ */
+export async function writeService(
+  exchange: Exchange,
+  sent: object,
+  present: ServiceSpec | null,
+  write: (args: WriteArgs) => Promise<unknown>,
+): Promise<readonly string[]> {
+  const { spec, warnings } = await pinImage(exchange, sent, readService(present ?? {}).image);
+  await checkImages(exchange, spec, present ?? {});
+  const unused = warningsOf(sent);
+  const fallbackName = randomName(exchange.deps.rng);
+  await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
+  const newTasks = present === null ? [] : ingressNote(present, spec);
+  return [...warnings, ...unused, ...newTasks, ...(await copiesOf(exchange, spec))];
+}
+
+/** Docker's X-Registry-Auth: credentials for the image in base64. They are stored unchanged. */
+function registryAuth(exchange: Exchange): string {
+  const header = exchange.request.headers["x-registry-auth"];
+  return typeof header === "string" ? header : "";
+}
+
+/** Reads a spec from the body, with the fields that exist in the client's version of the API. */
+export async function readServiceSpec(exchange: Exchange): Promise<object> {
+  const spec = await exchange.jsonObject("swarm.ServiceSpec");
+  return specOfVersion(spec, exchange.version, exchange.newestVersion);
+}
+
+/** Returns a warning for each field that has no effect. */
+function warningsOf(spec: object): readonly string[] {
+  return unusedFields(SERVICE_SPEC_SHAPE, spec).map(
+    path => `${path} is not supported and has no effect`,
+  );
+}
+
+/**
+ * For an image that only this manager had: whether another manager has it now.
+ *
+ * @param accepted - a spec that the cluster has accepted.
+ */
+async function copiesOf({ deps, signal }: Exchange, accepted: object): Promise<readonly string[]> {
+  const image = rawImage(fieldsOf(accepted));
+  if (!isClusterImage(image)) return [];
+  const note = await deps.manager()?.images.noteCopies(image, signal);
+  return note ? [note] : [];
+}
+
+/**
+ * Says that a service gets new tasks with its first host name, unless it publishes a port.
+ *
+ * @param accepted - a spec that the cluster has accepted.
+ */
+function ingressNote(present: ServiceSpec, accepted: object): readonly string[] {
+  const next = readService(accepted);
+  if (next.hostRoutes.length === 0 || readService(present).usesIngress) return [];
+  return [`${next.name} gets new tasks, because its present ones are not on the network ingress`];
+}
