@@ -14,6 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
+import { KIB } from "../src/base/units.ts";
 import { PRODUCT_VERSION } from "../src/base/version.ts";
 import { buildId } from "./build-id.ts";
 import type { Architecture } from "./node.ts";
@@ -31,7 +32,6 @@ export const DEBIAN_LAYOUT: Layout = {
 };
 const DEBIAN_NAMES = { x64: "amd64", arm64: "arm64" } as const;
 const SCRIPTS = ["postinst", "prerm", "postrm"];
-const BYTES_PER_KIB = 1024;
 
 /** Debian sorts `~rc.1` before the release, as npm sorts `-rc.1`. */
 const VERSION = PRODUCT_VERSION.replace("-", "~");
@@ -124,7 +124,7 @@ async function writeControl(
       .replace("@VERSION@", VERSION)
       .replace("@ARCHITECTURE@", DEBIAN_NAMES[architecture])
       .replace("@BUILD_ID@", await buildId())
-      .replace("@INSTALLED_KIB@", String(Math.ceil(bytes / BYTES_PER_KIB))),
+      .replace("@INSTALLED_KIB@", String(Math.ceil(bytes / KIB))),
   );
 }
 

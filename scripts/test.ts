@@ -1,4 +1,5 @@
 import { rmSync } from "node:fs";
+import { MS_PER_S } from "../src/base/units.ts";
 import { removeProcessLabs } from "../test/process/test-lab.ts";
 import { removeTestLabs } from "../test/support/test-labs.ts";
 import { MachineLanes, type Queues, sumInLanes } from "./test-runner/lanes.ts";
@@ -16,7 +17,6 @@ import { expectedMinutes, saveTimes, secondsOf } from "./test-runner/times.ts";
 /** The folder of the translated tests and of their files. */
 const SCRATCH = ".tap";
 const SAVE_TIMES = "--save-times";
-const MS_PER_SECOND = 1_000;
 const EXIT_USAGE = 2;
 const EXIT_INTERRUPTED = 130;
 
@@ -52,7 +52,7 @@ async function runStep(step: Step): Promise<Outcome> {
   progress.ended(step.name, results);
   for (const { name, outcome, finished } of results) {
     if (outcome.failed > 0) progress.print(failuresIn(finished.output));
-    else measured[name] = Math.ceil(finished.ms / MS_PER_SECOND);
+    else measured[name] = Math.ceil(finished.ms / MS_PER_S);
   }
   return results.map(({ outcome }) => outcome).reduce(add, NOTHING);
 }

@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { HostRequest } from "../../src/model/access/audit-log.ts";
 import type { CliContext } from "../context.ts";
 import { localTime } from "../format/human.ts";
@@ -10,8 +11,6 @@ export interface AccessLogFlags {
   readonly since?: string;
   readonly json?: boolean;
 }
-
-const MS_PER_S = 1_000;
 
 /** `access log`. */
 export async function printAccessLog(context: CliContext, flags: AccessLogFlags): Promise<void> {

@@ -1,5 +1,6 @@
 import { generateKeyPairSync } from "node:crypto";
 import { type Command, Option } from "commander";
+import { MS_PER_DAY } from "../../src/base/units.ts";
 import { type Right, ROLES, type Role } from "../../src/model/access/person.ts";
 import type { AccessView } from "../../src/model/answers/access-view.ts";
 import { USE_STEP_MS } from "../../src/model/state/access-entries.ts";
@@ -10,8 +11,6 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-
-const DAY_MS = 24 * 3_600_000;
 
 interface AddFlags {
   readonly role: Role;
@@ -68,7 +67,7 @@ const columns = (nowMs: number): readonly Column<AccessView>[] => [
     name: "Expires",
     title: "EXPIRES",
     of: ({ expiresAtMs }) =>
-      expiresAtMs <= nowMs ? "expired" : `in ${Math.ceil((expiresAtMs - nowMs) / DAY_MS)} days`,
+      expiresAtMs <= nowMs ? "expired" : `in ${Math.ceil((expiresAtMs - nowMs) / MS_PER_DAY)} days`,
   },
   {
     name: "LastUsed",

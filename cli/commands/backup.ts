@@ -2,6 +2,7 @@ import { createReadStream } from "node:fs";
 import { mkdtemp, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
+import { KIB } from "../../src/base/units.ts";
 import { syncDir } from "../../src/files/durable.ts";
 import type { ClusterImageView } from "../../src/model/answers/cluster-image-view.ts";
 import { readBytes } from "../compose/read-bytes.ts";
@@ -10,7 +11,6 @@ import { CliError, faultText } from "../errors.ts";
 import { ensureDaemon } from "./swarm.ts";
 
 const OWNER_ONLY = 0o600;
-const BYTES_PER_KIB = 1_024;
 
 interface PassphraseFlags {
   readonly passphraseFile?: string;
@@ -62,7 +62,7 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
-  const size = `${Math.ceil(bytes / BYTES_PER_KIB)} KiB`;
+  const size = `${Math.ceil(bytes / KIB)} KiB`;
   const secrecy =
     flags.passphraseFile === undefined
       ? "It is not encrypted and holds the cluster's root key and every secret: keep it as one."

@@ -4,6 +4,7 @@ import { mkdir } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { DAEMON_FLAGS } from "../../src/base/node-flags.ts";
+import { MS_PER_S } from "../../src/base/units.ts";
 import { collect } from "../argv.ts";
 import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -98,7 +99,7 @@ export async function ensureDaemon(context: CliContext): Promise<void> {
     }
   }
   throw new CliError(
-    `the daemon did not start within ${START_TIMEOUT_MS / 1_000} s: see ${DAEMON_LOG}`,
+    `the daemon did not start within ${START_TIMEOUT_MS / MS_PER_S} s: see ${DAEMON_LOG}`,
   );
 }
 

@@ -1,6 +1,7 @@
 import { connect } from "node:net";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
+import { NS_PER_S } from "../../src/base/units.ts";
 import { plainWords } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -17,8 +18,6 @@ interface Version {
   readonly Components?: readonly { readonly Name: string; readonly Version: string }[];
   readonly [key: string]: unknown;
 }
-
-const NS_PER_S = 1e9;
 
 /** Prints the value if a format was requested. Returns true if it did. */
 async function printFormatted(

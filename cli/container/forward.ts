@@ -1,12 +1,11 @@
 import { createServer } from "node:net";
 import type { Duplex } from "node:stream";
 import { aborted } from "../../src/base/async.ts";
+import { PORT_MAX } from "../../src/base/units.ts";
 import { joinStreams } from "../../src/tunnel/stream.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
-
-const PORT_MAX = 65_535;
 
 /** `8080:80`, or `80` for both. */
 export function parsePorts(text: string): { readonly own: number; readonly inside: number } {

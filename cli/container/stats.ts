@@ -1,3 +1,4 @@
+import { KIB } from "../../src/base/units.ts";
 import { type MemoryStats, usedMemory } from "../../src/model/node/usage.ts";
 import { type ApiClient, ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -10,7 +11,6 @@ const REFRESH_MS = 2_000;
 const AT_ONCE = 32;
 const CLEAR_SCREEN = "\u001b[H\u001b[J";
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"] as const;
-const KIB = 1_024;
 
 interface Cpu {
   readonly cpu_usage: { readonly total_usage: number };

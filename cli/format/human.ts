@@ -1,3 +1,5 @@
+import { MS_PER_S } from "../../src/base/units.ts";
+
 const SHORT_ID = 12;
 const MINUTE_S = 60;
 const HOUR_S = 3_600;
@@ -5,7 +7,7 @@ const DAY_S = 86_400;
 
 /** Returns Docker's text for a duration (go-units HumanDuration). */
 export function humanDuration(ms: number): string {
-  const seconds = Math.floor(ms / 1_000);
+  const seconds = Math.floor(ms / MS_PER_S);
   if (seconds < 1) return "Less than a second";
   if (seconds === 1) return "1 second";
   if (seconds < MINUTE_S) return `${seconds} seconds`;

@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { NetworkStatus, NodeOnNetwork } from "../../src/model/answers/data-path-status.ts";
 import type { NetworkReport } from "../../src/model/node/data-path.ts";
 import { formatTable } from "./table.ts";
@@ -94,7 +95,7 @@ function audited({ report }: NodeOnNetwork, nowMs: number): string {
 }
 
 function ago(atMs: number, nowMs: number): string {
-  return `${Math.max(0, Math.round((nowMs - atMs) / 1_000))} s ago`;
+  return `${Math.max(0, Math.round((nowMs - atMs) / MS_PER_S))} s ago`;
 }
 
 function troubles({ nodes: list }: NetworkStatus, nowMs: number): string {

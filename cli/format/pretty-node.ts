@@ -1,8 +1,8 @@
+import { GIB } from "../../src/base/units.ts";
 import type { CliContext } from "../context.ts";
 import type { ApiNode } from "../types.ts";
 import { capitalize } from "./human.ts";
 
-const BYTES_PER_GIB = 1024 ** 3;
 const NANO = 1e9;
 
 /** `node inspect --pretty`. */
@@ -42,7 +42,7 @@ export function prettyNode(node: ApiNode, _context: CliContext): string {
     ` Architecture:\t\t${description.Platform?.Architecture ?? ""}`,
     "Resources:",
     ` CPUs:\t\t\t${(description.Resources?.NanoCPUs ?? 0) / NANO}`,
-    ` Memory:\t\t${((description.Resources?.MemoryBytes ?? 0) / BYTES_PER_GIB).toFixed(3)}GiB`,
+    ` Memory:\t\t${((description.Resources?.MemoryBytes ?? 0) / GIB).toFixed(3)}GiB`,
     `Engine Version:\t\t${description.Engine?.EngineVersion ?? ""}`,
   );
   return `${lines.join("\n")}\n`;

@@ -1,3 +1,4 @@
+import { MIB } from "../../src/base/units.ts";
 import type { UpdateConfig } from "../../src/model/api/service-spec.ts";
 import { optionTexts } from "../../src/model/service/options/container-options.ts";
 import { readService } from "../../src/model/service/read-service.ts";
@@ -7,7 +8,6 @@ import type { ApiService } from "../types.ts";
 import { ago } from "./human.ts";
 
 const NANO = 1e9;
-const BYTES_PER_MIB = 1024 ** 2;
 
 function duration(ns: number | undefined): string {
   const seconds = (ns ?? 0) / NANO;
@@ -41,7 +41,7 @@ function resources(service: ApiService): string[] {
     if ((cpu ?? 0) === 0 && (memory ?? 0) === 0) return;
     lines.push(` ${title}:`);
     if ((cpu ?? 0) > 0) lines.push(`  CPU:\t\t${(cpu ?? 0) / NANO}`);
-    if ((memory ?? 0) > 0) lines.push(`  Memory:\t${(memory ?? 0) / BYTES_PER_MIB}MiB`);
+    if ((memory ?? 0) > 0) lines.push(`  Memory:\t${(memory ?? 0) / MIB}MiB`);
   };
   section("Reservations", Reservations?.NanoCPUs, Reservations?.MemoryBytes);
   section("Limits", Limits?.NanoCPUs, Limits?.MemoryBytes);

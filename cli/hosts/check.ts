@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { DoctorReport } from "../../src/model/answers/data-path-status.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -23,7 +24,7 @@ async function until(context: CliContext, missing: () => Promise<string>): Promi
     if (reason === "") return;
     if (context.nowMs() > deadlineMs) {
       throw new CliError(
-        `not within ${TIMEOUT_MS / 1_000} s: ${reason}. See \`journalctl -u swarmd\` there`,
+        `not within ${TIMEOUT_MS / MS_PER_S} s: ${reason}. See \`journalctl -u swarmd\` there`,
       );
     }
     context.interrupt.throwIfAborted();

@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import type { SshHost } from "../ssh/address.ts";
@@ -10,8 +11,6 @@ export interface Target {
   readonly name: string;
   readonly ssh: SshHost;
 }
-
-const MS_PER_S = 1_000;
 
 /** The hosts of one command. A host that fails is named, and the command goes on without it. */
 export class Fleet {

@@ -1,3 +1,4 @@
+import { MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
 import { updateText } from "../../src/model/state/update-text.ts";
 import { type ApiClient, filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -5,7 +6,6 @@ import { cronJobOf, cronText } from "../cron-jobs.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { type Progress, progressLines, progressOf, type Snapshot } from "./progress-lines.ts";
 
-const NS_PER_MS = 1e6;
 const DEFAULT_MONITOR_NS = 5e9;
 
 /** Follows a service until it has its wanted tasks and has kept them for the monitor period. */
@@ -77,7 +77,7 @@ export class ServiceWatch {
       this.verdict = `verify: Service ${this.#id} converged`;
       return;
     }
-    const seconds = Math.ceil(leftMs / 1_000);
+    const seconds = Math.ceil(leftMs / MS_PER_S);
     const wait = `verify: Waiting ${seconds} seconds to verify that tasks are stable...`;
     this.lines = [...this.lines, wait];
   }

@@ -1,4 +1,5 @@
 import { request } from "node:http";
+import { MS_PER_S } from "../../src/base/units.ts";
 import { CliError } from "../errors.ts";
 import type { SshHost } from "./address.ts";
 import { SshConnection, SshError } from "./connection.ts";
@@ -17,7 +18,6 @@ export class NoAnswerError extends CliError {}
 const MANAGER = "active/manager";
 /** How long a manager has to answer if there are others. systemd accepts for a daemon that is down. */
 const BRIEF_S = 5;
-const MS_PER_S = 1_000;
 
 interface Reached extends ReachedSocket {
   /** The part that the daemon has in its cluster, as Docker names it. */

@@ -2,11 +2,11 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { aborted } from "../../src/base/async.ts";
+import { PORT_MAX } from "../../src/base/units.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 
 const DEFAULT_PORT = "8420";
-const PORT_MAX = 65_535;
 const TOKEN_BYTES = 32;
 
 interface UiFlags {

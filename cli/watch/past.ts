@@ -1,3 +1,4 @@
+import { MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
 import type { FeedObjects } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { filtersQuery } from "../client.ts";
@@ -12,9 +13,6 @@ interface DockerEvent {
   readonly time: number;
   readonly timeNano?: number;
 }
-
-const NS_PER_MS = 1e6;
-const MS_PER_S = 1_000;
 
 /**
  * Returns what happened since then, in order of time: the events that the manager still knows, and

@@ -1,3 +1,4 @@
+import { GIB, MIB } from "../../src/base/units.ts";
 import type { FeedObjects } from "../../src/feed/core/objects.ts";
 import { nodeLabel, type Picture, taskLabel } from "../../src/feed/core/picture.ts";
 import { counted, serviceCounts } from "../../src/feed/core/service-counts.ts";
@@ -33,8 +34,6 @@ export interface TopRow {
 type Task = FeedObjects["task"];
 type Service = FeedObjects["service"];
 
-const GIB = 2 ** 30;
-const MIB = 2 ** 20;
 /** The node has not said what the task or the host uses. */
 const UNKNOWN = "-";
 

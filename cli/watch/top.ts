@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { emitKeypressEvents } from "node:readline";
 import { aborted } from "../../src/base/async.ts";
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { UNKNOWN_USAGE, type UsageById, usageById } from "../../src/model/node/usage.ts";
 import { execInTask } from "../container/exec.ts";
@@ -42,7 +43,6 @@ export interface TopFlags {
 const KEPT_EVENTS = 500;
 /** The list of events begins so long ago. */
 const PAST_MS = 3_600_000;
-const MS_PER_S = 1_000;
 const MEASURE_EVERY_MS = 3_000;
 /** Changes are shown after this time at the latest. Ages are updated once a second. */
 const REDRAW_MS = 200;

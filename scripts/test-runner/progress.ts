@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { Outcome } from "./outcome.ts";
 import type { Result, Step } from "./stages.ts";
 
-const MS_PER_SECOND = 1_000;
 const CLEAR_LINE = "\r\x1b[K";
 
 /** Prints a line for each finished command and test file. A terminal also shows the steps that run now. */
@@ -30,7 +30,7 @@ export class Progress {
       this.#done += 1;
       const width = String(this.#all).length;
       const place = `[${String(this.#done).padStart(width)}/${this.#all}]`;
-      const seconds = `${(finished.ms / MS_PER_SECOND).toFixed(1)} s`;
+      const seconds = `${(finished.ms / MS_PER_S).toFixed(1)} s`;
       const counts = outcome.passed > 0 ? `${outcome.passed} passed` : "";
       this.print([place, verdict(outcome), name, counts, seconds].filter(Boolean).join("  "));
     }
@@ -44,7 +44,7 @@ export class Progress {
 
   #showRunning(): void {
     if (!this.#out.isTTY || this.#running.size === 0) return;
-    const seconds = Math.round((performance.now() - this.#startedMs) / MS_PER_SECOND);
+    const seconds = Math.round((performance.now() - this.#startedMs) / MS_PER_S);
     const left = this.#all - this.#done;
     const text = `${left} left after ${seconds} s, running: ${[...this.#running].join(", ")}`;
     this.#out.write(`${CLEAR_LINE}${text.slice(0, this.#out.columns - 1)}`);

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "./clock.ts";
 import { SwarmError } from "./errors.ts";
+import { MS_PER_S } from "./units.ts";
 
 /** A signal that also aborts after a time. `done` must be called when the work has ended. */
 export interface Deadline {
@@ -71,5 +72,5 @@ export function timeoutSignal(clock: Clock, what: string, limitMs: number): Abor
 }
 
 function tooLate(what: string, limitMs: number): SwarmError {
-  return new SwarmError("deadline_exceeded", `${what} was not done within ${limitMs / 1_000} s`);
+  return new SwarmError("deadline_exceeded", `${what} was not done within ${limitMs / MS_PER_S} s`);
 }

@@ -4,6 +4,7 @@ import { isAbsolute } from "node:path";
 import { parse as parseYaml } from "yaml";
 import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
 import { decodeText } from "../base/text.ts";
+import { PORT_MAX } from "../base/units.ts";
 import { isLoopback, parseHttpAddress } from "../metrics/core/address.ts";
 import type { GenericResourceSpec } from "../model/api/service-spec.ts";
 import { DEFAULT_API_PORT } from "../model/state/api-port.ts";
@@ -53,7 +54,6 @@ interface Setting<T> {
 }
 
 const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
-const MAX_PORT = 65_535;
 const TICK_MS = { min: 10, max: 5_000 };
 
 function text(raw: Raw): string {
@@ -93,7 +93,7 @@ function address(raw: Raw): string {
 }
 
 function isPortNumber(port: string): boolean {
-  return /^\d{1,5}$/.test(port) && Number(port) >= 1 && Number(port) <= MAX_PORT;
+  return /^\d{1,5}$/.test(port) && Number(port) >= 1 && Number(port) <= PORT_MAX;
 }
 
 function pathOrNone(raw: Raw): string {

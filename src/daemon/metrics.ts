@@ -1,4 +1,5 @@
 import type { LoopHealth } from "../base/loop-health.ts";
+import { MS_PER_S, US_PER_S } from "../base/units.ts";
 import type { Family } from "../metrics/core/exposition.ts";
 import { type Health, healthOf } from "../metrics/core/health.ts";
 import { nodeFamilies, type ProcessFacts } from "../metrics/core/node-families.ts";
@@ -7,9 +8,6 @@ import { siteFamily, stateFamilies } from "../metrics/core/state-families.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Manager } from "./node/manager.ts";
-
-const US_PER_SECOND = 1e6;
-const MS_PER_SECOND = 1_000;
 
 export interface DaemonMetricsDeps {
   readonly lifecycle: Lifecycle;
@@ -25,8 +23,8 @@ function processFacts(): ProcessFacts {
   return {
     residentBytes: rss,
     heapUsedBytes: heapUsed,
-    cpuSeconds: (user + system) / US_PER_SECOND,
-    startedAtSeconds: Math.round(Date.now() / MS_PER_SECOND - process.uptime()),
+    cpuSeconds: (user + system) / US_PER_S,
+    startedAtSeconds: Math.round(Date.now() / MS_PER_S - process.uptime()),
   };
 }
 

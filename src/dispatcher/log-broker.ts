@@ -1,6 +1,7 @@
 import { BoundedQueue, newDeferred } from "../base/async.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
+import { BIG_NS_PER_MS } from "../base/units.ts";
 import { textOf } from "../model/api/untrusted.ts";
 import type { LogMessage, LogSubscription } from "../model/node/assignment.ts";
 import type { Commit } from "../model/state/change.ts";
@@ -18,7 +19,6 @@ const MAX_QUEUED_BYTES = 1024 * 1024;
 const MAX_SUBSCRIPTIONS = 500;
 /** Errors that are reported to the reader. */
 const MAX_PROBLEMS = 50;
-const NS_PER_MS = 1_000_000n;
 
 export interface LogRequest {
   readonly serviceIds: readonly string[];
@@ -172,7 +172,7 @@ export class LogBroker {
     for (const { id } of tasks) {
       const untilNs = lastNs.get(id) ?? 0n;
       resumedNs.set(id, untilNs);
-      sinceMs = Math.min(sinceMs, Number(untilNs / NS_PER_MS));
+      sinceMs = Math.min(sinceMs, Number(untilNs / BIG_NS_PER_MS));
     }
     this.#ask(subscription, tasks, { ...request.options, tail: -1, sinceMs });
   }

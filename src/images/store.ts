@@ -1,6 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import { MB } from "../base/units.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import { type LoadMessage, loadFailure } from "../model/answers/load-messages.ts";
@@ -27,7 +28,6 @@ const ARCHIVE_TIMEOUT_MS = 10 * 60_000;
 const SPACE_FACTOR = 2;
 /** Left for containers and everything else on the disk. */
 const SPACE_RESERVE_BYTES = 256 * 1024 * 1024;
-const MB = 1_000_000;
 /** An image of this node for the whole cluster. */
 export interface OfferedImage {
   /** `app:2@sha384:…` */

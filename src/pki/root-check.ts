@@ -1,5 +1,6 @@
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { MS_PER_DAY } from "../base/units.ts";
 import { sequenceItems } from "./asn1.ts";
 import {
   extensionOf,
@@ -18,7 +19,7 @@ interface GivenRoot {
   readonly keyPem: string;
 }
 
-const YEAR_MS = 365 * 24 * 3_600_000;
+const YEAR_MS = 365 * MS_PER_DAY;
 /** Length of an empty SEQUENCE. */
 const EMPTY_NAME_BYTES = 2;
 /** OpenSSL 3 and Go refuse certificates with these signature algorithms. */

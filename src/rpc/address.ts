@@ -1,5 +1,6 @@
 import { isIPv6 } from "node:net";
 import { SwarmError } from "../base/errors.ts";
+import { PORT_MAX } from "../base/units.ts";
 import { DEFAULT_CLUSTER_PORT } from "../model/service/defaults.ts";
 
 export interface HostPort {
@@ -8,7 +9,6 @@ export interface HostPort {
   readonly port: number;
 }
 
-const MAX_PORT = 65_535;
 const BRACKETED = /^\[([0-9a-fA-F:.]+(?:%\w+)?)\](?::(\d{1,5}))?$/;
 const PLAIN = /^([A-Za-z0-9](?:[A-Za-z0-9.-]{0,251}[A-Za-z0-9])?)(?::(\d{1,5}))?$/;
 
@@ -17,8 +17,8 @@ export function parseHostPort(text: string, defaultPort = DEFAULT_CLUSTER_PORT):
   if (isIPv6(text)) return { host: text, port: defaultPort };
   const match = BRACKETED.exec(text) ?? PLAIN.exec(text);
   const port = match?.[2] === undefined ? defaultPort : Number(match[2]);
-  if (match?.[1] === undefined || port < 1 || port > MAX_PORT) {
-    const form = `host:port, with a port from 1 to ${MAX_PORT}`;
+  if (match?.[1] === undefined || port < 1 || port > PORT_MAX) {
+    const form = `host:port, with a port from 1 to ${PORT_MAX}`;
     throw new SwarmError("invalid_argument", `"${text}" is no address of the form ${form}`);
   }
   return { host: match[1], port };

@@ -7,6 +7,7 @@ import {
 import type { Clock, Timer } from "../base/clock.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
+import { US_PER_MS } from "../base/units.ts";
 
 /** While the process works. */
 const BUSY_SAMPLE_MS = 50;
@@ -21,7 +22,6 @@ const WINDOW_MS = 60_000;
 export const STALL_WARNING_MS = 100;
 /** There is at most one warning in this time. */
 const WARN_EVERY_MS = 10_000;
-const US_PER_MS = 1e3;
 /** A host that sleeps can hold the loop for longer, which counts as an hour. */
 const LONGEST_US = 3_600_000 * US_PER_MS;
 

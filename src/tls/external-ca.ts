@@ -6,6 +6,7 @@ import type { Clock } from "../base/clock.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { readBytes } from "../base/read-bytes.ts";
+import { MS_PER_S } from "../base/units.ts";
 import { decodeDer, encodeDer } from "../pki/asn1.ts";
 import type { RootCa } from "../pki/ca.ts";
 import { nodeNameOfCertificate, parseCertificate, subjectDer } from "../pki/certificate.ts";
@@ -153,7 +154,7 @@ export class ExternalCa implements ExternalSigner {
       return await work(AbortSignal.any([signal, late.signal]));
     } catch (error) {
       if (!late.signal.aborted || signal.aborted) throw error;
-      throw new SwarmError("unavailable", `no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
+      throw new SwarmError("unavailable", `no answer within ${REQUEST_TIMEOUT_MS / MS_PER_S} s`);
     } finally {
       timer.cancel();
     }

@@ -4,6 +4,7 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
+import { NS_PER_MS } from "../base/units.ts";
 import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
 import { readService } from "../model/service/read-service.ts";
 import { taskName } from "../model/service/task-context.ts";
@@ -39,7 +40,6 @@ const TROUBLE_AFTER_MS = 10_000;
 const STEP_BACKOFF: BackoffOptions = { baseMs: 200, maxMs: 10_000 };
 /** Docker's default between stop signal and SIGKILL. */
 export const DEFAULT_STOP_GRACE_MS = 10_000;
-const NS_PER_MS = 1_000_000;
 
 export interface RunnerDeps {
   readonly executor: Executor;

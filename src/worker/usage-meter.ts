@@ -1,6 +1,7 @@
 import { withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { withDeadline } from "../base/deadline.ts";
+import { NS_PER_MS } from "../base/units.ts";
 import type { NodeUsage, Usage } from "../model/node/usage.ts";
 import type { TaskStatus } from "../model/state/rows.ts";
 import { Semaphore } from "./semaphore.ts";
@@ -40,7 +41,6 @@ const FIRST_SPAN_MS = 500;
 /** Containers that the Engine has not described by then are left out. Managers wait for 3 s. */
 const SAMPLE_LIMIT_MS = 1_000;
 const READS_AT_ONCE = 8;
-const NS_PER_MS = 1e6;
 
 /**
  * Measures the load of this host and of its tasks, by two readings. It does nothing unless somebody

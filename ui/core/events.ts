@@ -1,3 +1,4 @@
+import { NS_PER_MS } from "../../src/base/units.ts";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { taskLabel, taskLook } from "./cluster.ts";
@@ -24,8 +25,6 @@ export interface Happening {
   /** Route of the page with details. Empty if there is none. */
   readonly link: string;
 }
-
-const NS_PER_MS = 1e6;
 
 type PageOf = (id: string, picture: Picture) => string;
 

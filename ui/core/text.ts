@@ -1,3 +1,4 @@
+import { GIB, KIB, MIB, MS_PER_S, TIB } from "../../src/base/units.ts";
 import type { FeedPort } from "../../src/feed/core/objects.ts";
 
 /** Formats of numbers, times and names. */
@@ -6,10 +7,6 @@ const ORDER = new Intl.Collator("en", { numeric: true });
 /** The Swedish format of dates is that of ISO 8601. */
 const DATE_TIME = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "medium" });
 const TIME = new Intl.DateTimeFormat("sv-SE", { timeStyle: "medium" });
-const TIB = 1024 ** 4;
-const GIB = 1024 ** 3;
-const MIB = 1024 ** 2;
-const KIB = 1024;
 const SHORT_ID = 12;
 
 /** Sorts w2 before w10. */
@@ -38,7 +35,7 @@ export function shortId(id: string): string {
 
 /** "5 s", "12 min", "3 h 20 min", "4 d 2 h": the two largest units. */
 export function duration(ms: number): string {
-  const seconds = Math.max(0, Math.floor(ms / 1_000));
+  const seconds = Math.max(0, Math.floor(ms / MS_PER_S));
   const units = [
     ["d", Math.floor(seconds / 86_400)],
     ["h", Math.floor(seconds / 3_600) % 24],

@@ -1,3 +1,4 @@
+import { KIB, MS_PER_S } from "../../../src/base/units.ts";
 import type { NodeRole } from "../../../src/model/state/rows.ts";
 
 /** The facts that the script reports about a host. */
@@ -95,9 +96,6 @@ export function isMember({ swarmd }: HostFacts): boolean {
   return swarmd.nodeId !== "";
 }
 
-const BYTES_PER_KIB = 1024;
-const MS_PER_S = 1_000;
-
 /** Reads the output of the script `LOOK`. `nowMs` is this machine's time. */
 export function parseFacts(text: string, nowMs: number): HostFacts {
   const values = new Map<string, string[]>();
@@ -118,7 +116,7 @@ export function parseFacts(text: string, nowMs: number): HostFacts {
     hasApt: has("apt"),
     canTry: has("trial"),
     clockAheadMs: Number(one("seconds")) * MS_PER_S - nowMs,
-    freeBytes: Number(one("freeKib")) * BYTES_PER_KIB,
+    freeBytes: Number(one("freeKib")) * KIB,
     addresses: (values.get("address") ?? []).flatMap(parseAddress),
     route: one("route"),
     engine: engineFacts(one("engine"), parseObject(one("engineInfo"))),

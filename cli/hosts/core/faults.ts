@@ -1,3 +1,4 @@
+import { MB, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { addressesIn, ownAddresses } from "./addresses.ts";
 import { type HostFacts, isMember, type SeenCluster, type SeenHost } from "./facts.ts";
 
@@ -7,12 +8,10 @@ export interface HostFault {
   readonly cure: string;
 }
 
-const BYTES_PER_MB = 1_000_000;
 /** The Engine and swarmd take about half of it. */
 const NEEDED_MB = 1_200;
 /** Certificates are valid for an hour before they are made, so that slow clocks accept them. */
 const MAX_CLOCK_ERROR_MS = 30 * 60_000;
-const MS_PER_MINUTE = 60_000;
 const OLDEST_ENGINE = [20, 10] as const;
 const MACHINES = ["x86_64", "aarch64"];
 
@@ -108,7 +107,7 @@ function engineFault({ engine }: HostFacts): HostFault | null {
 
 function diskFault({ engine, swarmd, freeBytes }: HostFacts): HostFault | null {
   const isComplete = engine.state !== "absent" && swarmd.version !== "";
-  const free = Math.floor(freeBytes / BYTES_PER_MB);
+  const free = Math.floor(freeBytes / MB);
   if (isComplete || free >= NEEDED_MB) return null;
   return { cause: `its disk has ${free} MB left for /var`, cure: `make ${NEEDED_MB} MB free` };
 }

@@ -1,6 +1,5 @@
+import { PORT_MAX } from "../../../src/base/units.ts";
 import { familyOf, parseCidr } from "../../../src/model/text/ip.ts";
-
-const PORT_MAX = 65_535;
 
 export function isManagerCount(text: string): boolean {
   return /^[1357]$/.test(text);

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { Rng } from "../../base/rng.ts";
+import { MS_PER_DAY } from "../../base/units.ts";
 import { apiNames } from "../../model/state/api-port.ts";
 import type { Commit } from "../../model/state/change.ts";
 import type { AccessEntry, Cluster } from "../../model/state/rows.ts";
@@ -9,9 +10,8 @@ import { signServer } from "../../pki/access.ts";
 import type { StateStore } from "../../state/ports.ts";
 import type { ApiCredentials, ApiCredentialsSource } from "../ports.ts";
 
-const DAY_MS = 24 * 3_600_000;
-const LIFE_MS = 60 * DAY_MS;
-const RENEW_AFTER_MS = 20 * DAY_MS;
+const LIFE_MS = 60 * MS_PER_DAY;
+const RENEW_AFTER_MS = 20 * MS_PER_DAY;
 /** The certificate's names come from these tables. */
 const NAMES_IN: ReadonlySet<string> = new Set(["cluster", "members", "nodes"]);
 

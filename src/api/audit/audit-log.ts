@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { MS_PER_DAY } from "../../base/units.ts";
 import {
   decodeRequest,
   joinPages,
@@ -14,8 +15,7 @@ import {
 } from "../../model/access/audit-log.ts";
 import type { AuditStore } from "../ports.ts";
 
-const DAY_MS = 24 * 60 * 60 * 1_000;
-const KEPT_MS = 30 * DAY_MS;
+const KEPT_MS = 30 * MS_PER_DAY;
 /** All files together. A line has some 200 bytes. */
 const MAX_BYTES = 64 * 1024 * 1024;
 /** A file is read at once. */
@@ -135,7 +135,7 @@ export class AuditLog implements AuditStore {
   #isOver(file: OpenFile, bytes: number, atMs: number): boolean {
     const isFull = file.bytes > 0 && file.bytes + bytes > this.#maxFileBytes;
     const isSetBack = atMs < file.lastMs;
-    return isFull || isSetBack || atMs - file.sinceMs >= DAY_MS;
+    return isFull || isSetBack || atMs - file.sinceMs >= MS_PER_DAY;
   }
 
   /** The oldest come first. */

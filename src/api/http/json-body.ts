@@ -1,6 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Clock } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { checkJsonBounds } from "./json-bounds.ts";
 import { AFTER_TOP_LEVEL, goSyntaxProblem } from "./json-syntax.ts";
 
@@ -47,7 +48,7 @@ function clientGone(): SwarmError {
 }
 
 function tooSlow(): SwarmError {
-  const [whole, next] = [BODY_TIMEOUT_MS / 1000, BODY_IDLE_TIMEOUT_MS / 1000];
+  const [whole, next] = [BODY_TIMEOUT_MS / MS_PER_S, BODY_IDLE_TIMEOUT_MS / MS_PER_S];
   const text = `the request body did not arrive within ${whole} s, or nothing of it for ${next} s`;
   return new SwarmError("deadline_exceeded", text, { http: 408 });
 }

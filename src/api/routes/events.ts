@@ -1,5 +1,6 @@
 import { BoundedQueue } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
 import type { SwarmEvent, SwarmEventFeed } from "../../control/swarm-events.ts";
 import type { Filters } from "../../control/views.ts";
@@ -13,7 +14,6 @@ import type { ApiRoute } from "../route.ts";
 
 /** Limit of lines for a slow reader. Above it the stream ends, as with the Engine. */
 const MAX_QUEUED_LINES = 10_000;
-const MS_PER_S = 1_000;
 
 interface Line {
   readonly timeMs: number;

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { BIG_NS_PER_MS, BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { LogRequest } from "../../control/ports.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
@@ -19,8 +20,6 @@ const FRAME_HEADER_BYTES = 8;
 const LENGTH_OFFSET = 4;
 const MULTIPLEXED_TYPE = "application/vnd.docker.multiplexed-stream";
 const RAW_TYPE = "application/vnd.docker.raw-stream";
-const NS_PER_MS = 1_000_000n;
-const NS_PER_S = 1_000_000_000n;
 
 interface Selector {
   readonly serviceIds: readonly string[];
@@ -77,7 +76,7 @@ function readTail(text: string): number {
 /** Seconds since 1970 with an optional fraction. */
 function readSince(text: string): number {
   if (text === "" || text === "0") return 0;
-  if (/^\d{1,12}(?:\.\d{1,9})?$/.test(text)) return Math.floor(Number(text) * 1_000);
+  if (/^\d{1,12}(?:\.\d{1,9})?$/.test(text)) return Math.floor(Number(text) * MS_PER_S);
   throw oddlyInternal(
     `could not parse since timestamp: strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`,
   );
@@ -146,8 +145,8 @@ function frame(streamId: number, data: Buffer): Buffer {
 /** A time with nine decimals, as in Docker's logs. */
 function logTime(timestampNs: string): string {
   const ns = BigInt(timestampNs);
-  const seconds = new Date(Number(ns / NS_PER_MS)).toISOString().slice(0, 19);
-  return `${seconds}.${(ns % NS_PER_S).toString().padStart(9, "0")}Z`;
+  const seconds = new Date(Number(ns / BIG_NS_PER_MS)).toISOString().slice(0, 19);
+  return `${seconds}.${(ns % BIG_NS_PER_S).toString().padStart(9, "0")}Z`;
 }
 
 /** The origin of the line and the details of its log driver, as `key=value` in order of key. */

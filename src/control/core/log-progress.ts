@@ -1,3 +1,4 @@
+import { BIG_NS_PER_MS } from "../../base/units.ts";
 import type { LogMessage, LogSubscription } from "../../model/node/assignment.ts";
 
 type LogOptions = LogSubscription["options"];
@@ -7,7 +8,6 @@ type LogOptions = LogSubscription["options"];
  * the clocks of nodes differ.
  */
 const OVERLAP_MS = 10_000;
-const NS_PER_MS = 1_000_000n;
 
 interface Place {
   /** Time of the task's last line. */
@@ -56,7 +56,7 @@ export class LogProgress {
       this.#repeatedNs.set(taskId, atNs);
       // Old lines were still coming from this task. Others have been quiet since their last line.
       const isBehind = seenAtMs >= this.#seenAtMs - OVERLAP_MS;
-      if (isBehind) sinceMs = Math.min(sinceMs, Number(atNs / NS_PER_MS));
+      if (isBehind) sinceMs = Math.min(sinceMs, Number(atNs / BIG_NS_PER_MS));
     }
     return { ...options, tail: -1, sinceMs: Math.max(options.sinceMs, sinceMs) };
   }

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { MS_PER_DAY } from "../../base/units.ts";
 import type { Person, Role } from "../../model/access/person.ts";
 import type { AccessGrant, AccessView } from "../../model/answers/access-view.ts";
 import { rightsOf, USE_STEP_MS } from "../../model/state/access-entries.ts";
@@ -12,8 +13,7 @@ import type { None } from "../views.ts";
 import { clusterOf } from "./swarm.ts";
 
 const LOCK = "access";
-const DAY_MS = 24 * 3_600_000;
-const LIFE_MS = 90 * DAY_MS;
+const LIFE_MS = 90 * MS_PER_DAY;
 /** The list is searched at each request. */
 const ENTRIES_MAX = 1_000;
 

@@ -6,7 +6,7 @@ import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
-import { NS_PER_MS } from "../../model/service/defaults.ts";
+import { NS_PER_MS } from "../../base/units.ts";
 import { externalCaUrls } from "../../model/state/external-ca.ts";
 import type { Availability, Cluster, Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";

@@ -1,5 +1,6 @@
 import { isIP, isIPv4 } from "node:net";
 import { SwarmError } from "../../base/errors.ts";
+import { PORT_MAX } from "../../base/units.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
 import { DEFAULT_CLUSTER_PORT } from "../../model/service/defaults.ts";
 import type { DaemonConfig } from "../config.ts";
@@ -32,7 +33,7 @@ function split(text: string, problem: string): HostPort {
   const match = /^(?:\[([^\]]+)\]|([^:]*))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? DEFAULT_CLUSTER_PORT);
-  if (host === undefined || port < 1 || port > 65_535) {
+  if (host === undefined || port < 1 || port > PORT_MAX) {
     if (problem === BAD_LISTEN) throw oddlyInternal(`could not parse listen address ${text}`);
     throw new SwarmError("invalid_argument", problem);
   }

@@ -1,5 +1,5 @@
 import { assert, SwarmError } from "../../base/errors.ts";
-import { NS_PER_MS } from "../../model/service/defaults.ts";
+import { NS_PER_MS } from "../../base/units.ts";
 import { signingUrls } from "../../model/state/external-ca.ts";
 import type { Cluster, Node, NodeRole } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";

@@ -1,9 +1,9 @@
+import { MS_PER_S } from "../../base/units.ts";
 import { type Family, gauge } from "../../metrics/core/exposition.ts";
 import { Histogram } from "../../metrics/core/histogram.ts";
 import type { Commit } from "../../model/state/change.ts";
 import type { LeadershipEvent } from "../../raft/ports.ts";
 
-const MS_PER_SECOND = 1_000;
 /** Seconds. A write takes a disk access and a round trip. A task may have to pull its image. */
 const LATENCY_BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 const DELAY_BOUNDS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300];
@@ -22,11 +22,11 @@ export class ManagerRecord {
   }
 
   submitted(tookMs: number): void {
-    this.transactions.observe(tookMs / MS_PER_SECOND);
+    this.transactions.observe(tookMs / MS_PER_S);
   }
 
   tookSnapshot(tookMs: number): void {
-    this.snapshots.observe(tookMs / MS_PER_SECOND);
+    this.snapshots.observe(tookMs / MS_PER_S);
   }
 
   sawLeader({ leaderId }: LeadershipEvent): void {
@@ -40,7 +40,7 @@ export class ManagerRecord {
     for (const { table, before, after } of events) {
       if (table !== "tasks" || before === null || after === null) continue;
       if (before.runningSinceMs !== 0 || after.runningSinceMs === 0) continue;
-      this.schedulingDelays.observe((after.runningSinceMs - after.createdAtMs) / MS_PER_SECOND);
+      this.schedulingDelays.observe((after.runningSinceMs - after.createdAtMs) / MS_PER_S);
     }
   }
 

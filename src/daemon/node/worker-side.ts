@@ -9,6 +9,7 @@ import { errorMessage, type SwarmError, toSwarmError } from "../../base/errors.t
 import { RngIdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { withEdge } from "../../edge/agent.ts";
 import { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
@@ -42,8 +43,6 @@ import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
 import { workerDirOf } from "../disk/folders.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
-
-const MS_PER_S = 1_000;
 
 export interface WorkerSideOptions extends OwnAddresses {
   readonly dataDir: string;

@@ -1,5 +1,5 @@
 import { assert } from "../../base/errors.ts";
-import { NS_PER_MS } from "../../model/service/defaults.ts";
+import { NS_PER_MS } from "../../base/units.ts";
 import type { StateView } from "../../model/state/view.ts";
 
 /** Limits of the heartbeat period. A timer cannot wait longer than 24.8 days. */

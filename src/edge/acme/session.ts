@@ -2,6 +2,7 @@ import type { RequestOptions } from "node:https";
 import { rootCertificates } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { errnoOf, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { PRODUCT_VERSION } from "../../base/version.ts";
 import { type Directory, problemText, problemType, readDirectory } from "../core/acme-messages.ts";
 import { AccountKey } from "./account.ts";
@@ -10,7 +11,6 @@ import { type Answer, exchange } from "./exchange.ts";
 /** Authorities refuse a nonce now and then. A repetition gets a new one. */
 const NONCE_TRIES = 6;
 const TOO_MANY_REQUESTS = 429;
-const MS_PER_S = 1_000;
 
 export interface AcmeOptions {
   /** URL of the directory. */

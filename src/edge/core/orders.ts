@@ -1,3 +1,4 @@
+import { MS_PER_DAY, MS_PER_MINUTE } from "../../base/units.ts";
 import { HostRoutes } from "../../model/service/host-routes.ts";
 import { certificateFor } from "../../model/state/edge.ts";
 import type { SiteCertificate } from "../../model/state/rows.ts";
@@ -5,16 +6,14 @@ import type { StateView } from "../../model/state/view.ts";
 
 /** Decides when certificates are ordered, renewed and forgotten. */
 
-const MINUTE_MS = 60_000;
-const DAY_MS = 24 * 60 * MINUTE_MS;
 /** Pauses after failed orders. Authorities allow 5 failures an hour for each name. */
-const RETRY_MS = [MINUTE_MS, 10 * MINUTE_MS, 100 * MINUTE_MS, DAY_MS] as const;
+const RETRY_MS = [MS_PER_MINUTE, 10 * MS_PER_MINUTE, 100 * MS_PER_MINUTE, MS_PER_DAY] as const;
 /** Keeps the tries around a certificate's expiry within that limit. */
-const URGENT_RETRY_MS = 20 * MINUTE_MS;
+const URGENT_RETRY_MS = 20 * MS_PER_MINUTE;
 /** No pause is longer, also if the authority asks for it. */
-export const PAUSE_MAX_MS = 2 * DAY_MS;
+export const PAUSE_MAX_MS = 2 * MS_PER_DAY;
 /** Certificates with a shorter life are renewed after half of it, others after two thirds. */
-const SHORT_LIFE_MS = 10 * DAY_MS;
+const SHORT_LIFE_MS = 10 * MS_PER_DAY;
 
 export interface OrderPlan {
   /** Names whose certificate is to be ordered or renewed now. Those that wait longest are first. */

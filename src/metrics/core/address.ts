@@ -1,10 +1,10 @@
+import { PORT_MAX } from "../../base/units.ts";
+
 /** The address and port of the metrics. */
 export interface HttpAddress {
   readonly host: string;
   readonly port: number;
 }
-
-const PORT_MAX = 65_535;
 
 /**
  * Reads ADDRESS:PORT. Null for other texts. Names of hosts and interfaces are not accepted, because

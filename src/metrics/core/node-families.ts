@@ -1,4 +1,5 @@
 import type { LoopHealth } from "../../base/loop-health.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { counter, type Family, family, gauge } from "./exposition.ts";
 
 export interface OverlayFacts {
@@ -33,8 +34,6 @@ export interface NodeFacts {
   readonly loop: LoopHealth;
   readonly process: ProcessFacts;
 }
-
-const MS_PER_SECOND = 1_000;
 
 function overlayFamilies(counts: OverlayFacts): Family[] {
   const { networks, endpoints, changes, failures, audits, repairs } = counts;
@@ -77,7 +76,7 @@ function loopFamilies({ meanMs, p99Ms, maxMs, stalls, longestStallMs }: LoopHeal
       "Delay of the event loop: mean, p99 and max of the last minute or two, longest since the start.",
       Object.entries(delays).map(([stat, ms]) => ({
         labels: { stat },
-        value: ms / MS_PER_SECOND,
+        value: ms / MS_PER_S,
       })),
     ),
     counter("swarmd_event_loop_stalls_total", "Delays of the event loop over 100 ms.", stalls),

@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../base/units.ts";
 import { Sites } from "../../control/core/sites.ts";
 import { wantedNames } from "../../edge/core/orders.ts";
 import { fixedReplicas, TaskCounts } from "../../model/service/task-counts.ts";
@@ -7,7 +8,6 @@ import { TASK_STATES, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type Family, family, gauge, type Sample } from "./exposition.ts";
 
-const MS_PER_S = 1_000;
 /** These states always appear, also with a count of 0. */
 const NODE_STATES = ["ready", "down", "unknown", "disconnected"] as const;
 

@@ -1,3 +1,4 @@
+import { PORT_MAX } from "../../base/units.ts";
 import { PORT_PROTOCOL } from "../api/api-shapes.ts";
 import type { GenericResourceSpec, PortConfig } from "../api/service-spec.ts";
 import {
@@ -27,7 +28,6 @@ import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
  * uses it for stored rows, because the first versions of swarmd stored malformed parts.
  */
 
-const PORT_MAX = 65_535;
 /** The largest process id and exit code on any platform. */
 const UINT32_MAX = 2 ** 32 - 1;
 const ID_MAX_BYTES = 256;

@@ -1,8 +1,5 @@
+import { NS_PER_S } from "../../base/units.ts";
 import type { SwarmSpec } from "../state/rows.ts";
-
-/** Nanoseconds in a second: the unit of durations in specs. */
-export const NS_PER_S = 1_000_000_000;
-export const NS_PER_MS = 1_000_000;
 
 /** Swarm mode's defaults (SwarmKit api/defaults/service.go), durations in nanoseconds. */
 export const SERVICE_DEFAULTS = {

@@ -1,3 +1,4 @@
+import { NS_PER_MS } from "../../base/units.ts";
 import type {
   ConfigReference,
   ContainerSpec,
@@ -15,7 +16,7 @@ import type {
   UpdateConfig,
 } from "../api/service-spec.ts";
 import { type Constraint, type NodeTest, readConstraints, testOf } from "./constraint.ts";
-import { NS_PER_MS, SERVICE_DEFAULTS } from "./defaults.ts";
+import { SERVICE_DEFAULTS } from "./defaults.ts";
 import { completePort, isHostPort, type ServicePort } from "./service-port.ts";
 
 export type ModeKind = "replicated" | "global" | "replicated-job" | "global-job";

@@ -1,3 +1,4 @@
+import { PORT_MAX } from "../../base/units.ts";
 import { PORT_PROTOCOL } from "../api/api-shapes.ts";
 
 /** The short form of a published port: [ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]. */
@@ -10,8 +11,6 @@ export interface PortSpec {
 }
 
 export type PortRange = readonly [first: number, last: number];
-
-const PORT_MAX = 65_535;
 
 /** Splits the text without checking the parts. */
 export function splitPortSpec(text: string): PortSpec {

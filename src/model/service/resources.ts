@@ -1,7 +1,4 @@
-export const NANO_CPUS_PER_CPU = 1_000_000_000;
-export const KIB = 1024;
-export const MIB = KIB * 1024;
-export const GIB = MIB * 1024;
+import { KIB, MIB, NANO_CPUS_PER_CPU } from "../../base/units.ts";
 
 /** The smallest limit or reservation of CPU (SwarmKit): 0.001. */
 export const MIN_NANO_CPUS = 1_000_000;

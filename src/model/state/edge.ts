@@ -1,4 +1,5 @@
 import { fnvHash } from "../../base/hash.ts";
+import { PORT_MAX } from "../../base/units.ts";
 import type { SiteCertificate } from "./rows.ts";
 import type { TableView } from "./view.ts";
 
@@ -18,7 +19,7 @@ export const EDGE_ID = "@edge";
 export const EDGE_NETWORK = "127.128.0.0/9";
 /** The edge's ports are those that users rarely publish: above the ones that Linux gives to clients. */
 export const EDGE_PORT_MIN = 61_000;
-export const EDGE_PORT_MAX = 65_535;
+export const EDGE_PORT_MAX = PORT_MAX;
 
 /** COMPAT(0.2): proxies and leaders of release 0.2 use this address for all services. */
 export const SHARED_EDGE_ADDRESS = "127.83.87.1";

@@ -1,4 +1,5 @@
 import { goQuote } from "../../base/go-text.ts";
+import { NS_PER_HOUR } from "../../base/units.ts";
 import { NODE_SPEC_SHAPE, SWARM_SPEC_SHAPE } from "../api/api-shapes.ts";
 import { badRequest, refusal } from "../api/validate-errors.ts";
 import { validateLabelCount } from "../service/labels.ts";
@@ -41,8 +42,6 @@ export function normalizeSwarmSpec(input: unknown): SentSwarmSpec {
   }
   return spec;
 }
-
-const NS_PER_HOUR = 3_600_000_000_000;
 
 /** The shortest lifetime of a node's certificate (SwarmKit ca.MinNodeCertExpiration). */
 const MIN_CERT_EXPIRY_NS = NS_PER_HOUR;

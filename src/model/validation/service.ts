@@ -1,5 +1,6 @@
 import { type ErrorDetails, SwarmError } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
+import { PORT_MAX } from "../../base/units.ts";
 import {
   FAILURE_ACTION,
   MOUNT_PROPAGATION,
@@ -258,8 +259,6 @@ function validateUpdateConfig(what: "update" | "rollback", config: UpdateConfig 
     throw refusal(`TaskSpec: ${what}-maxfailureratio cannot be less than 0 or bigger than 1`);
   }
 }
-
-const PORT_MAX = 65_535;
 
 function validateEndpoint(endpoint: EndpointSpec): void {
   const published = new Set<string>();

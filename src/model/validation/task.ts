@@ -1,4 +1,5 @@
 import { goFloat, goQuote } from "../../base/go-text.ts";
+import { NANO_CPUS_PER_CPU } from "../../base/units.ts";
 import type {
   ConfigReference,
   ContainerSpec,
@@ -13,7 +14,7 @@ import type {
 import { refusal } from "../api/validate-errors.ts";
 import { parseConstraints } from "../service/constraint.ts";
 import { validateContainerLabels } from "../service/labels.ts";
-import { MIN_MEMORY_BYTES, MIN_NANO_CPUS, NANO_CPUS_PER_CPU } from "../service/resources.ts";
+import { MIN_MEMORY_BYTES, MIN_NANO_CPUS } from "../service/resources.ts";
 import { isImageReference } from "../text/reference.ts";
 
 /**

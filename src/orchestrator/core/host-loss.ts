@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../base/units.ts";
 import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, wasInterrupted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -66,6 +67,6 @@ export function pauseAfterLoss(view: StateView, task: Task, nowMs: number): Loss
   const untilMs = lostMs + pauseMs;
   // The time may come from a leader whose clock was ahead.
   if (nowMs < lostMs || nowMs >= untilMs) return null;
-  const seconds = Math.round(pauseMs / 1_000);
+  const seconds = Math.round(pauseMs / MS_PER_S);
   return { untilMs, reason: `${what}: its next start is delayed by ${seconds}s` };
 }

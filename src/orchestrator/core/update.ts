@@ -1,4 +1,4 @@
-import { NS_PER_MS } from "../../model/service/defaults.ts";
+import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
@@ -205,7 +205,7 @@ function actOnFailures(draft: ServiceDraft, policy: UpdatePolicy, progress: Prog
 
 /** Begins with swarm mode's words. */
 function reasonOf(view: StateView, { task, failure }: SlotResult, policy: UpdatePolicy): string {
-  const seconds = Math.round(policy.deadlineMs / 1000);
+  const seconds = Math.round(policy.deadlineMs / MS_PER_S);
   const what =
     failure === "ended"
       ? `failure or early termination of task ${task.id}`

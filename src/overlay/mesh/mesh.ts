@@ -2,6 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { FIRST_MESH, MESH_LAGGING_MAX } from "../../model/state/mesh.ts";
 import { MESH_ID, type OverlayHost, type OverlayMesh } from "../../model/state/overlay.ts";
 import type { MeshKey } from "../../model/state/rows.ts";
@@ -19,8 +20,6 @@ import {
 import { meshAddr, meshDevice, meshPort } from "../core/names.ts";
 import type { MeshFacts } from "../core/plan.ts";
 import { MeshKeys, type MeshKeysOptions } from "./mesh-keys.ts";
-
-const MS_PER_S = 1_000;
 
 export interface MeshOptions extends MeshKeysOptions {
   readonly nodeId: string;

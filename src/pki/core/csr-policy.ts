@@ -1,24 +1,22 @@
 import { assert, SwarmError } from "../../base/errors.ts";
 import { isId } from "../../base/ids.ts";
+import { MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
 import { type NodeName, unitOfRole } from "./names.ts";
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 /**
  * The validity of a new certificate begins this long ago, so that hosts with slow clocks accept it.
  */
-export const CERT_BACKDATE_MS = HOUR_MS;
+export const CERT_BACKDATE_MS = MS_PER_HOUR;
 /** It begins up to a day earlier if a clock is further behind than that, with this margin. */
 const CLOCK_MARGIN_MS = 5 * 60_000;
 /** This part of the lifetime is the limit, because renewals count from the beginning. */
 const MAX_EARLIER_PART = 0.05;
 /** Docker's lower bound of `--cert-expiry`. */
-export const MIN_CERT_EXPIRY_MS = HOUR_MS;
-export const DEFAULT_CERT_EXPIRY_MS = 90 * DAY_MS;
-export const ROOT_CA_LIFE_MS = 20 * 365 * DAY_MS;
+export const MIN_CERT_EXPIRY_MS = MS_PER_HOUR;
+export const DEFAULT_CERT_EXPIRY_MS = 90 * MS_PER_DAY;
+export const ROOT_CA_LIFE_MS = 20 * 365 * MS_PER_DAY;
 /** The same for a root certificate, which is made before other clocks are known. */
-export const ROOT_BACKDATE_MS = DAY_MS;
+export const ROOT_BACKDATE_MS = MS_PER_DAY;
 /** Larger requests are not read. One with a P-256 key has about 250 bytes. */
 export const MAX_CSR_BYTES = 16 * 1024;
 
@@ -66,7 +64,7 @@ export function planNodeCertificate(input: {
 
 /** `behindMs` is how far the slowest clock is behind that of the issuer. */
 function backdateMs(behindMs: number, expiryMs: number): number {
-  const earlierMs = Math.min(DAY_MS, expiryMs * MAX_EARLIER_PART);
+  const earlierMs = Math.min(MS_PER_DAY, expiryMs * MAX_EARLIER_PART);
   const wantedMs = behindMs + CLOCK_MARGIN_MS;
   return Math.max(CERT_BACKDATE_MS, Math.min(wantedMs, CERT_BACKDATE_MS + earlierMs));
 }

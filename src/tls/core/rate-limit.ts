@@ -1,4 +1,5 @@
 import { assert } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
 
 export interface BucketOptions {
   /** Number of calls that may come at once. */
@@ -11,8 +12,6 @@ interface Bucket {
   tokens: number;
   atMs: number;
 }
-
-const MS_PER_S = 1_000;
 
 /**
  * Token buckets: one for each key, and one for all keys together. A call takes a token from both,

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { NS_PER_S } from "../../base/units.ts";
 import type {
   ContainerSpec,
   Driver,
@@ -84,7 +85,6 @@ export interface ContainerNetworks {
 
 /** Networks that every Engine has of its own. */
 const PREDEFINED_NETWORKS: ReadonlySet<string> = new Set(["bridge", "host", "none"]);
-const NS_PER_S = 1_000_000_000;
 
 /**
  * The container of a task, as moby's swarm executor makes it (daemon/cluster/executor/container).

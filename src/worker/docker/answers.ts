@@ -1,4 +1,5 @@
 import { keyValue } from "../../base/text.ts";
+import { BIG_NS_PER_MS, NANO_CPUS_PER_CPU } from "../../base/units.ts";
 import type { GenericResourceSpec, PortConfig } from "../../model/api/service-spec.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
 import { CLUSTER_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../core/container-config.ts";
@@ -69,8 +70,6 @@ const HEALTH: ReadonlyMap<string, ContainerHealth> = new Map([
   ["unhealthy", "unhealthy"],
 ]);
 
-const NS_PER_MS = 1_000_000n;
-
 export function containerView(answer: InspectAnswer): ContainerView {
   const { State: state } = answer;
   return {
@@ -93,7 +92,7 @@ export function containerView(answer: InspectAnswer): ContainerView {
 
 /** 0 for the Engine's "never" (the year 1), and for a text that is no time. */
 export function epochMs(text: string): number {
-  return Math.max(0, Number(BigInt(parseTimestampNs(text) ?? "0") / NS_PER_MS));
+  return Math.max(0, Number(BigInt(parseTimestampNs(text) ?? "0") / BIG_NS_PER_MS));
 }
 
 /** One entry for each port. The Engine lists IPv4 and IPv6 separately. */
@@ -166,15 +165,13 @@ export function separatesFiles({ SecurityOptions: options }: InfoAnswer): boolea
   return (options ?? []).some(option => SEPARATING.some(name => option.startsWith(name)));
 }
 
-const NANO_CPUS = 1_000_000_000;
-
 export function nodeDescription(info: InfoAnswer): NodeDescription {
   return {
     hostname: info.Name,
     architecture: info.Architecture,
     os: info.OSType,
     resources: {
-      nanoCpus: info.NCPU * NANO_CPUS,
+      nanoCpus: info.NCPU * NANO_CPUS_PER_CPU,
       memoryBytes: info.MemTotal,
       generic: info.GenericResources ?? [],
     },

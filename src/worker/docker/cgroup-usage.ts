@@ -1,10 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { NS_PER_US } from "../../base/units.ts";
 import { usedMemory } from "../../model/node/usage.ts";
 import type { Reading, RunningContainer } from "../usage-meter.ts";
 
 const CGROUPS = "sys/fs/cgroup";
-const NS_PER_US = 1_000;
 
 /**
  * Reads the kernel's accounts of a container, without work for its Engine. Null if the container has

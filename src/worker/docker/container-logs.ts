@@ -1,11 +1,10 @@
 import type { ContainerLogsOptions } from "dockerode";
+import { BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { engineError } from "../../engine/engine-error.ts";
 import { LogDecoder, type LogRecord } from "../core/log-frames.ts";
 import type { LogReadOptions } from "../executor.ts";
 
-const MS_PER_S = 1_000;
-const NS_PER_S = 1_000_000_000n;
 /**
  * Each search for the last lines of one stream reads this many times more lines than the one
  * before.
@@ -100,5 +99,5 @@ function logQuery({ stdout, stderr, follow, tail, sinceMs }: LogReadOptions): Co
 
 /** The time for the Engine's parameter `since`, in seconds with nine decimals. */
 function secondsOf(ns: bigint): string {
-  return `${ns / NS_PER_S}.${String(ns % NS_PER_S).padStart(9, "0")}`;
+  return `${ns / BIG_NS_PER_S}.${String(ns % BIG_NS_PER_S).padStart(9, "0")}`;
 }

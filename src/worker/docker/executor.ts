@@ -2,6 +2,7 @@ import type Docker from "dockerode";
 import type { Clock } from "../../base/clock.ts";
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { createContainer } from "../../engine/create-container.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { Question } from "../../model/node/questions.ts";
@@ -73,7 +74,6 @@ const REMOVE_TIMEOUT_MS = 60_000;
 /** Added to the stop grace period. */
 const STOP_TIMEOUT_MS = 30_000;
 
-const MS_PER_S = 1000;
 /** Events after which the container is inspected again. */
 const WATCHED_EVENTS = ["kill", "start", "die", "oom", "destroy", "health_status", "disconnect"];
 /** The default signal of `docker kill`. `docker stop` and `restart` begin with another one. */

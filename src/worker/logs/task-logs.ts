@@ -1,13 +1,13 @@
 import { setMaxListeners } from "node:events";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { BIG_NS_PER_MS } from "../../base/units.ts";
 import type { LogMessage, LogSubscription } from "../../model/node/assignment.ts";
 import type { Executor } from "../executor.ts";
 import { mergeArrivals, mergeSorted } from "./merge.ts";
 
 /** Time between two checks whether a followed task has started. */
 const CONTAINER_POLL_MS = 200;
-const NS_PER_MS = 1_000_000n;
 
 export interface TaskLogDeps {
   readonly executor: Pick<Executor, "logs">;
@@ -76,7 +76,7 @@ async function* readableLog(
 }
 
 function noteOf(taskId: string, text: string, { clock, nodeId }: TaskLogDeps): LogMessage {
-  const timestampNs = String(BigInt(clock.nowMs()) * NS_PER_MS);
+  const timestampNs = String(BigInt(clock.nowMs()) * BIG_NS_PER_MS);
   const data = new TextEncoder().encode(`swarmd: ${text}\n`);
   return { taskId, nodeId, stream: "stderr", timestampNs, data, attrs: {} };
 }

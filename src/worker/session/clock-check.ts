@@ -1,9 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import { MS_PER_S } from "../../base/units.ts";
 
 /** Certificates allow for an hour. */
 const MAX_DIFFERENCE_MS = 60_000;
-const MS_PER_S = 1_000;
 
 /** Logs when the clocks of this host and of the leader begin or cease to differ. */
 export class ClockCheck {

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { PORT_MAX } from "../../base/units.ts";
 import type { Question } from "../../model/node/questions.ts";
 
 /** Upper limit for the time-out in a question. */
@@ -24,7 +25,7 @@ export async function reaches(
   signal: AbortSignal,
 ): Promise<{ readonly reached: boolean }> {
   const [, host = "", port = ""] = /^\[?([^\]]+)\]?:(\d{1,5})$/.exec(addr) ?? [];
-  if (host === "" || Number(port) < 1 || Number(port) > 65_535) {
+  if (host === "" || Number(port) < 1 || Number(port) > PORT_MAX) {
     throw new SwarmError("invalid_argument", `"${addr}" is not an address with a port`);
   }
   const endMs = deps.clock.monoMs() + Math.min(timeoutMs, MAX_TIMEOUT_MS);

@@ -1,5 +1,5 @@
+import { NS_PER_MS } from "../../../src/base/units.ts";
 import type { Mount, ServiceSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
-import { NS_PER_MS } from "../../../src/model/service/defaults.ts";
 import { WITH_LABEL } from "../../../src/model/service/options/companion.ts";
 import { parseDurationMs } from "../../../src/model/text/durations.ts";
 

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import t from "tap";
+import { NS_PER_S } from "../../../src/base/units.ts";
 import { CONTAINER_SPEC, TASK_SPEC } from "../../../src/model/api/api-shapes.ts";
 import type { RestartPolicy, ServiceSpec } from "../../../src/model/api/service-spec.ts";
-import { NS_PER_S } from "../../../src/model/service/defaults.ts";
 import { sameSpec, sameTasks } from "../../../src/model/service/spec-equality.ts";
 
 t.test("fields that a client adds on the way are no change", async t => {

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import t from "tap";
 import { errorMessage } from "../../../src/base/errors.ts";
+import { GIB } from "../../../src/base/units.ts";
 import { compileConstraints, parseConstraints } from "../../../src/model/service/constraint.ts";
-import { formatBytes, formatCpus, GIB } from "../../../src/model/service/resources.ts";
+import { formatBytes, formatCpus } from "../../../src/model/service/resources.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
 import { parseDurationMs } from "../../../src/model/text/durations.ts";
 import {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
+import { NS_PER_S } from "../../../src/base/units.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
-import { NS_PER_S } from "../../../src/model/service/defaults.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";

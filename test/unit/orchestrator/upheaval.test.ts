@@ -2,6 +2,7 @@ import fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { randomInt } from "../../../src/base/rng.ts";
+import { NS_PER_S } from "../../../src/base/units.ts";
 import { checkCompanions } from "../../../src/control/core/companions.ts";
 import {
   createServiceChanges,
@@ -11,7 +12,7 @@ import {
 } from "../../../src/control/core/service-rows.ts";
 import { checkStartOrder } from "../../../src/control/core/start-order.ts";
 import type { ServiceSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
-import { DEFAULT_SWARM_SPEC, NS_PER_S } from "../../../src/model/service/defaults.ts";
+import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import type { Service } from "../../../src/model/state/rows.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";

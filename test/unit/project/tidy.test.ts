@@ -142,6 +142,15 @@ t.test("each limit has a name", async t => {
   t.same(found, [], "a number that bounds something is a constant with a name and a reason");
 });
 
+t.test("units are defined once", async t => {
+  const unit =
+    /^(?:export )?const ((?:NS|US|MS)_PER_(?:US|MS|S|SECOND|MINUTE|HOUR|DAY)|[KMG]I?B|PORT_MAX) =/gm;
+  const found = product
+    .filter(({ path }) => path !== "src/base/units.ts")
+    .flatMap(({ path, text }) => [...text.matchAll(unit)].map(([, name]) => `${path}: ${name}`));
+  t.same(found, [], "import it from src/base/units.ts");
+});
+
 /** Where code may know the fields of a service's spec. The command line and its reader of files write specs. */
 const READS_SPECS = /^(src\/model\/(api|service|validation)|cli)\//;
 

@@ -1,3 +1,4 @@
+import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { parseDurationMs } from "../../text/durations.ts";
@@ -40,7 +41,6 @@ export interface Check extends CheckTarget {
 
 export type Checks = Readonly<Partial<Record<CheckKind, Check>>>;
 
-const PORT_MAX = 65_535;
 const COUNT_MAX = 1_000;
 const LONGEST_MS = 3_600_000;
 const TARGET_TEXT =

@@ -1,3 +1,4 @@
+import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import { HOST_PROTOCOLS, type HostProtocol } from "../../state/edge.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
@@ -12,7 +13,6 @@ const HOST_PROTOCOL_LABEL = "swarmd.host.protocol";
 const ROUTES_MAX = 64;
 /** DNS allows two more, but the file of the certificate (`NAME.pem`) can have only 255. */
 const HOST_LENGTH_MAX = 251;
-const PORT_MAX = 65_535;
 const DEFAULT_TARGET = 80;
 const ENTRY = /^([^:/\s]+)(?::([1-9][0-9]{0,4}))?(\/[^\s,]*)?$/;
 const HOST_PART = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;

@@ -1,4 +1,5 @@
 import { addTo, groupBy } from "../../../base/group-by.ts";
+import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels, PortConfig } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { familyOf, ipText, masked, networkContains, parseCidr, parseIp } from "../../text/ip.ts";
@@ -15,7 +16,6 @@ import {
 export const PUBLISH_ADDRESS_LABEL = "swarmd.publish.address";
 /** Limit of entries in one label. */
 const PUBLISH_ADDRESSES_MAX = 32;
-const PORT_MAX = 65_535;
 const FULL_BITS = 128;
 
 export interface PublishAddresses {

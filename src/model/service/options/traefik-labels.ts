@@ -1,3 +1,4 @@
+import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import type { HostProtocol } from "../../state/edge.ts";
 import { readRule } from "../traefik-rule.ts";
@@ -95,8 +96,6 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
     routes: found.map(one => ({ ...one, target, protocol: protocol ?? "http", refusal })),
   };
 }
-
-const PORT_MAX = 65_535;
 
 /** Without a name, Traefik takes the only service of the labels. */
 function serviceOf(router: string, options: Options, { services }: Parts): Options | undefined {
