@@ -5,6 +5,11 @@ export interface BackoffOptions {
   readonly maxMs: number;
 }
 
+/** Returns `baseMs`, doubled this many times, but at most `maxMs`. For pauses that need no jitter. */
+export function backoffMs({ baseMs, maxMs }: BackoffOptions, doublings: number): number {
+  return Math.min(maxMs, baseMs * 2 ** doublings);
+}
+
 /**
  * Exponential backoff with jitter. The delay is random between d/2 and d, and d doubles each time.
  */
@@ -20,7 +25,7 @@ export class Backoff {
 
   /** Returns the delay before the next try. */
   nextMs(): number {
-    const ceilingMs = Math.min(this.#options.maxMs, this.#options.baseMs * 2 ** this.#attempt);
+    const ceilingMs = backoffMs(this.#options, this.#attempt);
     if (ceilingMs < this.#options.maxMs) this.#attempt += 1;
     return Math.floor(ceilingMs / 2 + (randomFloat(this.#rng) * ceilingMs) / 2);
   }

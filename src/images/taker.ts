@@ -2,6 +2,7 @@ import { type IncomingMessage, type RequestOptions, request } from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { withSignal } from "../base/async.ts";
+import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -13,8 +14,7 @@ import type { ImageHolds } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
 
 /** The first pause before the managers are asked again. Each further one is twice as long. */
-const RETRY_MS = 500;
-const RETRY_MAX_MS = 4_000;
+const RETRY: BackoffOptions = { baseMs: 500, maxMs: 4_000 };
 /** How long managers may be silent. A leader's failure takes less. */
 const SILENCE_MAX_MS = 30_000;
 
@@ -99,7 +99,7 @@ export class ImageTaker {
     const { store, managers, clock } = this.#deps;
     if ((await store.find(image, signal)) !== null) return;
     let silentSinceMs = clock.monoMs();
-    for (let pauseMs = RETRY_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
+    for (let tries = 0; ; tries += 1) {
       const failures: string[] = [];
       let isComing = false;
       for (const addr of managers()) {
@@ -122,7 +122,7 @@ export class ImageTaker {
             : `no manager could send the image ${name} (${failures.join("; ")})`;
         throw new SwarmError("failed_precondition", text);
       }
-      await sleep(clock, pauseMs, signal);
+      await sleep(clock, backoffMs(RETRY, tries), signal);
     }
   }
 

@@ -1,4 +1,5 @@
 import { allOf, type Deferred, newDeferred, withSignal } from "../base/async.ts";
+import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
@@ -45,8 +46,7 @@ const SLOW_PLAN_MS = 1_000;
 const MAX_TIMER_MS = 10_000;
 /** If the wall clock lost more than this since the last look, somebody set it back. */
 const MAX_SLEW_MS = 500;
-const RETRY_BASE_MS = 20;
-const RETRY_MAX_MS = 10_000;
+const RETRY: BackoffOptions = { baseMs: 20, maxMs: 10_000 };
 /** Faults that are logged for one bad plan. */
 const MAX_FAULTS_LOGGED = 5;
 
@@ -289,7 +289,7 @@ export class PlannerLoop {
 
   #retryLater(i: number, key: string): void {
     const failures = this.#agenda.fail(i, key);
-    const delayMs = Math.min(RETRY_MAX_MS, RETRY_BASE_MS * 2 ** (failures - 1));
+    const delayMs = backoffMs(RETRY, failures - 1);
     this.#agenda.setWake(i, key, this.#deps.clock.nowMs() + delayMs);
   }
 

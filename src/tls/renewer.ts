@@ -1,5 +1,5 @@
 import { newDeferred } from "../base/async.ts";
-import { Backoff } from "../base/backoff.ts";
+import { Backoff, type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -17,10 +17,11 @@ import type { Credentials } from "./identity-store.ts";
  * role.
  */
 const RETRY = { baseMs: 5_000, maxMs: 60_000 };
-/** Limit of one pause. Timers reach at most 24 days, and the wall clock may change. */
-const MAX_SLEEP_MS = 3_600_000;
-/** The first pause is shorter, because clocks are corrected soon after a host has started. */
-const FIRST_SLEEP_MS = 60_000;
+/**
+ * Limits of one pause. Timers reach at most 24 days, and the wall clock may change. The first pause is
+ * shorter, because clocks are corrected soon after a host has started.
+ */
+const SLEEP: BackoffOptions = { baseMs: 60_000, maxMs: 3_600_000 };
 /** Pause between renewals that do not help, because the clocks of this host and the leader differ. */
 const USELESS_AGAIN_MS = 600_000;
 
@@ -157,7 +158,7 @@ export class Renewer {
   /** Resolves at the planned time, or at once if the certificate has the wrong role or dates. */
   async #untilDue(renewAtMs: number, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
-    for (let sleepMs = FIRST_SLEEP_MS; ; sleepMs = Math.min(2 * sleepMs, MAX_SLEEP_MS)) {
+    for (let sleeps = 0; ; sleeps += 1) {
       signal.throwIfAborted();
       if (this.#asked) return;
       if (this.#wantedRole !== null && this.#wantedRole !== store.current().role) return;
@@ -166,7 +167,7 @@ export class Renewer {
       if (waitMs <= 0) return;
       // The certificate is good. A failed change of the role may have been taken back.
       this.#problem = "";
-      await this.#sleepOrWake(Math.min(waitMs, sleepMs), signal);
+      await this.#sleepOrWake(Math.min(waitMs, backoffMs(SLEEP, sleeps)), signal);
     }
   }
 

@@ -1,4 +1,5 @@
 import { groupBy } from "../../src/base/group-by.ts";
+import { fnvHash } from "../../src/base/hash.ts";
 import type { FeedNode, FeedService, FeedTask } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { type ServiceCounts, serviceCounts } from "../../src/feed/core/service-counts.ts";
@@ -93,22 +94,13 @@ export function serviceColours(names: readonly string[]): ReadonlyMap<string, nu
   const colours = new Map<string, number>();
   const taken = new Set<number>();
   for (const name of [...names].sort(byName)) {
-    let colour = hash(name) % COLOURS;
+    let colour = fnvHash(name) % COLOURS;
     while (taken.has(colour)) colour = (colour + 1) % COLOURS;
     taken.add(colour);
     if (taken.size === COLOURS) taken.clear();
     colours.set(name, colour);
   }
   return colours;
-}
-
-/** FNV-1a. */
-function hash(text: string): number {
-  let value = 0x811c9dc5;
-  for (let i = 0; i < text.length; i += 1) {
-    value = Math.imul(value ^ text.charCodeAt(i), 0x01000193) >>> 0;
-  }
-  return value;
 }
 
 export function clusterView(picture: Picture): ClusterView {

@@ -1,3 +1,4 @@
+import { fnvHash } from "../../base/hash.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import type { NodeInfo } from "./node-info.ts";
 
@@ -73,14 +74,9 @@ export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-const FNV_OFFSET = 0x811c9dc5;
-const FNV_PRIME = 0x01000193;
-
 /** 32-bit FNV-1a of both texts, mixed (MurmurHash3's finalizer) so that near ids differ widely. */
 function hash(a: string, b: string): number {
-  let h = FNV_OFFSET;
-  for (let i = 0; i < a.length; i++) h = Math.imul(h ^ a.charCodeAt(i), FNV_PRIME);
-  for (let i = 0; i < b.length; i++) h = Math.imul(h ^ b.charCodeAt(i), FNV_PRIME);
+  let h = fnvHash(a + b);
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
   return (h ^ (h >>> 16)) >>> 0;

@@ -1,5 +1,5 @@
 import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff, type BackoffOptions, backoffMs } from "../../base/backoff.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -15,8 +15,7 @@ import { ManagerSession } from "./manager-session.ts";
 import type { StatusOutbox } from "./status-outbox.ts";
 
 /** Time for a manager's first message, including the handshake. It doubles after each time-out. */
-const WELCOME_TIMEOUT_MS = 3_000;
-const MAX_WELCOME_TIMEOUT_MS = 12_000;
+const WELCOME_TIMEOUT: BackoffOptions = { baseMs: 3_000, maxMs: 12_000 };
 /**
  * For the connections that `dial` makes. Heartbeats notice a silent manager earlier than pings and
  * cost as much, so pings are rare. The handshake gets all the time that the session allows, because
@@ -24,7 +23,7 @@ const MAX_WELCOME_TIMEOUT_MS = 12_000;
  */
 export const SESSION_LIMITS = {
   keepaliveMs: 10 * 60_000,
-  handshakeTimeoutMs: MAX_WELCOME_TIMEOUT_MS,
+  handshakeTimeoutMs: WELCOME_TIMEOUT.maxMs,
 } as const;
 const RECONNECT = { baseMs: 100, maxMs: 2_000 };
 
@@ -242,5 +241,5 @@ export class SessionClient {
 
 /** Time-outs grow (3, 6, 12 s) to spare busy managers, whichever manager did not answer. */
 function welcomeTimeoutMs(silences: number): number {
-  return Math.min(MAX_WELCOME_TIMEOUT_MS, WELCOME_TIMEOUT_MS * 2 ** silences);
+  return backoffMs(WELCOME_TIMEOUT, silences);
 }
