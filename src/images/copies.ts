@@ -1,8 +1,8 @@
-import { newDeferred, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { type Duty, onChanges } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
 import { neededImages } from "./core/rights.ts";
 import { type ImageHolds, keyOf } from "./holds.ts";
@@ -25,38 +25,26 @@ export interface ManagerCopiesDeps {
 
 /**
  * Gives this manager a copy of each image that services need, and keeps it from being pruned. So the
- * host that has built an image may fail.
+ * host that has built an image may fail. Rejects when the signal aborts.
  */
 export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): Promise<void> {
   const { store, clock } = deps;
-  let changed = newDeferred<void>();
-  const stops = [
-    store.onRestore(() => changed.resolve()),
-    store.onCommit(({ events }) => {
-      if (events.some(({ table }) => table === "services")) changed.resolve();
-    }),
-  ];
   const copies = new Copies(deps);
   let checked: readonly string[] | null = null;
   let dueMs = Number.POSITIVE_INFINITY;
-  try {
-    for (;;) {
-      changed = newDeferred<void>();
-      const needed = [...neededImages(store.view)].sort();
-      if (!deepEqual(needed, checked) || copies.lacksAny || clock.monoMs() >= dueMs) {
-        const isDone = await copies.complete(needed, signal);
-        checked = needed;
-        dueMs =
-          isDone && needed.length === 0 ? Number.POSITIVE_INFINITY : clock.monoMs() + RECHECK_MS;
-      }
-      const timer = Number.isFinite(dueMs)
-        ? clock.setTimer("image-copies", dueMs - clock.monoMs(), () => changed.resolve())
-        : null;
-      await withSignal(changed.promise, signal).finally(() => timer?.cancel());
+  const step = async (): Promise<number | null> => {
+    const needed = [...neededImages(store.view)].sort();
+    if (!deepEqual(needed, checked) || copies.lacksAny || clock.monoMs() >= dueMs) {
+      const isDone = await copies.complete(needed, signal);
+      checked = needed;
+      dueMs =
+        isDone && needed.length === 0 ? Number.POSITIVE_INFINITY : clock.monoMs() + RECHECK_MS;
     }
-  } finally {
-    for (const stop of stops) stop();
-  }
+    return Number.isFinite(dueMs) ? dueMs - clock.monoMs() : null;
+  };
+  const duty: Duty = { tables: ["services"], failure: "cannot keep copies of images", step };
+  await onChanges(duty, deps, signal);
+  signal.throwIfAborted();
 }
 
 class Copies {

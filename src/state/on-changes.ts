@@ -2,6 +2,7 @@ import { newDeferred, withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import type { TableName } from "../model/state/rows.ts";
 import type { StateStore } from "./ports.ts";
 
 /** Pause before a failed step is repeated. */
@@ -9,12 +10,16 @@ const RETRY_MS = 1_000;
 
 export interface Duty {
   /** The step runs again after each commit that changes one of these tables. */
-  readonly tables: readonly string[];
+  readonly tables: readonly TableName[];
   /** Log message when the step fails. */
   readonly failure: string;
+  /** The level of that message. Default: `warn`. */
+  readonly level?: "error";
   /** Returns the milliseconds until the next step; null to wait for a change. */
   step(signal: AbortSignal): Promise<number | null>;
 }
+
+type Watched = Pick<StateStore, "onCommit" | "onRestore">;
 
 export interface DutyDeps {
   readonly store: StateStore;
@@ -23,13 +28,14 @@ export interface DutyDeps {
 }
 
 /** Runs the duty's step now and after changes, until the signal aborts. */
-export async function onChanges(duty: Duty, deps: DutyDeps, signal: AbortSignal): Promise<void> {
+export async function onChanges(
+  duty: Duty,
+  deps: Omit<DutyDeps, "store"> & { readonly store: Watched },
+  signal: AbortSignal,
+): Promise<void> {
   const { store, clock, logger } = deps;
-  const tables = new Set(duty.tables);
   let changed = newDeferred<void>();
-  const stop = store.onCommit(commit => {
-    if (commit.events.some(({ table }) => tables.has(table))) changed.resolve();
-  });
+  const stop = watch(store, duty.tables, () => changed.resolve());
   try {
     while (!signal.aborted) {
       changed = newDeferred();
@@ -41,7 +47,7 @@ export async function onChanges(duty: Duty, deps: DutyDeps, signal: AbortSignal)
         if (signal.aborted) return;
         // Out of sequence: another write changed the row first.
         if (!isSwarmError(error, "out_of_sequence")) {
-          logger.warn(duty.failure, { error: errorMessage(error) });
+          logger[duty.level ?? "warn"](duty.failure, { error: errorMessage(error) });
         }
         await sleep(clock, RETRY_MS, signal);
       }
@@ -49,4 +55,33 @@ export async function onChanges(duty: Duty, deps: DutyDeps, signal: AbortSignal)
   } finally {
     stop();
   }
+}
+
+/** Resolves when `isSo`, which reads these tables, returns true. Rejects if the signal aborts first. */
+export async function untilState(
+  store: Watched,
+  tables: readonly TableName[],
+  isSo: () => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  const done = newDeferred<void>();
+  const check = (): void => {
+    if (isSo()) done.resolve();
+  };
+  const stop = watch(store, tables, check);
+  check();
+  await withSignal(done.promise, signal).finally(stop);
+}
+
+/** A manager that was away may get a change with a snapshot instead of a commit. */
+function watch(store: Watched, tables: readonly TableName[], listener: () => void): () => void {
+  const stops = [
+    store.onRestore(listener),
+    store.onCommit(({ events }) => {
+      if (events.some(({ table }) => tables.includes(table))) listener();
+    }),
+  ];
+  return () => {
+    for (const stop of stops) stop();
+  };
 }

@@ -1,14 +1,10 @@
-import { newDeferred, withSignal } from "../../base/async.ts";
-import { type Clock, sleep } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { AesGcmSealer } from "../../raft/storage/sealer.ts";
+import { type Duty, onChanges } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import { isBetweenKeys, loadDek, nextDek, wrapDek } from "./dek-file.ts";
-
-/** Pause before another attempt to write the keys, for example on a full disk. */
-const RETRY_MS = 2_000;
 
 export interface KeyGuardDeps {
   readonly store: StateStore;
@@ -37,31 +33,14 @@ export class KeyGuard {
   }
 
   /** Follows the cluster's unlock key until the signal aborts. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { store, clock, logger } = this.#deps;
-    let changed = newDeferred<void>();
-    const stops = [
-      store.onCommit(commit => {
-        if (commit.events.some(({ table }) => table === "cluster")) changed.resolve();
-      }),
-      // A manager that was away may get the new unlock key with a snapshot.
-      store.onRestore(() => changed.resolve()),
-    ];
-    try {
-      while (!signal.aborted) {
-        changed = newDeferred();
-        try {
-          await this.#follow();
-        } catch (error) {
-          logger.error("cannot seal the keys on disk", { error: errorMessage(error) });
-          await sleep(clock, RETRY_MS, signal);
-          continue;
-        }
-        await withSignal(changed.promise, signal);
-      }
-    } finally {
-      for (const stop of stops) stop();
-    }
+  run(signal: AbortSignal): Promise<void> {
+    const duty: Duty = {
+      tables: ["cluster"],
+      failure: "cannot seal the keys on disk",
+      level: "error",
+      step: () => this.#follow().then(() => null),
+    };
+    return onChanges(duty, this.#deps, signal);
   }
 
   /** The order matters: after a crash at any point, the same unlock key must open both keys. */

@@ -1,4 +1,4 @@
-import { aborted, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
+import { aborted, TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -9,6 +9,7 @@ import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
 import type { RaftNode } from "../../raft/ports.ts";
+import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
 import { MeshRotation } from "./mesh-rotation.ts";
@@ -80,12 +81,6 @@ export class LeaderDuties {
 }
 
 /** Resolves when the cluster's row exists. `init` writes it right after the first election. */
-async function founded(store: StateStore, signal: AbortSignal): Promise<void> {
-  const done = newDeferred<void>();
-  const check = (): void => {
-    if (store.view.table("cluster").size > 0) done.resolve();
-  };
-  const stop = store.onCommit(check);
-  check();
-  await withSignal(done.promise, signal).finally(stop);
+function founded(store: StateStore, signal: AbortSignal): Promise<void> {
+  return untilState(store, ["cluster"], () => store.view.table("cluster").size > 0, signal);
 }

@@ -7,7 +7,7 @@ import {
 } from "../../control/core/mesh-rotation.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import type { Cluster } from "../../model/state/rows.ts";
-import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
+import { type Duty, type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
 export interface MeshRotationDeps extends DutyDeps {
   readonly newKey: () => string;
@@ -25,7 +25,7 @@ export class MeshRotation {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const duty = {
+    const duty: Duty = {
       tables: ["nodes", "cluster", "networks"],
       failure: "cannot change the keys of the mesh",
       step: () => this.#step(signal),

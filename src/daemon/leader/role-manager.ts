@@ -1,6 +1,6 @@
 import type { Member } from "../../model/state/rows.ts";
 import type { RaftNode } from "../../raft/ports.ts";
-import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
+import { type Duty, type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
 export interface RoleManagerDeps extends DutyDeps {
   readonly raft: RaftNode;
@@ -19,7 +19,7 @@ export class RoleManager {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const duty = {
+    const duty: Duty = {
       tables: ["nodes", "members"],
       failure: "could not take a manager out of the group",
       step: () => this.#reconcile(signal),

@@ -3,7 +3,7 @@ import { sleep } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import { type Cluster, heldCertificate, type Node } from "../../model/state/rows.ts";
 import { issuerPemOf, newJoinToken, type SigningRoot } from "../../pki/ca.ts";
-import { type DutyDeps, onChanges } from "../../state/on-changes.ts";
+import { type Duty, type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
 /** Number of certificates whose result is cached. */
 const MAX_KNOWN = 20_000;
@@ -85,7 +85,7 @@ export class RootRotation {
     const [cluster] = store.view.table("cluster").all();
     // A node without the answer knows only the old root, and would be locked out.
     if (cluster?.nextRoot) await sleep(clock, ASK_AGAIN_MS, signal);
-    const duty = {
+    const duty: Duty = {
       tables: ["nodes", "cluster"],
       failure: "cannot end the rotation of the root",
       step: () => this.#tryFinish(signal),

@@ -1,8 +1,8 @@
 import { createPublicKey } from "node:crypto";
 import { hostname } from "node:os";
 import type { InitRequest } from "../../api/ports.ts";
-import { newDeferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { startDeadline } from "../../base/deadline.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Rng } from "../../base/rng.ts";
@@ -16,6 +16,7 @@ import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import { createRootCa, newJoinToken, type RootCa, signNodeCertificate } from "../../pki/ca.ts";
 import { newKeyPair } from "../../pki/keys.ts";
 import { checkDesiredRoot } from "../../pki/root-check.ts";
+import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
 import { signTrialNode, tryRoot } from "../../tls/root-trial.ts";
@@ -184,17 +185,13 @@ async function founderReady(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const ready = newDeferred<void>();
-  const check = (): void => {
-    if (store.view.table("nodes").get(nodeId)?.status.state === "ready") ready.resolve();
-  };
-  const stop = store.onCommit(check);
-  const timer = clock.setTimer("founder ready", READY_WAIT_MS, () => ready.resolve());
-  check();
+  const isReady = (): boolean => store.view.table("nodes").get(nodeId)?.status.state === "ready";
+  const deadline = startDeadline(clock, "founder ready", READY_WAIT_MS, signal);
   try {
-    await withSignal(ready.promise, signal);
+    await untilState(store, ["nodes"], isReady, deadline.signal);
+  } catch (error) {
+    if (!deadline.expired) throw error;
   } finally {
-    timer.cancel();
-    stop();
+    deadline.done();
   }
 }

@@ -7,7 +7,7 @@ import { EDGE_ID } from "../../model/state/edge.ts";
 import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
 import { type Validity, validityOf } from "../../pki/certificate.ts";
 import { loadPrivateKey, newKeyPair } from "../../pki/keys.ts";
-import { onChanges } from "../../state/on-changes.ts";
+import { type Duty, onChanges } from "../../state/on-changes.ts";
 import { planOrders, renewalIn, renewalMs, retryMs, wantedNames } from "../core/orders.ts";
 import { AcmeClient, type RenewalAdvice } from "./client.ts";
 import { type FirstLooksDeps, passFirstLook } from "./first-looks.ts";
@@ -45,7 +45,7 @@ export class CertificateOrders {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const duty = {
+    const duty: Duty = {
       tables: ["edge", "services", "certificates", "cluster"],
       failure: "cannot order certificates",
       step: () => this.#step(signal),

@@ -8,7 +8,7 @@ import { logNotes } from "../../../src/daemon/leader/plan-log.ts";
 import { RoleManager } from "../../../src/daemon/leader/role-manager.ts";
 import type { Planner } from "../../../src/model/state/planner.ts";
 import type { RaftNode } from "../../../src/raft/ports.ts";
-import { onChanges } from "../../../src/state/on-changes.ts";
+import { type Duty, onChanges } from "../../../src/state/on-changes.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aCluster, aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -21,7 +21,7 @@ t.test(
     const store = new MemoryStore(clock);
     const atMs: number[] = [];
     const results: (number | null | Error)[] = [null, 500, new Error("refused"), null];
-    const duty = {
+    const duty: Duty = {
       tables: ["nodes"],
       failure: "the duty failed",
       step: async () => {
