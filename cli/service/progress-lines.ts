@@ -6,6 +6,7 @@ import {
   TASK_STATES,
   taskStateOrder,
 } from "../../src/model/state/task-state.ts";
+import { saysWaiting } from "../../src/model/state/update-text.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 
 const MAX_SHOWN_TASKS = 20;
@@ -44,7 +45,7 @@ export function progressOf(snapshot: Snapshot): Progress {
   const done = tasks.filter(([, task]) => task !== undefined && isDone(service, task)).length;
   const { State: state = "", Message: message = "" } = service.UpdateStatus ?? {};
   const isUpdating = ["updating", "rollback_started"].includes(state);
-  const waits = message.startsWith("waits ") ? message : "";
+  const waits = saysWaiting(message) ? message : "";
   const problems = problemsOf(snapshot, tasks, waits);
   return { isJob, tasks, done, waits, problems, isConverged: done === tasks.length && !isUpdating };
 }

@@ -1,5 +1,11 @@
 import { MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
-import { updateText } from "../../src/model/state/update-text.ts";
+import { saysNoImage } from "../../src/model/state/task-state.ts";
+import {
+  laterFailureOf,
+  saysUpdatePaused,
+  saysWaiting,
+  updateText,
+} from "../../src/model/state/update-text.ts";
 import { type ApiClient, filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { cronJobOf, cronText } from "../cron-jobs.ts";
@@ -106,19 +112,17 @@ function failureOf(
   const state = UpdateStatus?.State ?? "";
   const message = UpdateStatus?.Reason ?? updateText(UpdateStatus?.Message ?? "");
   // Without its image, the replica has printed nothing.
-  const hasRun = !message.includes("No such image");
+  const hasRun = !saysNoImage(message);
   const logs = hasRun ? [`See what it printed: swarmd logs ${name}`] : [];
   const told = (text: string, ...steps: string[]): string => [text, ...logs, ...steps].join("\n");
-  const [, reason] = /^(?:update|rollback) completed, but (.+)$/s.exec(message) ?? [];
-  if (reason !== undefined) return told(`${name} has failed: ${reason}`);
+  const reason = laterFailureOf(message);
+  if (reason !== null) return told(`${name} has failed: ${reason}`);
   const isRolledBack = state === "rollback_completed" && !wantsRollback;
   if (isRolledBack || state === "rollback_paused") return told(`${name}: ${message}`);
   if (state !== "paused") return "";
   // The daemon also says so if no update runs, for Docker's clients.
-  if (message.startsWith("waits ")) return `${name} ${message}`;
-  const text = message.startsWith("update paused")
-    ? `${name}: ${message}`
-    : `${name} has failed: ${message}`;
+  if (saysWaiting(message)) return `${name} ${message}`;
+  const text = saysUpdatePaused(message) ? `${name}: ${message}` : `${name} has failed: ${message}`;
   if (isJob) return told(text, `Run it again: swarmd service update --force ${name}`);
   if (PreviousSpec === undefined) return told(text);
   return told(text, `Return to the version before: swarmd service rollback ${name}`);

@@ -75,5 +75,16 @@ export function wasInterrupted(status: {
   return status.state === "failed" && status.err.endsWith(INTERRUPTED_TEXT);
 }
 
+/** Puts a reason before the error of a task, once. The end stays, which `wasInterrupted` reads. */
+export function withReason(reason: string, err: string): string {
+  if (err.startsWith(reason)) return err;
+  return err === "" ? reason : `${reason}; ${err}`;
+}
+
+/** Whether a text has the error of a task without its image. These are the Engine's words. */
+export function saysNoImage(text: string): boolean {
+  return text.includes("No such image");
+}
+
 /** The error of a task that must stop because its container is unhealthy. */
 export const UNHEALTHY_TEXT = "dockerexec: unhealthy container";

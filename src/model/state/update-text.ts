@@ -1,3 +1,52 @@
+import { isWaitReason } from "./wait-reasons.ts";
+
+/*
+ * The messages of updates. Docker's API and the stored rows have only this one text for what has
+ * happened, so each form is written and recognised here. Running clusters have stored these forms.
+ */
+
+const ROLLED_BACK = "update rolled back";
+const ON_TRIAL = "waits until the first new task has run for";
+
+export function trialText(time: string): string {
+  return `${ON_TRIAL} ${time}`;
+}
+
+/** Whether the update waits for its canary or for other services. */
+export function saysWaiting(message: string): boolean {
+  const isForOthers = isWaitReason("service", message) || isWaitReason("settle", message);
+  return isForOthers || message.startsWith(ON_TRIAL);
+}
+
+export function pausedText(what: "update" | "rollback", reason: string): string {
+  return `${what} paused due to ${reason}`;
+}
+
+/** False for a service that is shown as paused because it has failed without an update. */
+export function saysUpdatePaused(message: string): boolean {
+  return message.startsWith("update paused");
+}
+
+export function rolledBackText(reason: string): string {
+  return `${ROLLED_BACK} due to ${reason}`;
+}
+
+/** The message of an automatic rollback, `before`, stays after its end, for the reason in it. */
+export function completedText(what: "update" | "rollback", before: string): string {
+  const isKept = what === "rollback" && before.startsWith(ROLLED_BACK);
+  return `${what} completed${isKept ? `; ${before}` : ""}`;
+}
+
+/** For a service that has failed for good after its update was completed. */
+export function withLaterFailure(completed: string, reason: string): string {
+  return `${completed}, but ${reason}`;
+}
+
+/** The reason in such a message; null for others. */
+export function laterFailureOf(message: string): string | null {
+  return /^(?:update|rollback) completed, but (.+)$/s.exec(message)?.[1] ?? null;
+}
+
 /** Swarm mode names a failed task by its id. Its name, its host and the cause follow. */
 const FAILED_TASK =
   / due to (?:failure or early termination of task \w+|task \w+ (not running after \d+s)): /g;

@@ -148,6 +148,11 @@ export function waitReason<K extends keyof Reasons>(
   return WAIT_REASONS[reason].text.replace(/\{(\w+)\}/g, (_, name: string) => String(known[name]));
 }
 
+/** Whether the text begins like this reason, up to its first value. */
+export function isWaitReason(reason: keyof Reasons, text: string): boolean {
+  return text.startsWith(WAIT_REASONS[reason].text.replace(/\{.*/, ""));
+}
+
 /** The reasons as rows of a table for people: text, meaning, remedy. */
 export function waitReasonRows(): readonly string[] {
   return Object.values(WAIT_REASONS).map(({ text, meaning, remedy }) => {

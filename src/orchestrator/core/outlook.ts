@@ -3,6 +3,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Service, Task, UpdateStatus } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
+import { withLaterFailure } from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { ServiceDraft, type Slot } from "./draft.ts";
@@ -37,7 +38,7 @@ export function hopelessStatus(
   if (task === null) return null;
   const reason = `${problemOf(view, task)}; its restart policy allows no other attempt`;
   if (updateStatus === null) return paused(reason, task.endedAtMs);
-  return { ...updateStatus, message: `${updateStatus.message}, but ${reason}` };
+  return { ...updateStatus, message: withLaterFailure(updateStatus.message, reason) };
 }
 
 function paused(message: string, startedAtMs: number): UpdateStatus {

@@ -1,6 +1,6 @@
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
-import { isTerminal, isWanted, wasInterrupted } from "../../model/state/task-state.ts";
+import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
@@ -179,11 +179,8 @@ function isPaused(draft: ServiceDraft, key: string, task: Task): boolean {
   const hasSuccessor = wantedOf(draft.slot(key)).length > 1;
   const pause = hasSuccessor ? null : pauseAfterLoss(draft.view, task, draft.nowMs);
   if (pause === null) return false;
-  const { err } = task.status;
-  // The end of the text tells that the task was interrupted.
-  if (!err.startsWith(pause.reason)) {
-    draft.explain(task, err === "" ? pause.reason : `${pause.reason}; ${err}`);
-  }
+  const err = withReason(pause.reason, task.status.err);
+  if (err !== task.status.err) draft.explain(task, err);
   draft.wakeAt(pause.untilMs);
   return true;
 }

@@ -3,6 +3,12 @@ import { readService, type UpdatePolicy } from "../../model/service/read-service
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
 import { compareTaskStates } from "../../model/state/task-state.ts";
+import {
+  completedText,
+  pausedText,
+  rolledBackText,
+  trialText,
+} from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { formatDuration } from "../../model/text/quantities.ts";
 import { trialStep } from "./canary.ts";
@@ -76,9 +82,7 @@ function showTrial(draft: ServiceDraft, isOnTrial: boolean): void {
   if (updateStatus?.state !== "updating") return;
   const { isOnTrial: wasOnTrial = false, ...status } = updateStatus;
   const time = formatDuration(readService(spec).updateCanaryMs * NS_PER_MS);
-  const message = isOnTrial
-    ? `waits until the first new task has run for ${time}`
-    : IN_PROGRESS_TEXT;
+  const message = isOnTrial ? trialText(time) : IN_PROGRESS_TEXT;
   if (isOnTrial === wasOnTrial && message === status.message) return;
   draft.setService({ updateStatus: { ...status, message, ...(isOnTrial && { isOnTrial }) } });
 }
@@ -196,9 +200,9 @@ function actOnFailures(draft: ServiceDraft, policy: UpdatePolicy, progress: Prog
   if (failed.length / total <= policy.maxFailureRatio) return false;
   const reason = reasonOf(draft.view, first, policy);
   const rollingBack = draft.service.updateStatus?.state === "rollback_started";
-  if (rollingBack) setState(draft, "rollback_paused", `rollback paused due to ${reason}`);
+  if (rollingBack) setState(draft, "rollback_paused", pausedText("rollback", reason));
   else if (policy.failureAction === "pause") {
-    setState(draft, "paused", `update paused due to ${reason}`);
+    setState(draft, "paused", pausedText("update", reason));
   } else rollBack(draft, reason);
   return true;
 }
@@ -213,17 +217,14 @@ function reasonOf(view: StateView, { task, failure }: SlotResult, policy: Update
   return `${what}: ${problemOf(view, task)}`;
 }
 
-/** Begins the message of an automatic rollback. It stays after the end, for the reason in it. */
-const ROLLED_BACK = "update rolled back";
-
 /** Returns to the previous spec. This happens once, because a rollback has no previous spec. */
 function rollBack(draft: ServiceDraft, reason: string): void {
   const { previousSpec, spec } = draft.service;
   if (previousSpec === null) {
-    setState(draft, "paused", `update paused due to ${reason}; there is no previous spec`);
+    setState(draft, "paused", pausedText("update", `${reason}; there is no previous spec`));
     return;
   }
-  const message = `${ROLLED_BACK} due to ${reason}`;
+  const message = rolledBackText(reason);
   draft.setSpec(previousSpec, {
     previousSpec: null,
     previousSpecVersion: 0,
@@ -282,9 +283,9 @@ function pauseForEmptySlot(draft: ServiceDraft): void {
   if (last === undefined) return;
   const isBack = draft.service.updateStatus?.state === "rollback_started";
   const why = `failure or early termination of task ${last.id}: ${problemOf(draft.view, last)}`;
-  const text = `paused due to ${why}; its restart policy allows no other attempt`;
-  if (isBack) setState(draft, "rollback_paused", `rollback ${text}`);
-  else setState(draft, "paused", `update ${text}`);
+  const reason = `${why}; its restart policy allows no other attempt`;
+  if (isBack) setState(draft, "rollback_paused", pausedText("rollback", reason));
+  else setState(draft, "paused", pausedText("update", reason));
 }
 
 /** Slots without a running task come first, because their update stops nothing. */
@@ -322,8 +323,7 @@ function finishUpdate(draft: ServiceDraft, policy: UpdatePolicy, lastMs: number)
     return;
   }
   const { state, message = "" } = draft.service.updateStatus ?? {};
-  const why = message.startsWith(ROLLED_BACK) ? `; ${message}` : "";
   if (state === "rollback_started") {
-    setState(draft, "rollback_completed", `rollback completed${why}`);
-  } else setState(draft, "completed", "update completed");
+    setState(draft, "rollback_completed", completedText("rollback", message));
+  } else setState(draft, "completed", completedText("update", message));
 }
