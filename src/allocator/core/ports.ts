@@ -14,6 +14,7 @@ import {
   targetKey,
 } from "../../model/service/service-port.ts";
 import type { Change } from "../../model/state/change.ts";
+import { clusterPorts } from "../../model/state/cluster-ports.ts";
 import { EDGE_PORT_MAX, EDGE_PORT_MIN } from "../../model/state/edge.ts";
 import type { EdgePort, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -38,7 +39,7 @@ export function allocatePorts(view: StateView, service: Service): PortAllocation
   const { ports: asked } = readService(service.spec);
   const conflict = findPortConflict(asked, others, heldPorts);
   if (conflict !== null) return { ok: false, message: portConflictMessage(conflict) };
-  const numbers = new DynamicPorts(service, [...others.flatMap(heldPorts), ...asked]);
+  const numbers = new DynamicPorts(view, service, [...others.flatMap(heldPorts), ...asked]);
   const ports: PortConfig[] = [];
   for (const port of asked) {
     if (publishedKey(port) !== null || isHostPort(port)) {
@@ -74,6 +75,7 @@ export function allocateEdgePorts(view: StateView, service: Service): readonly E
   const had = service.endpoint.edge ?? [];
   const kept = had.filter(port => targets.includes(port.target) && !used.has(port.published));
   for (const { published } of kept) used.add(published);
+  for (const { PublishedPort } of clusterPorts(view)) used.add(PublishedPort);
   const ports: EdgePort[] = [];
   let next = EDGE_PORT_MIN;
   for (const target of targets) {
@@ -100,13 +102,17 @@ export function edgePortsGivingWay(view: StateView, service: Service): readonly 
 
 /** The numbers that the cluster chooses for the ports of one service. */
 class DynamicPorts {
+  readonly #view: StateView;
   readonly #used: Set<string | null>;
   /** The numbers that the service has already, by target port. */
   readonly #had: ReadonlyMap<string, readonly PortConfig[]>;
   /** By protocol: no lower number is free. */
   readonly #next = new Map<string, number>();
+  /** The ports of the cluster itself, once a new number is needed. A service keeps one that it has. */
+  #reserved: ReadonlySet<string | null> | null = null;
 
-  constructor({ endpoint }: Service, used: readonly PortConfig[]) {
+  constructor(view: StateView, { endpoint }: Service, used: readonly PortConfig[]) {
+    this.#view = view;
     this.#used = new Set(used.map(publishedKey));
     const had = endpoint.ports.filter(
       port => !isHostPort(port) && isDynamic(port.PublishedPort ?? 0),
@@ -125,7 +131,10 @@ class DynamicPorts {
   #free(port: PortConfig): number | null {
     const protocol = completePort(port).Protocol;
     let number = this.#next.get(protocol) ?? DYNAMIC_PORT_MIN;
-    while (this.#used.has(publishedKey({ ...port, PublishedPort: number }))) number += 1;
+    this.#reserved ??= new Set(clusterPorts(this.#view).map(publishedKey));
+    const taken = [this.#used, this.#reserved];
+    while (taken.some(keys => keys.has(publishedKey({ ...port, PublishedPort: number }))))
+      number += 1;
     this.#next.set(protocol, number);
     return isDynamic(number) ? number : null;
   }

@@ -1,62 +1,13 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
+import { clusterPorts, ENCRYPTION_PORTS } from "../../model/state/cluster-ports.ts";
 import { EDGE_ID } from "../../model/state/edge.ts";
-import { ENCRYPTED_PORT, MESH_PORT } from "../../model/state/overlay.ts";
 import { isEncrypted } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { portOf } from "../../model/text/ip.ts";
 import { rpcError } from "./errors.ts";
 import { visibleServices } from "./lookup.ts";
 import { isIngress } from "./references.ts";
-
-/** A published port takes all connections to its number on every host, also those meant for swarmd. */
-
-interface ClusterPort {
-  readonly Protocol: "tcp" | "udp";
-  readonly PublishedPort: number;
-  readonly use: string;
-}
-
-const ENCRYPTION_PORTS = [ENCRYPTED_PORT, MESH_PORT, MESH_PORT + 1].map(port =>
-  udp(port, "encrypted networks"),
-);
-
-function tcp(PublishedPort: number, use: string): ClusterPort {
-  return { Protocol: "tcp", PublishedPort, use };
-}
-
-function udp(PublishedPort: number, use: string): ClusterPort {
-  return { Protocol: "udp", PublishedPort, use };
-}
-
-/** The ports that this cluster uses now. */
-function clusterPorts(view: StateView): readonly ClusterPort[] {
-  const nodes = view
-    .table("nodes")
-    .unordered()
-    .flatMap(({ description }) => description ?? []);
-  const members = view.table("members").unordered();
-  const clusterAddrs = [...members.map(({ addr }) => addr), ...nodes.map(one => one.listenAddr)];
-  const of = (addrs: readonly (string | undefined)[], use: string): readonly ClusterPort[] =>
-    [...new Set(addrs.flatMap(addr => portOf(addr ?? "") ?? []))].map(port => tcp(port, use));
-  return [
-    ...of(clusterAddrs, "connections between its nodes"),
-    ...of(
-      nodes.map(one => one.apiAddr),
-      "its API (api-addr)",
-    ),
-    ...of(
-      nodes.map(one => one.httpAddr),
-      "its metrics (http-addr)",
-    ),
-    ...view
-      .table("cluster")
-      .unordered()
-      .map(row => udp(row.dataPathPort, "overlay networks")),
-    ...(view.table("networks").unordered().some(isEncrypted) ? ENCRYPTION_PORTS : []),
-  ];
-}
 
 /** The edge answers at these ports of its hosts. */
 const EDGE_PORTS: readonly number[] = [80, 443];

@@ -40,6 +40,7 @@ import { rpcError } from "./errors.ts";
 const ROWS_AT_ONCE = 200;
 const COPIED_TABLES = [
   "cluster",
+  "members",
   "nodes",
   "services",
   "serviceSpecs",

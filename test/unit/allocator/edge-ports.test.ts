@@ -1,9 +1,14 @@
 import t from "tap";
-import { allocateEdgePorts, edgePortsGivingWay } from "../../../src/allocator/core/ports.ts";
+import {
+  allocateEdgePorts,
+  allocatePorts,
+  edgePortsGivingWay,
+} from "../../../src/allocator/core/ports.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { EdgePort, Service } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { aService, createService } from "../../support/rows.ts";
+import { aNode, aService, createService } from "../../support/rows.ts";
+import { DESCRIPTION } from "../../support/sim-node.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const named = (host: string): ServiceSpec => ({ Labels: { "swarmd.host": host } });
@@ -48,4 +53,21 @@ t.test("it gives way to ports that users publish, and keeps the others", async t
       fields: { endpoint: { edge: [{ published: 61_002, target: 80 }, had[1]] } },
     },
   ]);
+});
+
+t.test("chosen numbers avoid the ports of the cluster itself", async t => {
+  const world = new World();
+  const addresses = { listenAddr: "0.0.0.0:30000", apiAddr: ":30001", httpAddr: ":61000" };
+  const row = aNode({ id: "m1", description: { ...DESCRIPTION, ...addresses } });
+  world.store.put({ op: "create", table: "nodes", row });
+  const { view } = world.store;
+  const Ports = [{ TargetPort: 80 }, { TargetPort: 53, Protocol: "udp" }] as const;
+  const web = world.add("web", { ...named("a.example"), EndpointSpec: { Ports } });
+  t.match(allocatePorts(view, web), {
+    ports: [{ PublishedPort: 30_002 }, { PublishedPort: 30_000 }],
+  });
+  t.same(allocateEdgePorts(view, web), [{ published: 61_001, target: 80 }]);
+  const ports = [{ TargetPort: 80, PublishedPort: 30_001 }];
+  const kept = allocatePorts(view, { ...web, endpoint: { ...web.endpoint, ports } });
+  t.match(kept, { ports: [{ PublishedPort: 30_001 }] }, "a service keeps the one that it has");
 });

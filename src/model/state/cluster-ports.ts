@@ -1,0 +1,52 @@
+import { portOf } from "../text/ip.ts";
+import { ENCRYPTED_PORT, MESH_PORT } from "./overlay.ts";
+import { isEncrypted } from "./rows.ts";
+import type { StateView } from "./view.ts";
+
+/** A published port takes all connections to its number on every host, also those meant for swarmd. */
+
+interface ClusterPort {
+  readonly Protocol: "tcp" | "udp";
+  readonly PublishedPort: number;
+  readonly use: string;
+}
+
+export const ENCRYPTION_PORTS = [ENCRYPTED_PORT, MESH_PORT, MESH_PORT + 1].map(port =>
+  udp(port, "encrypted networks"),
+);
+
+function tcp(PublishedPort: number, use: string): ClusterPort {
+  return { Protocol: "tcp", PublishedPort, use };
+}
+
+function udp(PublishedPort: number, use: string): ClusterPort {
+  return { Protocol: "udp", PublishedPort, use };
+}
+
+/** The ports that this cluster uses now. */
+export function clusterPorts(view: StateView): readonly ClusterPort[] {
+  const nodes = view
+    .table("nodes")
+    .unordered()
+    .flatMap(({ description }) => description ?? []);
+  const members = view.table("members").unordered();
+  const clusterAddrs = [...members.map(({ addr }) => addr), ...nodes.map(one => one.listenAddr)];
+  const of = (addrs: readonly (string | undefined)[], use: string): readonly ClusterPort[] =>
+    [...new Set(addrs.flatMap(addr => portOf(addr ?? "") ?? []))].map(port => tcp(port, use));
+  return [
+    ...of(clusterAddrs, "connections between its nodes"),
+    ...of(
+      nodes.map(one => one.apiAddr),
+      "its API (api-addr)",
+    ),
+    ...of(
+      nodes.map(one => one.httpAddr),
+      "its metrics (http-addr)",
+    ),
+    ...view
+      .table("cluster")
+      .unordered()
+      .map(row => udp(row.dataPathPort, "overlay networks")),
+    ...(view.table("networks").unordered().some(isEncrypted) ? ENCRYPTION_PORTS : []),
+  ];
+}
