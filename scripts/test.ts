@@ -5,13 +5,15 @@ import { removeTestLabs } from "../test/support/test-labs.ts";
 import { MachineLanes, type Queues, sumInLanes } from "./test-runner/lanes.ts";
 import { add, describeLeftOut, failuresIn, NOTHING, type Outcome } from "./test-runner/outcome.ts";
 import { Progress } from "./test-runner/progress.ts";
-import { allStages, preparation, type Stage, type Step } from "./test-runner/stages.ts";
+import { type Selection, select } from "./test-runner/selection.ts";
+import { allStages, IS_CI, preparation, type Stage, type Step } from "./test-runner/stages.ts";
 import { expectedMinutes, saveTimes, secondsOf } from "./test-runner/times.ts";
 
 /**
- * Runs all tests and ends with the line `N passed, N failed`. Tests that this machine cannot run
- * are left out and listed with the reason. With CI=true they fail.
- * npm test [-- --only check,unit,process,integration,e2e,engine,chaos] [--save-times]
+ * Runs tests and ends with the line `N passed, N failed`. Without arguments it is a short run; with
+ * --all or CI=true, everything runs. Tests that this machine cannot run are left out and listed with
+ * the reason. With CI=true they fail.
+ * npm test [-- --all | --only check,unit,sim,process,integration,e2e,engine,chaos] [--save-times]
  */
 
 /** The folder of the translated tests and of their files. */
@@ -20,13 +22,11 @@ const SAVE_TIMES = "--save-times";
 const EXIT_USAGE = 2;
 const EXIT_INTERRUPTED = 130;
 
-function wantedStages(args: readonly string[]): readonly Stage[] {
+function selection(args: readonly string[]): Selection {
   const stages = allStages();
-  if (args.length === 0) return stages;
-  const names = args[0] === "--only" && args.length === 2 ? (args[1] ?? "").split(",") : [""];
-  const isKnown = names.every(name => stages.some(stage => stage.name === name));
-  if (isKnown) return stages.filter(stage => names.includes(stage.name));
-  const usage = `npm test [-- --only ${stages.map(({ name }) => name).join(",")}] [${SAVE_TIMES}]`;
+  const selected = select(stages, args, IS_CI);
+  if (selected !== null) return selected;
+  const usage = `npm test [-- --all | --only ${stages.map(({ name }) => name).join(",")}] [${SAVE_TIMES}]`;
   process.stderr.write(`usage: ${usage}\n`);
   process.exit(EXIT_USAGE);
 }
@@ -73,7 +73,7 @@ function durationOf({ name, files }: Step): number {
 }
 
 const args = process.argv.slice(2);
-const wanted = wantedStages(args.filter(word => word !== SAVE_TIMES));
+const { stages: wanted, isShort } = selection(args.filter(word => word !== SAVE_TIMES));
 const signal = interruption();
 const preparing = preparation(wanted);
 const queues = queuesOf(wanted);
@@ -87,6 +87,7 @@ const minutes = expectedMinutes({
   waiting: queues.waiting.map(durationOf),
 });
 progress.print(`This takes about ${minutes} min if the machine does nothing else.`);
+if (isShort) progress.print("This is the short run. `npm test -- --all` runs everything.");
 // An earlier run may have been killed before it removed its labs and files.
 await clean();
 let sum = await sumInLanes({ busy: preparing, waiting: [] }, lanes, runStep);

@@ -49,7 +49,7 @@ const ENGINE_TESTS = [
   { name: "containers", engine: NEWEST_RELEASE },
 ];
 const ENGINE_STAGE = "engine";
-const IS_CI = process.env["CI"] === "true";
+export const IS_CI = process.env["CI"] === "true";
 
 /** Returns all stages, the fastest first. */
 export function allStages(): readonly Stage[] {
@@ -63,6 +63,7 @@ export function allStages(): readonly Stage[] {
   return [
     { name: "check", steps: checks, needsBuild: false },
     { name: "unit", steps: unitTests(), needsBuild: false },
+    { name: "sim", steps: testFiles("sim").map(file => testFile(file)), needsBuild: false },
     { name: "process", steps: testFiles("process").map(file => testFile(file)), needsBuild: true },
     { name: "chaos", steps: [chaos()], needsBuild: true },
     {

@@ -1,14 +1,8 @@
 import t from "tap";
-import { buildSimulator } from "../../sim/bundle.ts";
 import { simulate } from "../../sim/run.ts";
+import { SHORT_RUN_SEEDS, testSeeds } from "../../sim/test-seeds.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 
-/**
- * Each seed runs for more than three minutes of simulated time. `npm run sim` can take more time
- * and seeds.
- */
-const TICKS = 2_000;
-const SEEDS = 200;
 /** A seed with many events: members join and leave, disks fail, clocks jump. */
 const LIVELY_SEED = 2;
 const LIVELY_TICKS = 600;
@@ -36,13 +30,4 @@ t.test("a seed determines the whole run", async t => {
 
 t.setTimeout(NO_TIMEOUT);
 
-t.test(`${SEEDS} seeds keep every property`, async t => {
-  const simulator = await buildSimulator();
-  t.teardown(() => simulator.remove());
-  // One process for all, because the first seeds take several times longer until Node.js has
-  // compiled the code. The output shows that the test goes on.
-  const seeds = ["--seeds", String(SEEDS), "--ticks", String(TICKS)];
-  const { code, output } = await simulator.run(seeds, { live: true });
-  t.equal(code, 0, code === 0 ? "all seeds pass" : output);
-  t.match(output, new RegExp(`^${SEEDS} passed, 0 failed`, "m"));
-});
+t.test(`${SHORT_RUN_SEEDS} seeds keep every property`, t => testSeeds(t, 1, SHORT_RUN_SEEDS));

@@ -1,0 +1,9 @@
+import t from "tap";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { ALL_SEEDS, SHORT_RUN_SEEDS, testSeeds } from "./test-seeds.ts";
+
+t.setTimeout(NO_TIMEOUT);
+
+t.test(`the seeds up to ${ALL_SEEDS} keep every property`, t =>
+  testSeeds(t, SHORT_RUN_SEEDS + 1, ALL_SEEDS),
+);

@@ -1,0 +1,32 @@
+import t from "tap";
+import { SHORT_E2E, select } from "../../../scripts/test-runner/selection.ts";
+import { allStages, type Stage } from "../../../scripts/test-runner/stages.ts";
+
+const STAGES = allStages();
+
+function stepsOf(stages: readonly Stage[] = []): readonly string[] {
+  return stages.flatMap(({ steps }) => steps.map(({ name }) => name));
+}
+
+function levels(...names: readonly string[]): readonly string[] {
+  return stepsOf(STAGES.filter(({ name }) => names.includes(name)));
+}
+
+t.test("a short run has the fast levels, and each end-to-end file that it names", async t => {
+  const short = select(STAGES, [], false);
+  t.equal(short?.isShort, true);
+  t.same(stepsOf(short?.stages), [...levels("check", "unit", "process"), ...SHORT_E2E]);
+});
+
+t.test("--all and CI=true run everything, and --only whole levels", async t => {
+  t.same(stepsOf(select(STAGES, ["--all"], false)?.stages), stepsOf(STAGES));
+  t.same(stepsOf(select(STAGES, [], true)?.stages), stepsOf(STAGES));
+  t.same(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
+  t.same(levels("sim"), ["test/sim/more-seeds.test.ts"]);
+});
+
+t.test("other arguments are refused", async t => {
+  for (const args of [["--al"], ["--only"], ["--only", "e3e"], ["--all", "--only", "unit"]]) {
+    t.equal(select(STAGES, args, true), null, args.join(" "));
+  }
+});
