@@ -130,6 +130,8 @@ function commonLines(dir: string, maxConnections: number): readonly string[] {
     "  # replaced, and none that has reached a program is sent twice.",
     "  retries 15",
     "  retry-on conn-failure",
+    "  # A visitor who gives up may send the request again, so one that still waits must not arrive.",
+    "  option abortonclose",
   ];
 }
 

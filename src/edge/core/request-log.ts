@@ -30,7 +30,7 @@ export const LOG_LINES = [
 
 /** The answers that the back of the proxy gives in place of a task, with their reasons. */
 const OWN_ANSWERS: Readonly<Record<string, string>> = {
-  502: "the task closed without an answer, or its headers were invalid or above 15 KB",
+  502: "the task closed without an answer, or its headers were invalid, above 15 KB or too many",
   503: "no task accepted the connection",
   504: "the task did not answer in time",
 };
@@ -91,7 +91,7 @@ function readLine(line: string, wanted: string): EdgeRequest | null {
 /** Explains HAProxy's code for the end of a session (chapter 8.5 of its manual). */
 function problemOf(end: string): string {
   const [by = "", during = ""] = end;
-  if (end === "PR") return "the request was invalid, or its headers were above 15 KB";
+  if (end === "PR") return "the request was invalid, or its headers were above 15 KB or too many";
   if (by === "C" || by === "c") return "the visitor left";
   if (by !== "S" && by !== "s") return "";
   if (during === "C") return "the proxy accepted no more requests";

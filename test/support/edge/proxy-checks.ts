@@ -116,6 +116,25 @@ t.test("what the proxy refuses is logged with the reason", async t => {
   t.match(await rig.logged(SHOP, ({ problem }) => /^the request/.test(problem)), { length: 1 });
 });
 
+t.test("a request ends when its visitor leaves", async t => {
+  const silent = createServer();
+  const route = { ...(await routeTo(silent, 5)), path: "/poll" };
+  const unready = { ...route, path: "/unready", port: 61_002 };
+  rig.set(SHOP, PEM, shop, route, unready, { ...blog, path: "/blog" });
+  await answers(`https://${SHOP}/blog`, "blog");
+  const visitor = new AbortController();
+  const { signal } = visitor;
+  const waiting = visit(`https://${SHOP}/unready`, { method: "POST", signal });
+  const polling = visit(`https://${SHOP}/poll`, { signal });
+  const [{ socket }] = await once(silent, "request");
+  visitor.abort();
+  await Promise.all([waiting, polling]);
+  await eventually(() => socket.destroyed, { what: "the program's connection is closed" });
+  for (const path of ["/poll", "/unready"]) {
+    t.match(await rig.logged(SHOP, line => line.path === path), [{ problem: "the visitor left" }]);
+  }
+});
+
 t.test("an upload waits for a busy program", async t => {
   const seen = await visit(`https://${SHOP}/busy`, { method: "PUT" }, "x".repeat(20_000_000));
   t.match(seen.text, /^shop 20000000 /);
