@@ -35,7 +35,8 @@ export class EdgeSites {
   reset(view: StateView): void {
     const edge = view.table("edge").get(EDGE_ID);
     this.#isOnEdge = edge === undefined ? () => false : nodeTest(edge);
-    this.#items = edge === undefined ? NONE : withKnown(itemsOf(view, edge), this.#items);
+    this.#items =
+      edge === undefined ? NONE : withKnown(itemsOf(view, edge, this.#items), this.#items);
   }
 
   /** Applies a commit. Returns whether it may change what a node serves. */
@@ -81,7 +82,7 @@ function mayConcern(service: Service): boolean {
   return hostRoutes.length + traefikRoutes.length > 0 || concernsTool(service, "traefik");
 }
 
-function itemsOf(view: StateView, edge: Edge): Map<string, EdgeSettings | Site> {
+function itemsOf(view: StateView, edge: Edge, known: Items): Map<string, EdgeSettings | Site> {
   const items = new Map<string, EdgeSettings | Site>();
   items.set(EDGE_ID, { id: EDGE_ID, thumbprint: edge.thumbprint });
   const routes = new Map<string, SiteRoute[]>();
@@ -91,8 +92,14 @@ function itemsOf(view: StateView, edge: Edge): Map<string, EdgeSettings | Site> 
     for (const route of hostRoutes.served(service.spec)) {
       const { host, path, target, protocol } = route;
       const port = service.endpoint.edge?.find(one => one.target === target)?.published;
-      if (port === undefined || owners.get(routeKey(route)) !== service) continue;
-      addTo(routes, host, { path, address: edgeAddress(service.id, target), port, protocol });
+      if (owners.get(routeKey(route)) !== service) continue;
+      if (port !== undefined) {
+        addTo(routes, host, { path, address: edgeAddress(service.id, target), port, protocol });
+      } else if (!service.allocated) {
+        // The allocator answers in a later commit. Without a route, hosts would drop the certificate.
+        const before = routesOf(known.get(host)).find(one => one.path === path);
+        if (before !== undefined) addTo(routes, host, before);
+      }
     }
   }
   const certificates = view.table("certificates");
@@ -101,6 +108,10 @@ function itemsOf(view: StateView, edge: Edge): Map<string, EdgeSettings | Site> 
     items.set(id, { id, routes: of, pem: certificate === undefined ? "" : pemOf(certificate) });
   }
   return items;
+}
+
+function routesOf(item: EdgeSettings | Site | undefined): readonly SiteRoute[] {
+  return item !== undefined && "routes" in item ? item.routes : [];
 }
 
 function pemOf({ certificatePem, keyPem }: SiteCertificate): string {

@@ -89,3 +89,22 @@ t.test("a node is sent what has changed", async t => {
   store.put({ op: "delete", table: "edge", id: EDGE_ID });
   t.same(next(), [`remove ${EDGE_ID}`, "remove shop.example.com"]);
 });
+
+t.test("a name that moves keeps its route until the allocator has given the new one", async t => {
+  const store = newEdge([]);
+  const sites = new EdgeSites();
+  sites.reset(store.view);
+  store.onCommit(commit => void sites.observe(commit, store.view));
+  const site = () => sites.itemsFor(store.view.table("nodes").get("w1")).get("shop.example.com");
+  const before = site();
+  const spec = { Name: "green", Labels: { "swarmd.host": "shop.example.com:3000" } };
+  store.put(
+    { op: "patch", table: "services", id: "shop", fields: { spec: { Name: "shop" } } },
+    ...createService(aService({ id: "green", spec, allocated: false })),
+  );
+  t.equal(site(), before);
+  const edge = [{ published: 61_001, target: 3000 }];
+  const fields = { allocated: true, endpoint: { spec: {}, ports: [], virtualIps: [], edge } };
+  store.put({ op: "patch", table: "services", id: "green", fields });
+  t.match(site(), { routes: { length: 1, 0: { port: 61_001 } } });
+});
