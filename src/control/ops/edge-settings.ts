@@ -1,7 +1,6 @@
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { AccountKey } from "../../edge/acme/account.ts";
 import { PublicTrust } from "../../edge/acme/public-trust.ts";
-import { lacksRoot } from "../../edge/acme/session.ts";
 import type { EdgeView, StartedEdge } from "../../model/answers/edge-view.ts";
 import { parseConstraints } from "../../model/service/constraint.ts";
 import type { Change } from "../../model/state/change.ts";
@@ -63,10 +62,12 @@ function startEdge(
       (binding === undefined || binding.id === present.bindingId);
     const account = isKept ? accountOf(present) : await newAccount(binding);
     const isTried = binding !== undefined || Object.keys(given).some(key => key !== "constraints");
-    const { accountUrl, warning } =
-      isTried && account.accountUrl === ""
-        ? await register(ctx, settings, account, binding)
-        : { accountUrl: account.accountUrl, warning: "" };
+    const { accountUrl, warning } = isTried
+      ? await openAccount(ctx, settings, account, binding)
+      : { accountUrl: account.accountUrl, warning: "" };
+    if (warning !== "" && !mayWait(present, settings, binding)) {
+      throw new SwarmError("failed_precondition", `${warning}. Nothing was changed`);
+    }
     const fields = { ...settings, ...account, accountUrl };
     await ctx.exclusive(["host names", "ports"], async () => {
       if (present === undefined) checkEdgePorts(ctx.view);
@@ -129,22 +130,35 @@ async function newAccount(binding: AccountBinding | undefined): Promise<Account>
   return { accountKeyPem: pem, thumbprint, accountUrl: "", bindingId: binding?.id ?? "" };
 }
 
-/** If the authority does not answer, the first order registers. It cannot do so with a binding. */
-async function register(
+/**
+ * Whether settings are stored although their authority does not answer. The first order then registers,
+ * which it cannot do with a binding. Settings that have worked are not replaced by untried ones: a wrong
+ * URL would only show when the certificates expire.
+ */
+function mayWait(
+  present: Edge | undefined,
+  next: Settings,
+  binding: AccountBinding | undefined,
+): boolean {
+  if (present === undefined || present.accountUrl === "") return binding === undefined;
+  const keys = ["authority", "authorityRootPem", "email"] as const;
+  const isSameBinding = binding === undefined || binding.id === present.bindingId;
+  return isSameBinding && keys.every(key => present[key] === next[key]);
+}
+
+/** Returns a warning if the authority does not answer. */
+async function openAccount(
   ctx: OperationContext,
   { authority, authorityRootPem: rootPem, email }: Settings,
-  { accountKeyPem: keyPem }: Account,
+  { accountKeyPem: keyPem, accountUrl }: Account,
   binding: AccountBinding | undefined,
 ): Promise<{ readonly accountUrl: string; readonly warning: string }> {
   try {
-    const request = { authority, rootPem, keyPem, email, binding };
+    const request = { authority, rootPem, keyPem, account: accountUrl, email, binding };
     return { accountUrl: await ctx.openAccount(request, ctx.signal), warning: "" };
   } catch (error) {
     if (ctx.signal.aborted || isSwarmError(error, "failed_precondition")) throw error;
-    const advice = lacksRoot(error) ? "; --ca-root names its root certificate" : "";
-    const warning = `the leader cannot use ${authority}: ${errorMessage(error)}${advice}`;
-    if (binding !== undefined) throw new SwarmError("failed_precondition", warning);
-    return { accountUrl: "", warning };
+    return { accountUrl, warning: `the leader cannot use ${authority}: ${errorMessage(error)}` };
   }
 }
 

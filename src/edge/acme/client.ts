@@ -61,11 +61,27 @@ export class AcmeClient {
     }
     const payload = {
       termsOfServiceAgreed: true,
-      ...(email !== "" && { contact: [`mailto:${email}`] }),
+      ...(email !== "" && { contact: contactsOf(email) }),
       ...(binding && { externalAccountBinding: session.key.bind(newAccount, binding) }),
     };
     session.account = locationOf(await session.post(newAccount, payload, signal));
     return session.account;
+  }
+
+  /**
+   * Gives the account this address, and registers it if the authority does not know it. Returns its URL.
+   */
+  async open(email: string, signal: AbortSignal, binding?: AccountBinding): Promise<string> {
+    const session = this.#session;
+    if (session.account === "") return this.register(email, signal, binding);
+    try {
+      await session.post(session.account, { contact: contactsOf(email) }, signal);
+      return session.account;
+    } catch (error) {
+      if (!isProblem(error, "accountDoesNotExist")) throw error;
+      session.account = "";
+      return this.register(email, signal, binding);
+    }
   }
 
   /**
@@ -179,6 +195,10 @@ export class AcmeClient {
     }
     return refused(problem || "it gives no reason");
   }
+}
+
+function contactsOf(email: string): readonly string[] {
+  return email === "" ? [] : [`mailto:${email}`];
 }
 
 function refused(reason: string): SwarmError {

@@ -7,17 +7,17 @@ const REACH_TIMEOUT_MS = 10_000;
 /** ZeroSSL can take half a minute. */
 const REGISTER_TIMEOUT_MS = 45_000;
 
-/** Returns the function that registers an account while the user waits. It returns the account's URL. */
+/** The function that registers or updates an account while the user waits, and returns its URL. */
 export function accountOpener(
   deps: AcmeDeps,
 ): (request: AccountRequest, signal: AbortSignal) => Promise<string> {
-  return async ({ authority, rootPem, keyPem, email, binding }, signal) => {
-    const client = new AcmeClient({ authority, rootPem, keyPem, account: "" }, deps);
+  return async ({ email, binding, ...options }, signal) => {
+    const client = new AcmeClient(options, deps);
     await withDeadline(deps.clock, "the connection", REACH_TIMEOUT_MS, signal, inner =>
       client.reach(inner),
     );
     return withDeadline(deps.clock, "the registration", REGISTER_TIMEOUT_MS, signal, inner =>
-      client.register(email, inner, binding),
+      client.open(email, inner, binding),
     );
   };
 }

@@ -102,8 +102,9 @@ export class AcmeSession {
     try {
       return await exchange(url, { ...options, headers, ...(roots && { ca: [...roots] }) }, body);
     } catch (error) {
+      if (!lacksRoot(error)) throw error;
+      if (roots !== null) throw unknownRoot(url);
       // The host may have no root certificates, or keep them where OpenSSL does not look.
-      if (roots !== null || !lacksRoot(error)) throw error;
       this.#roots = this.#deps.publicRoots ?? rootCertificates;
       return this.#send(url, options, body);
     }
@@ -131,8 +132,17 @@ export function isProblem(error: unknown, kind: string): boolean {
 }
 
 /** Whether a connection has failed because the server's certificate leads to no known root. */
-export function lacksRoot(error: unknown): boolean {
+function lacksRoot(error: unknown): boolean {
   return /SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/.test(errnoOf(error));
+}
+
+/** The advice in the error of Node.js is about its own flags. */
+function unknownRoot(url: string): SwarmError {
+  return new SwarmError(
+    "unavailable",
+    `the certificate of ${new URL(url).host} is signed by an unknown root: ` +
+      "name the root with `swarmd edge on --ca-root FILE`",
+  );
 }
 
 export function refusalText(reason: string): string {

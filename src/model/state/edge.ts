@@ -75,12 +75,14 @@ export interface AccountBinding {
   readonly key: string;
 }
 
-/** A new account at a certificate authority. */
+/** The settings of an account at a certificate authority. */
 export interface AccountRequest {
   /** URL of the directory. */
   readonly authority: string;
   readonly rootPem: string;
   readonly keyPem: string;
+  /** URL of the account; empty before it exists. */
+  readonly account: string;
   readonly email: string;
   readonly binding: AccountBinding | undefined;
 }

@@ -102,6 +102,10 @@ export class StrictAuthority {
     return `${this.#url}/dir`;
   }
 
+  forgetAccounts(): void {
+    this.#accounts.clear();
+  }
+
   count(path: string): number {
     return this.requests.filter(request => request.path === path).length;
   }
@@ -165,6 +169,10 @@ export class StrictAuthority {
     demand(jwk, "the account is unknown", "accountDoesNotExist");
     checkSignature(jws, jwk);
     const { payload } = jws;
+    if (path === "/accounts") {
+      checkContacts(payload?.["contact"]);
+      return { body: { status: "valid" } };
+    }
     if (path === "/order") return this.#newOrder(account, payload ?? {});
     const order = this.#orders[id];
     if (order?.account !== account) throw new Problem(404, "malformed", "no such order");

@@ -154,8 +154,8 @@ t.test("the account is registered while the user waits", async t => {
   let answer: Error | null = new SwarmError("failed_precondition", "the binding is unknown");
   let registrations = 0;
   const rig = controlRig({
-    openAccount: async () => {
-      registrations += 1;
+    openAccount: async ({ account }) => {
+      if (account === "") registrations += 1;
       if (answer !== null) throw answer;
       return "https://ca.example/accounts/7";
     },
@@ -163,8 +163,8 @@ t.test("the account is registered while the user waits", async t => {
   const row = () => rig.store.view.table("edge").get("@edge");
   const bound = { ...SETTINGS, binding: { id: "id1", key: "c2VjcmV0" } };
   t.match(await refusal(rig, "edge.on", bound), "the binding is unknown");
-  answer = Object.assign(new Error("self-signed"), { code: "DEPTH_ZERO_SELF_SIGNED_CERT" });
-  t.match(await refusal(rig, "edge.on", bound), "self-signed; --ca-root names");
+  answer = new Error("self-signed");
+  t.match(await refusal(rig, "edge.on", bound), "self-signed. Nothing was changed");
   t.equal(row(), undefined, "nothing has changed");
   t.match(await rig.client.call("edge.on", SETTINGS, never), {
     isOn: true,
@@ -179,4 +179,13 @@ t.test("the account is registered while the user waits", async t => {
   t.equal(registrations, 1, "a binding may be valid only once");
   t.match(row(), { accountUrl: "https://ca.example/accounts/7", bindingId: "id1" });
   t.notMatch(JSON.stringify(row()), bound.binding.key, "the secret is not stored");
+
+  const working = row();
+  answer = new Error("no answer");
+  for (const untried of [{ authority: "https://ca.example/typo" }, { email: "a@example.com" }]) {
+    t.match(await refusal(rig, "edge.on", untried), "no answer. Nothing was changed");
+  }
+  t.equal(row(), working);
+  t.match(await rig.client.call("edge.on", bound, never), { warning: /no answer/ });
+  t.equal(row()?.accountUrl, working?.accountUrl, "the same command can be repeated");
 });

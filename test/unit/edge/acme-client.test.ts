@@ -77,6 +77,24 @@ t.test("external account binding", async t => {
   t.match(await register(secret.toString("base64")), "/accounts/", "also with padding");
 });
 
+t.test("an account gets a new address, and is registered again if it was lost", async t => {
+  const authority = await StrictAuthority.start(t);
+  const secret = Buffer.alloc(32, 0xfb);
+  const binding = { id: "id1", key: secret.toString("base64url") };
+  authority.bindings = new Map([["id1", secret]]);
+  const client = clientOf(authority);
+  await client.open("a@shop.example.com", never, binding);
+  await client.open("b@shop.example.com", never, binding);
+  t.match(authority.requests.at(-1), {
+    path: "/accounts",
+    jws: { payload: { contact: ["mailto:b@shop.example.com"] } },
+  });
+  authority.forgetAccounts();
+  authority.bindings.set("id1", secret);
+  await client.open("b@shop.example.com", never, binding);
+  await t.resolves(client.order(HOST, "", never));
+});
+
 t.test("a limit has its pause, in seconds or as a date", async t => {
   const authority = await StrictAuthority.start(t);
   for (const value of ["7200", new Date(Date.now() + 7_200_000).toUTCString()]) {
@@ -108,7 +126,7 @@ t.test("a host without root certificates uses the public ones", async t => {
   const leafOnly = await StrictAuthority.start(t, { cert: certPem, key: keyPem });
   for (const one of [authority, leafOnly]) {
     await t.resolves(clientOf(one, [root.certPem]).reach(never));
-    await t.rejects(clientOf(one, [one.ca.root.certPem]).reach(never), /certificate/);
+    await t.rejects(clientOf(one, [one.ca.root.certPem]).reach(never), /unknown root.*--ca-root/);
   }
 });
 
