@@ -34,6 +34,7 @@ export function addHostCommands(program: Command, context: CliContext): void {
     .command("rm")
     .description("Move all tasks away, and take the host out of the cluster")
     .argument("<node>")
+    .option("--force", "remove a node that is down, without its host")
     .option("--promote", "if it is a manager, promote a worker in its place")
     .addOption(timeoutFlag())
     .action(async (ref: string, flags: RemovalFlags) =>

@@ -1,5 +1,5 @@
 import type { ApiClient } from "../client.ts";
-import { type DockerContext, writeContext } from "../docker-contexts.ts";
+import { type DockerContext, findContext, writeContext } from "../docker-contexts.ts";
 import { parseSshHost, sshUrl } from "../ssh/address.ts";
 import type { ApiNode } from "../types.ts";
 import type { SshRoute } from "./core/ssh-label.ts";
@@ -8,6 +8,8 @@ import { hostOf, labelledRoute, routeTo } from "./routes.ts";
 /**
  * Writes a Docker context with all managers of the cluster. `urls` are the ways that this machine has
  * used, the best one first. They come before the nodes' labels, which may name another user.
+ *
+ * The manager that the context uses stays first while it works, because it has the user's images.
  */
 export async function writeManagers(
   { name, clusterId }: Pick<DockerContext, "name" | "clusterId">,
@@ -24,13 +26,23 @@ export async function writeManagers(
   );
   // Any of the known addresses may be that of a manager without a label.
   const keepsAll = missing.size < managers.length;
+  const present = findContext(name)?.host ?? "";
+  const used = present.startsWith("ssh://") ? await placeOfUrl(present) : "";
+  const isUsable = missing.get(used)?.ManagerStatus?.Reachability === "reachable";
   const kept: string[] = [];
   for (const url of new Set(urls.filter(one => one.startsWith("ssh://")))) {
-    if (missing.delete(placeOf(await routeTo(parseSshHost(url)))) || keepsAll) kept.push(url);
+    const place = await placeOfUrl(url);
+    const isNew = missing.delete(place);
+    if (isNew && isUsable && place === used) kept.unshift(url);
+    else if (isNew || keepsAll) kept.push(url);
   }
   const added = await Promise.all([...missing.values()].map(hostOf));
   const [host, ...others] = [...kept, ...added.map(sshUrl)];
   if (host !== undefined) await writeContext({ name, host, others, clusterId });
+}
+
+async function placeOfUrl(url: string): Promise<string> {
+  return placeOf(await routeTo(parseSshHost(url)));
 }
 
 /** HOST[:PORT], without the user. */

@@ -12,9 +12,11 @@ import { isPromotable } from "./core/plan.ts";
 import { survivesLoss } from "./core/roles.ts";
 import { writeManagers } from "./managers-context.ts";
 import { nameOf, promote, seeCluster } from "./membership.ts";
+import type { RemoteHost } from "./remote-host.ts";
 import { withHost } from "./routes.ts";
 
 export interface RemovalFlags {
+  readonly force?: boolean;
   readonly promote?: boolean;
   readonly timeout?: string;
 }
@@ -25,12 +27,19 @@ export async function removeHost(
   node: ApiNode,
   flags: RemovalFlags,
 ): Promise<void> {
+  const name = nameOf(node);
+  const isDown = node.Status.State === "down";
+  if (flags.force === true && !isDown) {
+    throw new CliError(`${name} is not down: without --force, its tasks move first`);
+  }
   const cluster = await seeCluster(context.client());
   const successor = successorOf(node, cluster, flags.promote === true);
-  await withHost(context, node, async host => {
+  const remove = async (host: RemoteHost | null): Promise<void> => {
+    // A successor is only restarted while all managers work, so a dead one goes first.
+    if (host === null) await removeLostNode(context, node);
     if (successor !== null) await replaceBy(context, successor, cluster);
     await withOtherManager(context, node, async asked => {
-      await removeNode(asked, node, await host.client(), flags.timeout);
+      if (host !== null) await removeNode(asked, node, await host.client(), flags.timeout);
       if (node.Spec.Role !== "manager") return;
       for (const known of sshContextsOf(cluster.id)) {
         await writeManagers(known, asked.client(), [known.host, ...known.others]);
@@ -38,7 +47,16 @@ export async function removeHost(
       const warning = quorumWarning(await asked.client().get<ApiNode[]>("/nodes"));
       if (warning !== null) context.warn(warning);
     });
-  });
+  };
+  if (flags.force === true) return remove(null);
+  const advice = `\nIf the host is off for good, use: swarmd host rm --force ${name}`;
+  await withHost(context, node, remove, isDown ? advice : "");
+}
+
+async function removeLostNode(context: CliContext, node: ApiNode): Promise<void> {
+  if (node.Spec.Role === "manager") await setRole(context, [node.ID], "worker");
+  await context.client().call("DELETE", `/nodes/${node.ID}`, { query: { force: true } });
+  context.out(`${nameOf(node)} is removed. If its host returns, run there: swarmd leave --force\n`);
 }
 
 /**

@@ -61,15 +61,19 @@ export async function hostOf(node: ApiNode): Promise<SshHost> {
   return hasOwnProxy ? host : { ...host, jump: route.jump };
 }
 
-/** Connects to the host of a node, and keeps the connection for as long as `work` takes. */
+/**
+ * Connects to the host of a node, and keeps the connection for as long as `work` takes. `advice` follows
+ * the reason if the host is not reached.
+ */
 export async function withHost<T>(
   context: CliContext,
   node: ApiNode,
   work: (host: RemoteHost) => Promise<T>,
+  advice = "",
 ): Promise<T> {
   const ssh = await hostOf(node);
   const result = await connectAsking(ssh);
-  if ("cause" in result) throw new CliError(`${ssh.host}: ${result.cause}`);
+  if ("cause" in result) throw new CliError(`${ssh.host}: ${result.cause}${advice}`);
   const host = new RemoteHost(ssh.host, ssh, result.connection);
   try {
     await becomeRoot(host.connection, passwordOnce(context));

@@ -214,6 +214,20 @@ t.test(
       t.equal(stdout.match(/Ready +Active +(Leader|Reachable)/g)?.length, 3, stdout);
       t.equal(await advertised(), privateAddrs);
       t.same(await contextHosts(), [manager.addr, heir.addr, last.addr]);
+      const format = ["-f", "{{.Endpoints.docker.Host}}"];
+      const used = await lab.onLaptop(["docker", "context", "inspect", ...format, "swarmd"]);
+      t.match(used.stdout, `@${heir.addr}/`, "commands go to the same manager as before");
+    });
+
+    await t.test("a host that is gone is removed", async t => {
+      await last.sh("systemctl stop swarmd ssh");
+      await eventually(async () => /Down/.test((await swarmd("node", "ls")).stdout), {
+        what: "its node is down",
+      });
+      t.match(await swarmd("host", "rm", last.name), { code: 1, stderr: /host rm --force/ });
+      t.match(await swarmd("host", "rm", "--force", heir.name), { code: 1, stderr: /not down/ });
+      t.match(await swarmd("host", "rm", "--force", last.name), { code: 0, stdout: /is removed/ });
+      t.same(await contextHosts(), [manager.addr, heir.addr]);
     });
   },
 );
