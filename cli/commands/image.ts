@@ -36,7 +36,9 @@ export function addImageCommands(program: Command, context: CliContext): void {
     .action(() => prune(context));
   image
     .command("push")
-    .description("Send an image of this machine's Docker to the manager")
-    .argument("<image>")
-    .action((name: string) => pushImage(context, name));
+    .description("Send images of this machine's Docker to the manager")
+    .argument("<image...>")
+    .action(async (names: readonly string[]) => {
+      for (const name of names) await pushImage(context, name);
+    });
 }

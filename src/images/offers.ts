@@ -7,7 +7,7 @@ import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
 import { pushRefusal } from "./core/push-rights.ts";
-import { canAllTake, chooseDigest } from "./core/rights.ts";
+import { canAllTake, chooseDigest, imageInUse } from "./core/rights.ts";
 import type { ImageStore, OfferedImage } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
@@ -20,7 +20,7 @@ export const IN_REGISTRY = "a registry has an image with this name: choose anoth
 export interface ImageOffersDeps {
   readonly nodeId: string;
   readonly view: StateView;
-  readonly store: Pick<ImageStore, "mayOffer" | "offer" | "isPulled" | "loadAny">;
+  readonly store: Pick<ImageStore, "mayOffer" | "offer" | "offerCopy" | "isPulled" | "loadAny">;
   readonly taker: Pick<ImageTaker, "holders">;
   readonly clock: Clock;
 }
@@ -36,18 +36,24 @@ export class ImageOffers {
   }
 
   /** A quick test whether `offer` could succeed. */
-  mayOffer(name: string, signal: AbortSignal): Promise<boolean> {
-    return this.#deps.store.mayOffer(name, signal);
+  async mayOffer(name: string, signal: AbortSignal): Promise<boolean> {
+    const { store, view } = this.#deps;
+    return imageInUse(view, name) !== null || store.mayOffer(name, signal);
   }
 
-  /** Null if this manager has no such image, if it is in a registry, or if a node is too old. */
+  /**
+   * Null if this manager has no such image, if it is in a registry, or if a node is too old. Only the
+   * builder has the tag, until it is pruned. Without it, the name means the image that services run.
+   */
   async offer(name: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const { store, view } = this.#deps;
     const digestOf = (found: ImageAnswer): string =>
       chooseDigest(view, name, contentDigest(found), literalDigest(found));
-    const offered = canAllTake(view) ? await store.offer(name, digestOf, signal) : null;
+    if (!canAllTake(view)) return null;
+    const offered = await store.offer(name, digestOf, signal);
     if (offered !== null) this.#fresh.add(offered.image);
-    return offered;
+    const inUse = imageInUse(view, name);
+    return offered ?? (inUse === null ? null : store.offerCopy(inUse, signal));
   }
 
   /** Why a person who is not an admin may not load an image with this name; null if they may. */

@@ -38,6 +38,11 @@ export interface OfferedImage {
   readonly os: string;
 }
 
+function offerOf(image: string, found: ImageAnswer): OfferedImage {
+  const { Size: sizeBytes, Architecture: architecture, Os: os } = found;
+  return { image, digest: image.slice(image.indexOf("@") + 1), sizeBytes, architecture, os };
+}
+
 /** An archive that was not sent yet. */
 export interface ImageArchive extends EngineBody {
   destroy(): void;
@@ -75,13 +80,18 @@ export class ImageStore {
   ): Promise<OfferedImage | null> {
     const found = await this.#images.inspect(name, signal);
     if (found === null) return null;
-    const digest = digestOf(found);
-    const image = `${name}@${digest}`;
+    const image = `${name}@${digestOf(found)}`;
     const isOffered = (await this.#images.inspect(nameOnNode(image), signal))?.Id === found.Id;
     if (!isOffered && (await this.#images.isInRegistry(found, name, signal))) return null;
     await this.#images.tag(found.Id, nameOnNode(image), signal);
-    const { Size: sizeBytes, Architecture: architecture, Os: os } = found;
-    return { image, digest, sizeBytes, architecture, os };
+    return offerOf(image, found);
+  }
+
+  /** Offers this node's copy of an image of the cluster, unless another image has the name here. */
+  async offerCopy(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
+    if ((await this.#images.inspect(givenName(image), signal)) !== null) return null;
+    const found = await this.find(image, signal);
+    return found === null ? null : offerOf(image, found);
   }
 
   /** Whether this node has an image of that name from its registry. */

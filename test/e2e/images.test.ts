@@ -123,7 +123,10 @@ t.test("an image that one manager has built", { skip }, async t => {
     await build(laptop, "tool:1", "pushed");
     const env = { ...laptop.loginEnv(), DOCKER_HOST: `unix://${laptop.dockerSocketPath}` };
     const push = ["swarmd", "-H", `unix://${builder.socketPath}`, "image", "push"];
-    t.equal((await laptop.tryExec([...push, "tool:1"], { env })).stdout, "tool:1\n");
+    t.equal(
+      (await laptop.tryExec([...push, "tool:1", "tool:1"], { env })).stdout,
+      "tool:1\ntool:1\n",
+    );
     t.match(await laptop.tryExec([...push, "none:1"], { env }), { code: 1, stderr: /none:1/ });
     await must(
       builder,
@@ -321,6 +324,9 @@ t.test("an image that one manager has built", { skip }, async t => {
     await must(other, "service", "update", ...change, "one");
     const id = await lab.host("w2").docker(["ps", "-q", "--filter", "name=one."]);
     t.equal(await lab.host("w2").docker(["exec", id.trim(), "cat", "/text"]), "third\n");
+    const again = ["service", "create", "--name", "two", "--timeout", "60s", "app:3"];
+    t.match(await other.tryExec(["swarmd", ...again]), { code: 0 }, "also for a new service");
+    await must(other, "service", "rm", "two");
   });
 
   await t.test("is refused by a host whose disk is full, which runs on", async t => {

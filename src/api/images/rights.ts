@@ -34,7 +34,8 @@ export async function checkImages(
     throw new SwarmError(
       "permission_denied",
       `the registry does not confirm that ${limited.name} may use image ${image}: ` +
-        "check its name, and send your credentials with --with-registry-auth",
+        "check its name, and send your credentials with --with-registry-auth. " +
+        "If it is in no registry, send it first: swarmd image push",
     );
   }
 }

@@ -1,4 +1,8 @@
-import { isClusterImage, nameOnNode } from "../../model/service/options/cluster-image.ts";
+import {
+  givenName,
+  isClusterImage,
+  nameOnNode,
+} from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -75,4 +79,14 @@ export function chooseDigest(
     ({ status, description }) => status.state === "down" || description?.contentDigests === true,
   );
   return stored ?? (isKnown ? content : literal);
+}
+
+/** The image of the cluster that services run by this name. Null unless there is exactly one. */
+export function imageInUse(view: StateView, name: string): string | null {
+  const images = view
+    .table("services")
+    .unordered()
+    .map(({ spec }) => readService(spec).image)
+    .filter(image => isClusterImage(image) && givenName(image) === name);
+  return new Set(images).size === 1 ? (images[0] ?? null) : null;
 }
