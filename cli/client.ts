@@ -161,7 +161,7 @@ export class ApiClient {
       this.#warned.add(text);
     }
     const bytes = await readBytes(response, MAX_ANSWER_BYTES, () => {
-      return new CliError("the daemon's answer is too long");
+      return new CliError("the daemon's response is too large");
     });
     const text = bytes.toString("utf8");
     return (text.trim() === "" ? undefined : JSON.parse(text)) as T;
@@ -242,7 +242,7 @@ export class ApiClient {
   async #secureAgents(tls: ClientTls): Promise<Agents> {
     const { firstReachable, TlsAgent } = await import("./access/tls.ts");
     const [first, ...others] = [this.#target, ...this.#others].filter(target => "port" in target);
-    if (first === undefined) throw new CliError(`${this.host} has no port for TLS`, 2);
+    if (first === undefined) throw new CliError(`${this.host} has no TLS port`, 2);
     const address = await firstReachable(first as TcpAddress, others as TcpAddress[]);
     return {
       shared: new TlsAgent(address, tls, MAX_SOCKETS),
@@ -279,11 +279,11 @@ export class ApiClient {
       return new NoDaemonError(this.host, `nothing answers at ${this.#target.socket} there`);
     }
     if (code === "EPROTO") {
-      return new NoDaemonError(this.host, "another program listens there, which speaks no TLS");
+      return new NoDaemonError(this.host, "another program listens there, and it does not use TLS");
     }
     if (code === "ECONNRESET" && "port" in this.#target && this.#tls === null) {
       const remedy =
-        "If the port needs a certificate: --context, or DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH";
+        "If the port requires a certificate, use --context, or DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH";
       return new NoDaemonError(this.host, "it closed the connection", remedy);
     }
     if (!["ENOENT", "ECONNREFUSED", "EACCES"].includes(code)) return error;

@@ -73,7 +73,7 @@ function readJson(file: string): unknown {
   try {
     return JSON.parse(readFileSync(file, "utf8"));
   } catch (error) {
-    throw new CliError(`cannot read ${file}: ${errorMessage(error)}. Mend or remove this file`);
+    throw new CliError(`cannot read ${file}: ${errorMessage(error)}. Fix or remove this file`);
   }
 }
 
@@ -150,7 +150,8 @@ export function namedContext(name: string): DockerContext {
   const found = findContext(name);
   if (found !== null) return found;
   const known = ownContexts().map(context => context.name);
-  const hint = known.length === 0 ? "there is none of a cluster" : `there are ${known.join(", ")}`;
+  const hint =
+    known.length === 0 ? "no cluster context exists" : `available contexts are ${known.join(", ")}`;
   throw new CliError(`no context '${name}': ${hint}`, EXIT_USAGE);
 }
 
@@ -176,7 +177,7 @@ export async function writeContext({
   const file = join(folder, "meta.json");
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const content = metaFile(name, host, {
-    Description: "A cluster of swarmd",
+    Description: "swarmd cluster",
     OtherManagers: others,
     ClusterId: clusterId,
   });

@@ -34,5 +34,5 @@ export function isBrokenOff(error: unknown): boolean {
 export function faultText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (!isBrokenOff(error)) return error.message;
-  return `the connection broke off (${error.message}): the daemon has ended, or a node is down`;
+  return `the connection was lost (${error.message}): the daemon has stopped, or a node is down`;
 }

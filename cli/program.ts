@@ -82,8 +82,8 @@ export function newProgram(): Command {
         .default(`unix://${DEFAULT_SOCKET}`),
     )
     .option("--context <name>", "Docker context with the daemon to connect to")
-    .version(PRODUCT_VERSION, "-v, --version", "print the version of this program")
-    .showHelpAfterError("(add --help for what is accepted)")
+    .version(PRODUCT_VERSION, "-v, --version", "print the version")
+    .showHelpAfterError("(add --help for usage)")
     .configureHelp(HELP_FORMAT)
     .enablePositionalOptions()
     .exitOverride();

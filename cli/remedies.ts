@@ -46,8 +46,9 @@ export function socketRemedy(code: string, machine: Machine): string {
   if (hasUnit) return `Start it: ${sudo}systemctl start swarmd`;
   if (!expectsDaemon) {
     return (
-      "This machine knows no cluster. `swarmd up USER@HOST` connects it to the cluster of a manager, " +
-      `or creates one there. To run a node on this machine: ${sudo}swarmd init`
+      "This machine is not connected to a cluster. `swarmd up USER@HOST` connects it to the " +
+      `cluster of a manager, or creates one there. To run a node on this machine: ${sudo}swarmd ` +
+      "init"
     );
   }
   return `Start it: ${sudo}swarmd daemon. \`swarmd init\` and \`swarmd join\` start it, too`;
@@ -60,8 +61,8 @@ export function socketRemedy(code: string, machine: Machine): string {
 export function ownCommands(message: string, refusal: Refusal | null): string {
   if (refusal === "no-leader") {
     return (
-      "\n(start swarmd on the managers that are down: `swarmd info` has their addresses. If most are " +
-      "lost for good: `swarmd init --force-new-cluster` on one that is left)"
+      "\n(start swarmd on the managers that are down: `swarmd info` has their addresses. If most " +
+      "are permanently lost: `swarmd init --force-new-cluster` on a remaining one)"
     );
   }
   if (refusal === "node-not-down") {
@@ -70,7 +71,7 @@ export function ownCommands(message: string, refusal: Refusal | null): string {
   const verbs = [...message.matchAll(/"docker swarm ([a-z-]+)"/g)].map(([, verb]) => verb);
   if (verbs.length === 0) return "";
   const own = verbs.map(verb => `"swarmd ${verb}"`).join(" or ");
-  return `\n(${own}, that is: docker itself speaks to the Engine unless DOCKER_HOST is this socket)`;
+  return `\n(${own}, that is: docker itself connects to the Engine unless DOCKER_HOST is this socket)`;
 }
 
 /** Names the managers, because a worker refuses and cannot answer itself. */

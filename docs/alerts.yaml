@@ -8,20 +8,20 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "swarmd on {{ $labels.instance }} does not answer."
-          description: "Containers run on, but nobody manages them. Look at the host, then at the daemon's log (journalctl -u swarmd)."
+          description: "Containers keep running, but are not managed. Check the host, then the daemon's log (journalctl -u swarmd)."
       - alert: SwarmdNoLeader
         expr: swarmd_raft_has_leader == 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "The manager {{ $labels.instance }} knows no leader, so it refuses changes."
-          description: "Most managers are down, or this one does not reach them. Start them again; if they are lost for good, swarmd's documentation says how to recover the cluster."
+          description: "Most managers are down, or this one cannot reach them. Start them again; if they are permanently lost, swarmd's documentation says how to recover the cluster."
       - alert: SwarmdManagerUnreachable
         expr: swarmd_raft_peer_reachable == 0 and on (instance) swarm_manager_leader == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The leader does not reach the manager with the node ID {{ $labels.peer }}."
+          summary: "The leader cannot reach the manager with the node ID {{ $labels.peer }}."
           description: "The cluster survives fewer failures. Start the manager again, or replace it: promote another node, then demote this one."
       - alert: SwarmdManagerBehind
         expr: swarmd_raft_peer_lag_entries > 1000
@@ -29,26 +29,26 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The manager with the node ID {{ $labels.peer }} is {{ $value }} writes behind the leader."
-          description: "Its disk, processor or network is too slow. Look at the load of that host."
+          description: "Its disk, CPU or network is too slow. Check the load of that host."
       - alert: SwarmdLeaderChanges
         expr: increase(swarmd_raft_leader_changes_total[15m]) > 3
         labels: { severity: warning }
         annotations:
           summary: "The leader changes often, as {{ $labels.instance }} sees it."
-          description: "The managers' hosts are overloaded, or lose packets between them. Try swarmd network doctor, and look for 'the event loop was held' in the logs."
+          description: "The managers' hosts are overloaded, or lose packets between them. Try swarmd network doctor, and look for 'the event loop was blocked' in the logs."
       - alert: SwarmdNodeDown
         expr: swarm_manager_nodes{state="down"} > 0 and on (instance) swarm_manager_leader == 1
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} nodes are down."
-          description: "Their replicas run on other nodes where there is room. swarmd node ls names them; remove a node that is lost for good with swarmd node rm --force."
+          description: "Their replicas run on other nodes where there is room. swarmd node ls names them; remove a node that is permanently lost with swarmd node rm --force."
       - alert: SwarmdNodeNotServed
         expr: swarmd_node_served == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "No manager serves the node {{ $labels.instance }}, so it gets no tasks."
+          summary: "The node {{ $labels.instance }} is not connected to a manager, so it gets no tasks."
           description: "Try swarmd info on that node: it says what is wrong. The node must reach port 2377/tcp of the managers."
       - alert: SwarmdEngineDown
         expr: swarmd_engine_up == 0
@@ -56,7 +56,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The Docker Engine on {{ $labels.instance }} does not answer."
-          description: "Look at its log (journalctl -u docker) and restart it."
+          description: "Check its log (journalctl -u docker) and restart it."
       - alert: SwarmdServiceShort
         # A service without a running task has no sample for them: the second sum stands in.
         expr: |
@@ -107,7 +107,7 @@ groups:
         expr: increase(swarmd_overlay_repairs_total[1h]) > 3
         labels: { severity: warning }
         annotations:
-          summary: "Something on {{ $labels.instance }} changes swarmd's networks again and again."
+          summary: "Something on {{ $labels.instance }} changes swarmd's networks repeatedly."
           description: "swarmd repairs them each time. Look for a firewall or network manager that changes devices or rules; swarmd network inspect --pretty shows what was repaired."
       - alert: SwarmdSlow
         expr: swarmd_event_loop_delay_seconds{stat="p99"} > 0.25
@@ -115,4 +115,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "swarmd on {{ $labels.instance }} answers slowly."
-          description: "The host is short of processor time or memory. The daemon's log says what held it ('the event loop was held')."
+          description: "The host is short of CPU or memory. The daemon's log says what blocked it ('the event loop was blocked')."

@@ -88,7 +88,7 @@ export function App({ feed, route }: AppProps) {
       </header>
       {trouble !== "" && (
         <p class="trouble" role="alert">
-          {trouble} (What you see may be old. Trying again…)
+          {trouble} (What you see may be out of date. Trying again…)
         </p>
       )}
       <div class="columns">
@@ -180,7 +180,7 @@ function Welcome() {
   return (
     <section class="card welcome">
       <h2>The cluster is ready, and nothing runs on it yet</h2>
-      <p>A first service, which answers at port 8080 of every host:</p>
+      <p>A first service, published on port 8080 of every host:</p>
       <Command text="swarmd service create --name web --replicas 2 --publish 8080:80 nginx" />
     </section>
   );

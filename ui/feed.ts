@@ -64,7 +64,7 @@ export class ClusterFeed {
       () => this.#fail(reason || "The connection was lost."),
       (error: Error) => {
         const isAway = error instanceof TypeError;
-        this.#fail(isAway ? "`swarmd ui` does not answer: has it ended?" : error.message);
+        this.#fail(isAway ? "`swarmd ui` does not answer: is it still running?" : error.message);
       },
     );
   }

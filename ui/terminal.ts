@@ -35,7 +35,7 @@ export function openTerminal(
     terminal.focus();
   };
   socket.onmessage = ({ data }) => terminal.write(new Uint8Array(data as ArrayBuffer));
-  socket.onclose = ({ reason }) => onEnd(reason || "The shell has ended.");
+  socket.onclose = ({ reason }) => onEnd(reason || "The shell has exited.");
   return () => {
     resizing.disconnect();
     socket.onclose = null;

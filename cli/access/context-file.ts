@@ -18,7 +18,7 @@ export async function contextFile(
   keyPem: string,
 ): Promise<Buffer> {
   const [host, ...others] = grant.hosts;
-  if (host === undefined) throw new CliError("the daemon named no address of a manager");
+  if (host === undefined) throw new CliError("the daemon returned no manager address");
   const metadata = {
     Description: description,
     OtherManagers: others,

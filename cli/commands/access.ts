@@ -25,7 +25,7 @@ function rightText({ role, project }: Right): string {
 /** The private key is made here and is only in the file. */
 async function add(context: CliContext, name: string, flags: AddFlags): Promise<void> {
   if (context.stdoutIsTty) {
-    const text = `the file holds a key: write it to a file, with > ${name}.tar`;
+    const text = `the output contains a private key: redirect it with > ${name}.tar`;
     throw new CliError(text, EXIT_USAGE);
   }
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
@@ -41,15 +41,15 @@ async function add(context: CliContext, name: string, flags: AddFlags): Promise<
   const keyPem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
   const contextName = flags.project || "cluster";
   const rights = [...new Set(grant.rights.map(rightText))].join(", ");
-  const description = `A cluster of swarmd, for ${name}`;
+  const description = `swarmd cluster, for ${name}`;
   const file = await contextFile(contextName, description, grant, keyPem);
   await new Promise<void>((resolve, reject) => {
     context.streams.stdout.write(file, error => (error ? reject(error) : resolve()));
   });
   const until = new Date(grant.expiresAtMs).toISOString().slice(0, 10);
   context.warn(
-    `${name} has access until ${until}: ${rights}. Whoever has the file has the access: send it safely.\n` +
-      `On the other machine: docker context import ${contextName} FILE`,
+    `${name} has access until ${until}: ${rights}. Anyone with the file has this access: send it ` +
+      `securely.\nOn the other machine: docker context import ${contextName} FILE`,
   );
 }
 
@@ -83,33 +83,29 @@ async function list(context: CliContext, flags: ListFlags): Promise<void> {
 
 /** `access`: people and programs that use the cluster from other machines. */
 export function addAccessCommands(program: Command, context: CliContext): void {
-  const group = program
-    .command("access")
-    .description("People and programs that use the cluster from other machines");
+  const group = program.command("access").description("Manage remote users and their roles");
   group
     .command("add")
-    .description("Give somebody access, and write the file for `docker context import`")
+    .description("Give a user access, and write the file for `docker context import`")
     .argument("<name>")
-    .addOption(
-      new Option("--role <role>", "what the person may do").choices(ROLES).makeOptionMandatory(),
-    )
+    .addOption(new Option("--role <role>", "role of the user").choices(ROLES).makeOptionMandatory())
     .option(
       "--project <project>",
-      "only there: the stack of that name (default: the whole cluster)",
+      "limit the role to this project or stack (default: the whole cluster)",
       "",
     )
-    .option("--address <host>", "HOST or HOST:PORT of the managers for this person", "")
+    .option("--address <host>", "HOST or HOST:PORT of the managers for this user", "")
     .action((name: string, flags: AddFlags) => add(context, name, flags));
   group
     .command("ls")
-    .description("List the people, their roles, and when their keys end")
+    .description("List users, their roles, and when their keys expire")
     .option("--format <template>", "'table', 'json' or a Go template")
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .option("-q, --quiet", "only display names")
     .action((flags: ListFlags) => list(context, flags));
   group
     .command("rm")
-    .description("Take somebody's access away, and end open connections")
+    .description("Revoke a user's access, and close open connections")
     .argument("<person...>")
     .action((names: string[]) =>
       eachOf(context, names, async name => {
@@ -120,14 +116,14 @@ export function addAccessCommands(program: Command, context: CliContext): void {
   group
     .command("log")
     .description(
-      "Show who asked the managers for changes, shells, logs and secrets, or was refused",
+      "Show the audit log: changes, shells, reads of logs and secrets, and denied requests",
     )
     .option("--project <project>", "only objects of this project")
-    .option("--person <person>", "only requests of this person")
+    .option("--person <person>", "only requests of this user")
     .option(
       "--since <time>",
-      "begin there: a time, or 2h for two hours (default: the last 30 days)",
+      "show requests since timestamp or relative, e.g. 2h (default: the last 30 days)",
     )
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .action((flags: AccessLogFlags) => printAccessLog(context, flags));
 }

@@ -52,7 +52,7 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
         await handle.writeFile(chunk as Buffer);
         bytes += (chunk as Buffer).length;
       }
-      if (!answer.complete) throw new CliError("the daemon ended the backup before its end");
+      if (!answer.complete) throw new CliError("the daemon sent an incomplete backup");
       await handle.sync();
     } finally {
       await handle.close();
@@ -65,9 +65,9 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
   const size = `${Math.ceil(bytes / KIB)} KiB`;
   const secrecy =
     flags.passphraseFile === undefined
-      ? "It is not encrypted and holds the cluster's root key and every secret: keep it as one."
-      : "It is encrypted; without the passphrase it is worth nothing.";
-  const rest = "The data in volumes is not in it: back that up by itself.";
+      ? "It is not encrypted and contains the cluster's root key and every secret: store it securely."
+      : "It is encrypted and cannot be restored without the passphrase.";
+  const rest = "The data in volumes is not in it: back it up separately.";
   context.out(`Backup written to ${file} (${size}). ${secrecy}\n${rest}\n`);
   context.out(await imagesNote(context));
 }
@@ -123,12 +123,12 @@ export function addBackupCommands(program: Command, context: CliContext): void {
     .action((file: string, flags: PassphraseFlags) => backup(context, file, flags));
   program
     .command("restore")
-    .description("Make a cluster of one out of a backup, on this host")
+    .description("Restore a backup on this host, as a cluster with one manager")
     .argument("<file>", "a file that `swarmd backup` wrote")
     .option("--passphrase-file <path>", "the passphrase it was encrypted with")
     .option("--advertise-addr <addr>", "advertised address (ip|interface)[:port]")
     .option("--listen-addr <addr>", "listen address (ip|interface)[:port]")
     .option("--data-path-addr <addr>", "address or interface for data path traffic")
-    .option("--force", "even if managers of the backup's cluster answer")
+    .option("--force", "restore even if managers of the backup's cluster are reachable")
     .action((file: string, flags: RestoreFlags) => restore(context, file, flags));
 }

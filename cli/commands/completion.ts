@@ -18,7 +18,7 @@ export function verbsOf(command: Command, words: readonly string[] = []): readon
 export function addCompletionCommand(program: Command, context: CliContext): void {
   program
     .command("completion")
-    .description("Print a completion script, or the names that may be the last of these words")
+    .description("Print a completion script, or the completions for the last of these words")
     .addArgument(new Argument("<shell>").choices(SHELLS))
     .argument("[word...]", "the words after `swarmd`; the last one may be empty")
     .action(async (shell: Shell, words: readonly string[]) => {

@@ -16,7 +16,7 @@ async function copy(
   const { copyIn, copyOut, parsePlace } = await import("../container/archive.ts");
   const [source, target] = [parsePlace(from), parsePlace(to)];
   if ((source.container === "") === (target.container === "")) {
-    throw new CliError("one of the two must be in a task: TASK:PATH", EXIT_USAGE);
+    throw new CliError("source or destination must be in a task: TASK:PATH", EXIT_USAGE);
   }
   if (source.container === "") await copyIn(context, source.path, target, flags);
   else await copyOut(context, source, target.path, flags);
@@ -25,28 +25,28 @@ async function copy(
 /** Commands that reach into the containers of tasks, on any node. */
 export function addContainerCommands(program: Command, context: CliContext): void {
   passOn(program.command("exec <task> <command...>"))
-    .description("Run a command in the container of a task (web.2), on whatever node it is")
+    .description("Run a command in the container of a task (web.2), on any node")
     .option("-d, --detach", "do not wait for the command")
     .option("-e, --env <name=value>", "set a variable, repeatable", collect, [])
-    .option("--env-file <file>", "set the variables in this file, repeatable", collect, [])
+    .option("--env-file <file>", "read variables from this file, repeatable", collect, [])
     .option("-i, --interactive", "send standard input to the command")
-    .option("--privileged", "give the command all rights on the node")
-    .option("-t, --tty", "give the command a terminal")
+    .option("--privileged", "give extended privileges to the command")
+    .option("-t, --tty", "allocate a pseudo-TTY")
     .option("-u, --user <user>", "run as this user (name or uid, and :group)")
-    .option("-w, --workdir <folder>", "run in this folder of the container")
+    .option("-w, --workdir <directory>", "working directory inside the container")
     .action((task: string, command: readonly string[], flags: ExecFlags) =>
       execInTask(context, task, command, flags),
     );
   program
     .command("cp <from> <to>")
     .description("Copy files to or from the container of a task: swarmd cp web.2:/etc/hosts .")
-    .option("-a, --archive", "give the files in the container to its user")
-    .option("-L, --follow-link", "copy the file or folder to which the link FROM leads")
+    .option("-a, --archive", "make the container's user the owner of the files")
+    .option("-L, --follow-link", "follow a symbolic link in FROM")
     .action((from: string, to: string, flags: CopyFlags) => copy(context, from, to, flags));
   program
     .command("forward <task> <ports>")
     .description(
-      "Reach a port of a task, published or not, from this machine: forward web.2 8080:80",
+      "Forward a local port to a port of a task, published or not: forward web.2 8080:80",
     )
     .action((task: string, ports: string) =>
       forward(context, context.client(), task, parsePorts(ports)),
@@ -56,7 +56,7 @@ export function addContainerCommands(program: Command, context: CliContext): voi
     .description("Show CPU, memory and traffic of running tasks on all nodes")
     .option("--no-stream", "print once")
     .option("--format <template>", "'table', 'json' or a Go template")
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .action((service: string | undefined, flags: StatsFlags) =>
       printStats(context, service, flags),
     );

@@ -25,19 +25,19 @@ async function list(context: CliContext, flags: ListFlags): Promise<void> {
 
 /** `cron ls|run|suspend|resume`. */
 export function addCronCommands(program: Command, context: CliContext): void {
-  const cron = program.command("cron").description("Services on a schedule (label swarmd.cron)");
+  const cron = program.command("cron").description("Manage scheduled services (label swarmd.cron)");
   cron
     .command("ls")
     .alias("list")
-    .description("List them, with last and next run")
+    .description("List scheduled services with their last and next run")
     .option("--format <template>", "'table', 'json' or a Go template")
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .option("-q, --quiet", "only display IDs")
     .action((flags: ListFlags) => list(context, flags));
   const actions = [
     ["run", "Start a run now"],
-    ["suspend", "Start no more runs; one that is under way goes on"],
-    ["resume", "Start runs again, from the next due time on"],
+    ["suspend", "Suspend the schedule; a run in progress continues"],
+    ["resume", "Resume the schedule at its next due time"],
   ] as const;
   for (const [action, description] of actions) {
     cron

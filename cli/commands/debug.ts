@@ -18,8 +18,8 @@ async function debug(
   const file = given ?? `swarmd-debug-${timestamp(context.nowMs())}.tar.gz`;
   const { writeDebugArchive } = await import("../debug/archive.ts");
   const missing = await writeDebugArchive(context, file, log);
-  for (const line of missing) context.warn(`left out: ${line}`);
-  const kept = "It holds no secrets, and no values of variables and labels.";
+  for (const line of missing) context.warn(`skipped: ${line}`);
+  const kept = "It contains no secrets, and no values of variables or labels.";
   const open = "Errors and log lines are as the daemon wrote them: read them before you send it.";
   context.out(`Written to ${file}. ${kept} ${open}\n`);
 }
@@ -27,8 +27,8 @@ async function debug(
 export function addDebugCommand(program: Command, context: CliContext): void {
   program
     .command("debug [file]")
-    .description("Write an archive for a bug report: versions, objects' states, logs, no secrets")
-    .option("--log <file>", "the daemon's log, when it is elsewhere", DAEMON_LOG)
+    .description("Write an archive for a bug report: versions, object states, logs, no secrets")
+    .option("--log <file>", "the daemon's log file, if it is not in the default place", DAEMON_LOG)
     .action((file: string | undefined, flags: { readonly log: string }) =>
       debug(context, file, flags),
     );

@@ -43,7 +43,7 @@ function printProblems(context: CliContext, { nodes, isOn, traefikNote }: EdgeVi
   for (const { hostname, problem } of nodes) {
     if (problem !== "") context.warn(`${hostname}: ${problem}`);
   }
-  if (isOn && traefikNote !== "") context.warn(`Host names in labels of Traefik: ${traefikNote}`);
+  if (isOn && traefikNote !== "") context.warn(`Host names in Traefik labels: ${traefikNote}`);
   if (isOn && nodes.length === 0) context.warn("No node satisfies the constraints of the edge.");
 }
 
@@ -188,16 +188,20 @@ function requestText(request: SeenRequest): string {
 
 /** `edge on|off|ls|logs|retry|import`. */
 export function addEdgeCommands(program: Command, context: CliContext): void {
-  const edge = program.command("edge").description("Host names and HTTPS (label swarmd.host)");
+  const edge = program
+    .command("edge")
+    .description("Manage the reverse proxy for host names and HTTPS (label swarmd.host)");
   addListFlags(edge.command("ls").alias("list"))
     .description("List host names, and say why one does not work")
     .action((flags: FilterFlags) => list(context, flags));
   edge
     .command("on")
-    .description("Serve host names at ports 80 and 443. You accept the terms of the authority")
-    .option("--ca <url>", "directory of another certificate authority (ACME)")
+    .description(
+      "Serve host names on ports 80 and 443. You accept the certificate authority's terms",
+    )
+    .option("--ca <url>", "ACME directory URL of another certificate authority")
     .option("--ca-root <file>", "root certificate of that authority")
-    .option("--email <address>", "where the authority can reach you")
+    .option("--email <address>", "contact address for the certificate authority")
     .option("--eab-kid <id>", "key ID for external account binding (ZeroSSL, Google)")
     .option("--eab-key-file <file>", "file with its HMAC key, or - for standard input")
     .option(
@@ -209,7 +213,7 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
     .action((flags: StartFlags) => start(context, flags));
   edge
     .command("off")
-    .description("Serve host names no longer. Certificates are kept")
+    .description("Stop serving host names. Certificates are kept")
     .action(async () => {
       await context.client().own("POST /swarmd/v1/edge/off");
       context.out("The edge is off\n");
@@ -233,7 +237,7 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
     });
   edge
     .command("import")
-    .description("Use a certificate of your own, also for *.example.com")
+    .description("Use your own certificate, which may be a wildcard certificate")
     .argument("<name>")
     .requiredOption("--cert <file>", "certificate with its chain (PEM)")
     .requiredOption("--key <file>", "its key (PEM)")

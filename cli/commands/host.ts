@@ -22,7 +22,7 @@ async function ssh(context: CliContext, ref: string, command: readonly string[])
 
 /** `swarmd host …`: the machines of the nodes, by ssh. */
 export function addHostCommands(program: Command, context: CliContext): void {
-  const host = program.command("host").description("Use the hosts of the nodes by ssh");
+  const host = program.command("host").description("Manage the hosts of nodes over ssh");
   host
     .command("ssh")
     .description("Log in to the host of a node, or run a command there")
@@ -32,7 +32,7 @@ export function addHostCommands(program: Command, context: CliContext): void {
     .action((ref: string, command: readonly string[]) => ssh(context, ref, command));
   host
     .command("rm")
-    .description("Move all tasks away, and take the host out of the cluster")
+    .description("Move all tasks away, and remove the host from the cluster")
     .argument("<node>")
     .option("--force", "remove a node that is down, without its host")
     .option("--promote", "if it is a manager, promote a worker in its place")

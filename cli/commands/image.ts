@@ -22,17 +22,17 @@ async function prune(context: CliContext): Promise<void> {
 
 /** `image ls|prune|push`: images that no registry has. */
 export function addImageCommands(program: Command, context: CliContext): void {
-  const image = program.command("image").description("Images that no registry has");
+  const image = program.command("image").description("Manage images that are not in a registry");
   image
     .command("ls")
     .alias("list")
-    .description("List those of services, with the nodes that have them")
+    .description("List such images of services, with the nodes that have them")
     .option("--format <template>", "'table', 'json' or a Go template")
-    .option("-q, --quiet", "only names")
+    .option("-q, --quiet", "only display names")
     .action(flags => list(context, flags));
   image
     .command("prune")
-    .description("Remove those that no service needs from all nodes")
+    .description("Remove such images that no service needs from all nodes")
     .action(() => prune(context));
   image
     .command("push")

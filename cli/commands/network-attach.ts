@@ -42,7 +42,10 @@ export function addAttachCommands(group: Command, context: CliContext): void {
     .argument("<container>")
     .option("--alias <name>", "name of the container on the network, repeatable", collect, [])
     .option("--driver-opt <key=value>", "driver options, repeatable", collect, [])
-    .option("--gw-priority <n>", "the network with the highest has the default gateway")
+    .option(
+      "--gw-priority <n>",
+      "the network with the highest priority provides the default gateway",
+    )
     .option("--ip <address>", "IPv4 address")
     .option("--ip6 <address>", "IPv6 address")
     .option("--link <container[:alias]>", "link to another container, repeatable", collect, [])
@@ -55,7 +58,7 @@ export function addAttachCommands(group: Command, context: CliContext): void {
     .description("Disconnect a container from a network")
     .argument("<network>")
     .argument("<container>")
-    .option("-f, --force", "even if the container cannot be asked")
+    .option("-f, --force", "force the container to disconnect")
     .action((network: string, Container: string, flags: { readonly force?: boolean }) =>
       post(network, "disconnect", { Container, Force: flags.force === true }),
     );

@@ -31,14 +31,14 @@ async function list(context: CliContext, flags: ListFlags): Promise<void> {
 export function addLeaseCommands(group: Command, context: CliContext): void {
   group
     .command("leases")
-    .description("List the addresses of plain containers, with their nodes")
+    .description("List the addresses of standalone containers, with their nodes")
     .option("--format <template>", "'table', 'json' or a Go template")
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .option("-q, --quiet", "only display IDs")
     .action((flags: ListFlags) => list(context, flags));
   group
     .command("release")
-    .description("Free addresses of plain containers that no longer exist")
+    .description("Release the addresses of standalone containers that no longer exist")
     .argument("<lease...>")
     .action((refs: string[]) =>
       eachOf(context, refs, async ref => {

@@ -107,10 +107,10 @@ async function inspected(
 function addCreateCommand(group: Command, context: CliContext): void {
   group
     .command("create")
-    .description("Create a network of the swarm")
+    .description("Create a swarm network")
     .argument("<network>")
     .option("-d, --driver <driver>", "driver to manage the network", "overlay")
-    .option("--attachable", "let containers that are no tasks attach")
+    .option("--attachable", "allow standalone containers to attach")
     .option("--ingress", "create the swarm's routing-mesh network")
     .option("--internal", "restrict external access to the network")
     .option("--subnet <cidr>", "subnet, repeatable", collect, [])
@@ -118,15 +118,15 @@ function addCreateCommand(group: Command, context: CliContext): void {
     .option("--ip-range <cidr>", "addresses of the subnet to use, repeatable", collect, [])
     .option("--label <key=value>", "labels, repeatable", collect, [])
     .option("-o, --opt <key=value>", "driver options, repeatable", collect, [])
-    .option("--aux-address <name=ip>", "addresses that are taken, repeatable", collect, [])
+    .option("--aux-address <name=ip>", "reserved addresses, repeatable", collect, [])
     .option("--config-from <network>", "network to copy the configuration from")
-    .option("--config-only", "create a network that is only copied from")
+    .option("--config-only", "create a configuration-only network")
     .option("--ipam-driver <driver>", "IP address management driver", "default")
-    .option("--ipam-opt <key=value>", "options of that driver, repeatable", collect, [])
-    .option("--ipv4", "IPv4 address assignment (the default; =false is without)")
+    .option("--ipam-opt <key=value>", "IPAM driver options, repeatable", collect, [])
+    .option("--ipv4", "enable IPv4 address assignment (default true)")
     .addOption(offSwitch("ipv4"))
-    .option("--ipv6", "IPv6 address assignment")
-    .option("--scope <scope>", "local, or swarm for a driver that has both")
+    .option("--ipv6", "enable IPv6 address assignment")
+    .option("--scope <scope>", "local, or swarm for a driver that supports both")
     .action((name: string, flags: CreateFlags) => create(context, name, flags));
 }
 
@@ -173,17 +173,17 @@ export function addNetworkCommands(program: Command, context: CliContext): void 
   group
     .command("prune")
     .description("Remove all unused networks")
-    .option("-f, --force", "nothing: there is no question to answer")
-    .option("--filter <key=value>", "which of them, repeatable", collect, [])
+    .option("-f, --force", "no effect: this command does not prompt for confirmation")
+    .option("--filter <key=value>", "filter networks, repeatable", collect, [])
     .action(flags => prune(context, flags));
   group
     .command("doctor")
-    .description("Probe the ways between all hosts: control port, VXLAN, WireGuard, path MTU")
+    .description("Test the connections between all hosts: control port, VXLAN, WireGuard, path MTU")
     .option("--json", "print the whole report as JSON")
     .action(flags => networkDoctor(context, flags));
   group
     .command("rotate-keys")
-    .description("Give encrypted networks new keys now, without losing a packet")
+    .description("Rotate the keys of encrypted networks now, without packet loss")
     .option("-d, --detach", "do not wait until every host uses them")
     .action(flags => rotateKeys(context, flags));
 }

@@ -118,7 +118,7 @@ export function addObjectCommands(program: Command, context: CliContext): void {
       .argument(`<${noun}>`)
       .argument("[file|-]")
       .option("-l, --label <key=value>", `${noun} labels, repeatable`, collect, [])
-      .option("--template-driver <driver>", "fill placeholders in the data (golang)")
+      .option("--template-driver <driver>", "template driver (golang)")
       .action((name: string, file: string | undefined, flags: CreateFlags) =>
         create(context, noun, name, file, flags),
       );

@@ -22,7 +22,7 @@ async function planCreate(
 
 async function planUpdate(context: CliContext, ref: string, flags: Flags): Promise<void> {
   if (isSet(flags, "rollback")) {
-    throw new CliError("--rollback cannot be planned: its spec is not the one given", EXIT_USAGE);
+    throw new CliError("--rollback cannot be planned: it does not use the given spec", EXIT_USAGE);
   }
   const client = context.client();
   const service = await client.get<ApiService>(servicePath(ref), { insertDefaults: false });
@@ -67,7 +67,7 @@ export function planText(plan: AnyPlan, nowMs = 0): string {
     const where = meant.length === 0 ? "" : ` (${meant.join(", ")})`;
     return `${countOf(tasks)}${where}: ${reason}\n`;
   });
-  if (unfinished) lines.push("the update would not go on until these tasks have a node\n");
+  if (unfinished) lines.push("the update would not continue until these tasks have a node\n");
   if (nextRunMs !== undefined) lines.push(`next run ${nextText(nextRunMs, nowMs) || "never"}\n`);
   if (waits !== undefined) lines.push(`nothing starts yet: the service ${waits}\n`);
   return [table, ...lines].join("");
@@ -83,20 +83,20 @@ export function addPlanCommands(program: Command, context: CliContext): void {
     .command("plan")
     .description("Show where tasks would go after a change, without changing anything");
   passOn(addCreateFlags(plan.command("create").description("Plan the creation of a service")))
-    .option("--json", "the plan as JSON")
+    .option("--json", "print the plan as JSON")
     .argument("<image>")
     .argument("[command...]")
     .action((image: string, args: string[], flags: Flags) =>
       planCreate(context, image, args, flags),
     );
   addUpdateFlags(plan.command("update").description("Plan the update of a service"))
-    .option("--json", "the plan as JSON")
+    .option("--json", "print the plan as JSON")
     .argument("<service>")
     .action((ref: string, flags: Flags) => planUpdate(context, ref, flags));
   plan
     .command("drain")
     .description("Show where the tasks of a node would go if it were drained")
-    .option("--json", "the plan as JSON")
+    .option("--json", "print the plan as JSON")
     .argument("<node>")
     .action((ref: string, flags: Flags) => planDrain(context, ref, flags));
 }

@@ -13,7 +13,7 @@ export async function rotateKeys(
   const client = context.client();
   const { generation } = await client.own("POST /swarmd/v1/mesh/rotate");
   if (flags.detach === true) {
-    context.out(`generation ${generation} of the keys is on its way\n`);
+    context.out(`generation ${generation} of the keys is being distributed\n`);
     return;
   }
   const untilMs = context.nowMs() + TIMEOUT_MS;
@@ -23,8 +23,8 @@ export async function rotateKeys(
     if (context.nowMs() >= untilMs || context.signal.aborted) {
       const waits = status.waitingFor.join(", ") || "the leader";
       throw new CliError(
-        `generation ${generation} is not in use everywhere yet (waiting for ${waits}); the keys ` +
-          "of before go on meanwhile. `swarmd network doctor` says what is blocked",
+        `generation ${generation} is not in use everywhere yet (waiting for ${waits}); the ` +
+          "previous keys still work. `swarmd network doctor` shows what is blocked",
       );
     }
     await context.sleep(POLL_MS);

@@ -8,7 +8,7 @@ export function addListFlags(command: Command): Command {
   return command
     .option("-f, --filter <key=value>", "filter output, repeatable", collect, [])
     .option("--format <template>", "'table', 'json' or a Go template")
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .option("-q, --quiet", "only display IDs");
 }
 

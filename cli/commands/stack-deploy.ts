@@ -18,7 +18,7 @@ function morePaths(value: string, all: readonly string[]): readonly string[] {
 function fileFlag(): Option {
   return new Option("-c, --compose-file <file>", 'compose file, or "-" for standard input')
     .argParser<readonly string[]>(morePaths)
-    .default([], "compose.yaml or docker-compose.yml in this folder");
+    .default([], "compose.yaml or docker-compose.yml in this directory");
 }
 
 function profileFlag(): Option {
@@ -62,9 +62,9 @@ export function addStackFileCommands(
     );
   group
     .command("config")
-    .description("Show the final compose file, merged and with its variables filled in")
+    .description("Show the final compose file, after merging and interpolation")
     .addOption(fileFlag())
     .addOption(profileFlag())
-    .option("--skip-interpolation", "leave variables as they are")
+    .option("--skip-interpolation", "skip interpolation")
     .action(async (flags: ConfigFlags) => (await stack()).showConfig(context, surroundings, flags));
 }

@@ -105,7 +105,7 @@ async function untilGone(
     if (live.every(isLost)) throw new CliError(lostText(stack, live, down));
     if (context.nowMs() >= untilMs) {
       const problems = new Set(live.flatMap(({ Status: { Err = "" } }) => (Err === "" ? [] : Err)));
-      const text = `${live.length} tasks of stack ${stack} have not ended within ${timeout}`;
+      const text = `${live.length} tasks of stack ${stack} have not stopped within ${timeout}`;
       throw new CliError([text, ...problems].join("\n"));
     }
     await context.sleep(GONE_POLL_MS);
@@ -117,8 +117,8 @@ function lostText(stack: string, live: readonly ApiTask[], down: readonly ApiNod
   const hosts = down.filter(({ ID }) => places.has(ID));
   const names = hosts.map(({ ID, Description }) => Description?.Hostname ?? ID).join(" ");
   return (
-    `${live.length} tasks of stack ${stack} may still run on hosts that are down: ${names}\n` +
-    `They end when the hosts return. If these are lost for good: swarmd node rm --force ${names}`
+    `${live.length} tasks of stack ${stack} may still run on hosts that are down: ${names}\nThey ` +
+    `stop when the hosts return. If the hosts are permanently lost: swarmd node rm --force ${names}`
   );
 }
 

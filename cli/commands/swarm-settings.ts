@@ -155,7 +155,7 @@ async function setPrivileged(context: CliContext, Allowed: boolean): Promise<voi
     .own("POST /swarmd/v1/privileged", { body: { Allowed } });
   if (Allowed || services.length === 0) return;
   const list = services.map(({ name, options }) => `${name} (${options.join(", ")})`).join(", ");
-  context.warn(`services that keep their power over hosts until you change them: ${list}`);
+  context.warn(`services that keep their host privileges until you update them: ${list}`);
 }
 
 /** Returns true if the update switched autolock on. Then there is a new unlock key. */
@@ -254,7 +254,7 @@ async function untilRotated(context: CliContext, quiet: boolean): Promise<Swarm>
     if (text !== told && !quiet) context.warn(text);
     told = text;
     await context.sleep(ROTATION_POLL_MS);
-    if (context.signal.aborted) throw new CliError("the rotation goes on in the background");
+    if (context.signal.aborted) throw new CliError("the rotation continues in the background");
   }
 }
 
@@ -289,16 +289,16 @@ function printTrustRoot(context: CliContext, swarm: Swarm): void {
 /** `update`, `unlock`, `unlock-key`, `ca`: the settings of the cluster. */
 export function addSettingsCommands(program: Command, context: CliContext): void {
   addSpecFlags(program.command("update").description("Update the swarm's settings"))
-    .option("--autolock", "managers that restart need an unlock key; =false: no longer")
+    .option("--autolock", "require an unlock key to restart a manager (true|false)")
     .addOption(offSwitch("autolock"))
     .option(
       "--allow-privileged",
-      "services may be privileged and use the PID and IPC namespaces of hosts; =false: no further ones",
+      "allow privileged services and the host's PID and IPC namespaces; =false refuses new ones",
     )
     .addOption(offSwitch("allow-privileged"))
     .option(
       "--foreign-labels <names>",
-      "labels of other tools to understand: cronjob,traefik, or none",
+      "labels of other tools to support: cronjob,traefik, or none",
     )
     .action((flags: UpdateFlags) => update(context, flags));
   program
@@ -314,7 +314,7 @@ export function addSettingsCommands(program: Command, context: CliContext): void
   program
     .command("ca")
     .description("Display and rotate the root CA")
-    .option("--rotate", "rotate the swarm CA; without a certificate, a new one is made")
+    .option("--rotate", "rotate the swarm CA; without a certificate, a new one is generated")
     .option("--ca-cert <file>", "PEM file of the root certificate to use")
     .option("--ca-key <file>", "PEM file of its key")
     .option("--cert-expiry <duration>", "validity period for node certificates (2160h)")

@@ -141,9 +141,8 @@ function tellForeignAddress(context: CliContext, { NodeAddr }: SwarmInfo): void 
   const outer = all.filter(({ internal, family }) => !internal && family === "IPv4");
   const own = outer.map(({ address }) => address).join(", ");
   context.warn(
-    `No interface of this host has the address ${NodeAddr} (${own}). ` +
-      "If other hosts do not reach it there, run `swarmd leave --force` and repeat this command " +
-      "with another --advertise-addr.",
+    `No interface of this host has the address ${NodeAddr} (${own}). If other hosts cannot reach ` +
+      "it there, run `swarmd leave --force` and repeat this command with another --advertise-addr.",
   );
 }
 
@@ -212,7 +211,7 @@ async function leave(context: CliContext, flags: { readonly force?: boolean }): 
 export function addSwarmCommands(program: Command, context: CliContext): void {
   for (const to of [
     program,
-    program.command("swarm").description("The same verbs as docker swarm"),
+    program.command("swarm").description("The same commands as docker swarm"),
   ]) {
     addMemberCommands(to, context);
     addSettingsCommands(to, context);
@@ -221,7 +220,7 @@ export function addSwarmCommands(program: Command, context: CliContext): void {
 
 function addMemberCommands(program: Command, context: CliContext): void {
   addSpecFlags(program.command("init").description("Initialize a swarm on this host"))
-    .option("--autolock", "managers that restart need an unlock key")
+    .option("--autolock", "require an unlock key to restart a manager")
     .option("--advertise-addr <addr>", "advertised address (ip|interface)[:port]")
     .option("--listen-addr <addr>", "listen address (ip|interface)[:port]", DEFAULT_LISTEN)
     .option("--data-path-addr <addr>", "address or interface for data path traffic")
@@ -229,7 +228,7 @@ function addMemberCommands(program: Command, context: CliContext): void {
     .option("--availability <state>", "active, pause or drain", "active")
     .option("--default-addr-pool <cidr>", "default address pool, repeatable", collect, [])
     .option("--default-addr-pool-mask-length <n>", "default address pool subnet mask length")
-    .option("--force-new-cluster", "make a new cluster of the state of this lost one")
+    .option("--force-new-cluster", "force create a new cluster from the current state")
     .action((flags: InitFlags) => init(context, flags));
   program
     .command("join")

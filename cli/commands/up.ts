@@ -38,7 +38,7 @@ function checked(
 }
 
 async function readWish(flags: UpFlags, packages: PackageSource): Promise<Wish> {
-  const odd = "use 1, 3, 5 or 7. An even number survives no more failures";
+  const odd = "use 1, 3, 5 or 7. An even number does not tolerate more failures";
   const managers = checked(flags.managers, isManagerCount, "number of managers", odd);
   const cidr = "use an IPv4 network such as 10.0.0.0/16";
   const any = `use 0.0.0.0:PORT, such as 0.0.0.0:${DEFAULT_API_PORT}. All managers get the same value`;
@@ -73,7 +73,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
   try {
     await up(context, fleet, options);
     if (fleet.failures === 0) return;
-    throw new CliError(`${fleet.failures} of ${targets.length} hosts were left out`);
+    throw new CliError(`${fleet.failures} of ${targets.length} hosts were skipped`);
   } finally {
     fleet.close();
   }
@@ -82,24 +82,27 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
 export function addUpCommand(program: Command, context: CliContext): void {
   program
     .command("up")
-    .description("Make a cluster of hosts that have only ssh, or add hosts to it")
+    .description("Create a cluster from hosts that have only ssh, or add hosts to it")
     .argument("[host...]", "[USER@]HOST[:PORT], or a name in ssh's configuration")
     .option(
       "--api-addr <addr>",
-      "open this port for colleagues on all managers, such as 0.0.0.0:2376",
+      "open this port for remote users on all managers, such as 0.0.0.0:2376",
     )
     .option("--context <name>", "name of the Docker context for the cluster", "swarmd")
     .option("--dry-run", "show the plan only")
-    .option("-f, --file <path>", "list of hosts: lines, or JSON of Terraform; - for standard input")
+    .option(
+      "-f, --file <path>",
+      "list of hosts: lines, or Terraform's JSON output; - for standard input",
+    )
     .option("--label <key=value>", "label for the nodes, repeatable", collect, [])
     .option(
       "--managers <n>",
-      "number of managers, also for later runs (default: 3, and 5 from 7 hosts on)",
+      "number of managers, also for later runs (default: 3, and 5 with 7 or more hosts)",
     )
     .option("--network <cidr>", "network between the hosts (default: a private one that works)")
-    .option("--package <path>", "package of swarmd to install, or a folder with packages")
+    .option("--package <path>", "swarmd package to install, or a directory with packages")
     .option("--upgrade", "install this machine's swarmd on all hosts, one after the other")
     .option("--user <name>", "user for hosts that are listed without one")
-    .option("-y, --yes", "do not ask")
+    .option("-y, --yes", "do not prompt for confirmation")
     .action((hosts: readonly string[], flags: UpFlags) => run(context, hosts, flags));
 }

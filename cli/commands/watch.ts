@@ -74,16 +74,16 @@ async function events(context: CliContext, flags: EventFlags): Promise<void> {
 export function addWatchCommands(program: Command, context: CliContext): void {
   program
     .command("events")
-    .description("Follow what happens in the cluster, each step of its tasks included")
+    .description("Stream the cluster's events, including each state change of a task")
     .option(
       "-f, --filter <key=value>",
       "type=task, event=failed, service=web, …; repeatable",
       collect,
       [],
     )
-    .option("--since <time>", "begin with what happened since then: a time, or 10m for 10 minutes")
+    .option("--since <time>", "show events since timestamp or relative (e.g. 10m)")
     .option("--format <template>", "'json' or a Go template")
-    .option("--json", "one JSON object a line")
+    .option("--json", "one JSON object per line")
     .action((flags: EventFlags) => events(context, flags));
   program
     .command("top")

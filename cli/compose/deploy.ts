@@ -113,15 +113,15 @@ class Deployment {
     const value = this.#deps.lookUp(content.name);
     if (value !== undefined) return Buffer.from(value);
     throw composeError(
-      `the variable ${content.name} is not set, and ${name} has its content from there`,
+      `the variable ${content.name} is not set, and ${name} takes its content from it`,
     );
   }
 
   #tellDone(): void {
     if (this.#done.length === 0) return;
     this.#deps.warn(
-      `The stack is deployed in part. Done: ${this.#done.join(", ")}. Deploy again when the fault ` +
-        `is mended, or take it down with: swarmd stack rm ${this.#options.stack}`,
+      `The stack is partly deployed. Done: ${this.#done.join(", ")}. Fix the error and deploy ` +
+        `again, or remove the stack with: swarmd stack rm ${this.#options.stack}`,
     );
   }
 
@@ -223,8 +223,8 @@ class Deployment {
     }
     const { ID, Version } = found as StoredObject;
     const advice =
-      `The content of ${kind} ${name} has changed, and a ${kind} keeps its content. Give it ` +
-      `a new name in the file (name: ${name}-2), and deploy again`;
+      `The content of ${kind} ${name} has changed, but a ${kind} is immutable. Give it a new name ` +
+      `in the file (name: ${name}-2), and deploy again`;
     await this.#advising("only-labels", advice, () =>
       saying(`failed to update ${kind} ${name}`, () =>
         api.post(`/${kind}s/${ID}/update`, spec, { version: Version.Index }),
@@ -311,8 +311,8 @@ class Deployment {
       for (const port of portsByReach(next).limited.filter(one => open.has(one))) {
         const addresses = addressesAt(next.publishAddresses, port).join(", ");
         this.#deps.warn(
-          `service ${name}: port ${port} will answer only at ${addresses}. Until now it answered ` +
-            "at every address of the hosts",
+          `service ${name}: port ${port} will be published only on ${addresses}. Until now it was ` +
+            "published on every address of the hosts",
         );
       }
     }
@@ -388,8 +388,8 @@ class Deployment {
     out(`Updating service ${name} (id: ${known.ID})\n`);
     if (isLeftEnded(spec) && !isLeftEnded(known.Spec)) {
       warn(
-        `service ${name}: its tasks will not be started again when they end or lose their host ` +
-          '(restart: "no"). Until now they were',
+        `service ${name}: its tasks will no longer be restarted when they exit or lose their host ` +
+          '(restart: "no")',
       );
     }
     const same = image === known.Spec.Labels?.[IMAGE_LABEL];
@@ -409,8 +409,10 @@ class Deployment {
     const remove = `remove the service and deploy again: swarmd service rm ${name}`;
     const isScheduled = dictOf(spec["Labels"])[CRON_LABEL] !== undefined;
     const advice = isScheduled
-      ? `Label ${CRON_LABEL} makes a job of service ${name}, but it was none. To change that, ${remove}`
-      : `Service ${name} keeps its mode. Say so in the file (deploy: {mode: ${mode}}), or ${remove}`;
+      ? `Label ${CRON_LABEL} turns service ${name} into a job, but its mode cannot change. To ` +
+        `change it, ${remove}`
+      : `The mode of service ${name} cannot change. Set it in the file (deploy: {mode: ${mode}}), ` +
+        `or ${remove}`;
     const answer = dictOf(
       await this.#advising("keeps-mode", advice, () =>
         saying(`failed to update service ${name}`, () =>
@@ -444,7 +446,7 @@ function tellWarnings(warnings: unknown, warn: (line: string) => void): void {
 
 function keptImage(service: string, image: string): string {
   const reason = `image ${image} could not be accessed on a registry.`;
-  return `${reason} Service ${service} keeps the version that it has.\n`;
+  return `${reason} Service ${service} keeps its current version.\n`;
 }
 
 /**

@@ -53,7 +53,7 @@ function lastPlace(files: readonly ReadFile[]): Locate {
 
 function leftOut(inactive: ReadonlyMap<string, readonly string[]>): string {
   const services = [...inactive].map(([name, profiles]) => `${name} (${profiles.join(", ")})`);
-  return `Leaving out services whose profiles are not active: ${services.join(", ")}. Use --profile`;
+  return `Skipping services whose profiles are not active: ${services.join(", ")}. Use --profile`;
 }
 
 /**

@@ -71,5 +71,5 @@ const ODD_SPACE = /[\u00a0\u2007\u202f\u3000]/;
 export function invisibleIn({ name, text }: TextFile): string | null {
   const line = text.split(/\r\n?|\n/).findIndex(one => ODD_SPACE.test(one)) + 1;
   if (line === 0) return null;
-  return `${name}: line ${line} has a no-break space. YAML needs normal ones between words`;
+  return `${name}: line ${line} has a no-break space. Replace it with a normal space`;
 }

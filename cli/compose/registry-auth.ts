@@ -111,7 +111,7 @@ function askHelper(name: string, key: string, deps: RegistryAuthDeps): Promise<A
         try {
           resolve(authOf(stdout, key));
         } catch {
-          reject(composeError(`${program} failed: its answer is no JSON`));
+          reject(composeError(`${program} failed: its response is not valid JSON`));
         }
       },
     );

@@ -56,7 +56,8 @@ export async function copyOut(
 ): Promise<void> {
   const client = context.client();
   const { place, stat } = await look(client, from, flags.followLink === true);
-  if (stat === null) throw new CliError(`no such file or folder: ${from.container}:${from.path}`);
+  if (stat === null)
+    throw new CliError(`no such file or directory: ${from.container}:${from.path}`);
   const query = { path: place.path };
   if (to === STANDARD_STREAM) {
     const response = await client.open("GET", archivePath(place), { query });
@@ -84,17 +85,17 @@ export async function copyIn(
     return client.call("PUT", archivePath(place), { query, headers: TAR, stream });
   };
   if (from === STANDARD_STREAM) {
-    if (!isFolder) throw new CliError(`no such folder: ${to.container}:${to.path}`);
+    if (!isFolder) throw new CliError(`no such directory: ${to.container}:${to.path}`);
     await upload(place.path, context.streams.stdin);
     return;
   }
   const source = localSource(from, flags.followLink === true);
   const isSourceFolder = lstatSync(source).isDirectory();
   if (stat === null && to.path.endsWith("/") && !isSourceFolder) {
-    throw new CliError(`no such folder: ${to.container}:${to.path}`);
+    throw new CliError(`no such directory: ${to.container}:${to.path}`);
   }
   if (stat !== null && !isFolder && isSourceFolder) {
-    throw new CliError(`cannot copy a folder over the file ${to.container}:${to.path}`);
+    throw new CliError(`cannot copy a directory over the file ${to.container}:${to.path}`);
   }
   const folder = isFolder ? place.path : posix.dirname(place.path);
   const ownName = CONTENT_OF.test(from) ? "." : basename(resolve(from));
@@ -123,7 +124,7 @@ function localSource(from: string, followLink: boolean): string {
 function isLeftOut(context: CliContext, path: string): boolean {
   const stat = lstatSync(path);
   if (stat.isFile() || stat.isDirectory() || stat.isSymbolicLink()) return false;
-  context.warn(`${path} is left out: it is a device, a pipe or a socket`);
+  context.warn(`${path} is skipped: it is a device, a pipe or a socket`);
   return true;
 }
 
@@ -175,10 +176,11 @@ function placeFor(
     return { folder: target, name: what.isContent ? "." : what.name };
   }
   if (existsSync(target) && what.isFolder) {
-    throw new CliError(`cannot copy a folder over the file ${to}`);
+    throw new CliError(`cannot copy a directory over the file ${to}`);
   }
-  if (to.endsWith("/") && !what.isFolder) throw new CliError(`no such folder: ${to}`, EXIT_USAGE);
-  if (!existsSync(dirname(target))) throw new CliError(`no such folder: ${dirname(target)}`);
+  if (to.endsWith("/") && !what.isFolder)
+    throw new CliError(`no such directory: ${to}`, EXIT_USAGE);
+  if (!existsSync(dirname(target))) throw new CliError(`no such directory: ${dirname(target)}`);
   return { folder: dirname(target), name: basename(target) };
 }
 

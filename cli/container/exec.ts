@@ -26,7 +26,7 @@ export async function execInTask(
   const client = context.client();
   const [tty, interactive] = [flags.tty === true, flags.interactive === true];
   if (tty && interactive && context.streams.stdin.isTTY !== true) {
-    throw new CliError("the input device is not a terminal: leave -t out to send a file or a pipe");
+    throw new CliError("the input device is not a terminal: omit -t to send a file or a pipe");
   }
   const attached = flags.detach !== true;
   const fromFiles = (flags.envFile ?? []).flatMap(file => readEnvFile(context, file));

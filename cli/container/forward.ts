@@ -14,7 +14,7 @@ export function parsePorts(text: string): { readonly own: number; readonly insid
   const own = Number(match?.[1] ?? inside);
   if (inside < 1 || inside > PORT_MAX || own > PORT_MAX) {
     throw new CliError(
-      `invalid ports '${text}': use PORT or OWN_PORT:PORT_IN_CONTAINER`,
+      `invalid ports '${text}': use PORT or LOCAL_PORT:CONTAINER_PORT`,
       EXIT_USAGE,
     );
   }
@@ -48,7 +48,9 @@ export async function forward(
   });
   const address = server.address();
   const port = typeof address === "object" && address !== null ? address.port : ports.own;
-  context.warn(`Forwarding 127.0.0.1:${port} to port ${ports.inside} of ${ref}. Ctrl-C ends it.`);
+  context.warn(
+    `Forwarding 127.0.0.1:${port} to port ${ports.inside} of ${ref}. Press Ctrl-C to stop.`,
+  );
   await aborted(context.signal);
   server.close();
   for (const socket of open) socket.destroy();

@@ -20,6 +20,6 @@ export async function inContainer<T>(
     if (!isUnknown) throw error;
     // On a worker, or in no cluster, this fails with the remedy.
     await client.get("/swarm");
-    throw new CliError(`no such task or container: ${task}. This lists the tasks: swarmd ps`);
+    throw new CliError(`no such task or container: ${task}. To list tasks: swarmd ps`);
   }
 }

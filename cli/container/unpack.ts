@@ -59,7 +59,7 @@ function createLink(folder: string, path: string, { target, mtime }: Link): void
   const expected = join(realpathSync(folder), parent.slice(folder.length));
   if (realpathSync(parent) !== expected) throw new Error(`${parent} is a link`);
   if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) {
-    throw new Error(`${path} is a folder, and a link of that name cannot replace it`);
+    throw new Error(`${path} is a directory and cannot be replaced by a link`);
   }
   rmSync(path, { force: true });
   symlinkSync(target, path);

@@ -43,7 +43,7 @@ export async function writeDebugArchive(
   file: string,
   logFile: string,
 ): Promise<readonly string[]> {
-  if (existsSync(file)) throw new CliError(`${file} exists already`);
+  if (existsSync(file)) throw new CliError(`${file} already exists`);
   const client = context.client();
   const folder = await mkdtemp(join(tmpdir(), "swarmd-debug-"));
   /** The names of missing files by the reason, which many share on a worker. */

@@ -22,7 +22,7 @@ export function prettyNetwork(network: ApiNetwork, nowMs: number): string {
   return [
     head +
       `Subnets:\t${status.subnets.join(" ")}\nEncrypted:\t${status.encrypted}\n` +
-      `In step:\t${status.inStep ? "yes" : "NO"}\n`,
+      `In sync:\t${status.inStep ? "yes" : "NO"}\n`,
     services(status),
     endpoints(status),
     nodes(status, nowMs),
@@ -67,7 +67,7 @@ function nodes({ nodes: list }: NetworkStatus, nowMs: number): string {
     programmed(node.report),
     String(node.report?.repairs ?? "-"),
     audited(node, nowMs),
-    node.problems.length === 0 ? "in step" : "NOT IN STEP",
+    node.problems.length === 0 ? "in sync" : "OUT OF SYNC",
   ]);
   return formatTable(titles, rows);
 }

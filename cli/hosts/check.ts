@@ -24,7 +24,7 @@ async function until(context: CliContext, missing: () => Promise<string>): Promi
     if (reason === "") return;
     if (context.nowMs() > deadlineMs) {
       throw new CliError(
-        `not within ${TIMEOUT_MS / MS_PER_S} s: ${reason}. See \`journalctl -u swarmd\` there`,
+        `timed out after ${TIMEOUT_MS / MS_PER_S} s: ${reason}. See \`journalctl -u swarmd\` there`,
       );
     }
     context.interrupt.throwIfAborted();
@@ -74,7 +74,7 @@ export function untilActive(
   return until(context, async () => {
     const { Swarm } = await (await host.client()).get<ApiInfo>("/info");
     if (Swarm.LocalNodeState === "locked") {
-      return `${host.name} is locked: run \`swarmd unlock\` there, then repeat this`;
+      return `${host.name} is locked: run \`swarmd unlock\` there, then run this command again`;
     }
     return Swarm.LocalNodeState === "active" ? "" : `${host.name} must find its cluster`;
   });

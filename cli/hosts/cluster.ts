@@ -62,6 +62,6 @@ async function clusterOfContext(
 
 function foreignContext({ name }: DockerContext): CliError {
   return new CliError(
-    `The context '${name}' is that of another cluster: add --context with another name`,
+    `The context '${name}' belongs to another cluster: add --context with another name`,
   );
 }

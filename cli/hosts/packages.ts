@@ -73,7 +73,7 @@ async function makePackage(architecture: Architecture): Promise<string> {
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     throw new CliError(
-      `cannot make a package for ${architecture} (${error.message}): add --package with one`,
+      `cannot build a package for ${architecture} (${error.message}): add --package with one`,
     );
   } finally {
     await rm(fresh, { recursive: true, force: true });

@@ -28,7 +28,7 @@ export class RemoteHost {
   async run(script: string): Promise<string> {
     const { code, stdout, stderr } = await this.connection.run(script);
     if (code === 0) return stdout;
-    throw new CliError(lastLine(stderr) || `a command ended with exit code ${code}`);
+    throw new CliError(lastLine(stderr) || `a command failed with exit code ${code}`);
   }
 
   /** The host's architecture, as `uname -m` prints it. */

@@ -49,7 +49,7 @@ export async function removeHost(
     });
   };
   if (flags.force === true) return remove(null);
-  const advice = `\nIf the host is off for good, use: swarmd host rm --force ${name}`;
+  const advice = `\nIf the host is permanently off, use: swarmd host rm --force ${name}`;
   await withHost(context, node, remove, isDown ? advice : "");
 }
 

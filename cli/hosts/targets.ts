@@ -28,7 +28,7 @@ export function readHosts(text: string): string[] {
     return hostsIn(JSON.parse(text));
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    throw new CliError(`the list of hosts is no JSON: ${error.message}`, EXIT_USAGE);
+    throw new CliError(`the list of hosts is not valid JSON: ${error.message}`, EXIT_USAGE);
   }
 }
 

@@ -57,8 +57,8 @@ async function forNewCluster(
   if (address === undefined) {
     const lines = own.map(one => `  ${targetAt(one)}: not from ${missing(one).join(", ")}\n`);
     throw new CliError(
-      `${first.host} has no address that all other hosts reach:\n${lines.join("")}` +
-        `${OPEN_PORTS}, or leave those hosts out.`,
+      `${first.host} has no address that all other hosts reach:\n${lines.join("")}${OPEN_PORTS}, ` +
+        "or remove those hosts from the list.",
     );
   }
   const joining = others.map(({ host, facts }): [string, string] => [

@@ -52,7 +52,7 @@ const SCRIPTS: Readonly<Record<Exclude<ProgramStep, "install-swarmd">, string>> 
 const UPLOADED = "/var/cache/swarmd.deb";
 /** Without `--address`, a key has the addresses that the managers advertise, which may be private. */
 const ACCESS_HINT =
-  "A key for a colleague: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > NAME.tar\n";
+  "To give a user access: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > NAME.tar\n";
 
 /** Makes one cluster of the hosts, or adds what is missing. */
 export async function up(context: CliContext, fleet: Fleet, options: UpOptions): Promise<void> {
@@ -80,7 +80,7 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     const isBlocked = await checkNetwork(context, joined.manager);
     context.out(`\nThe cluster is the Docker context '${options.contextName}': swarmd node ls\n`);
     if (wish.apiAddr !== null) context.out(ACCESS_HINT);
-    if (isBlocked) throw new CliError("the network between the hosts has faults");
+    if (isBlocked) throw new CliError("the network between the hosts has problems");
   } finally {
     cluster?.manager.close();
   }
@@ -119,7 +119,7 @@ async function lock(fleet: Fleet): Promise<void> {
     return line === "locked" ? [] : [`${line} is changing ${host.name}`];
   });
   const [other] = owners.flat();
-  if (other !== undefined) throw new CliError(`${other}: repeat this afterwards`);
+  if (other !== undefined) throw new CliError(`${other}: run this command again afterwards`);
 }
 
 async function look(fleet: Fleet): Promise<SeenHost[]> {

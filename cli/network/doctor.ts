@@ -29,7 +29,7 @@ export function doctorText({ hosts, ways, findings, moreFindings }: DoctorReport
   const probed = hosts.filter(host => host.probed).length;
   const lines = [`${probed} of ${hosts.length} hosts probed each other`];
   for (const { what, tried, open } of ways) {
-    const count = `${open} of ${tried} ways`;
+    const count = `${open} of ${tried} paths`;
     lines.push(`${open === tried ? "ok  " : "FAIL"} ${NAMES[what]}: ${count}`);
   }
   for (const { what, from, to, problem, advice } of findings) {

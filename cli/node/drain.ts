@@ -54,26 +54,26 @@ export async function untilEmpty(
     const { isDown, left, missing } = await patiently(context, () =>
       look(context, node.ID, replicas),
     );
-    if (isDown) throw new CliError(`${name} is down: whether its tasks have ended is not known`);
+    if (isDown) throw new CliError(`${name} is down: its tasks may still be running`);
     for (const [replica, reason] of missing) {
       if (reason !== "") tell(`${replica} runs nowhere else: ${reason}`);
     }
     const starting = [...missing].filter(([, reason]) => reason === "").map(([replica]) => replica);
     if (left.length + starting.length === 0) {
-      context.out(`${name} runs no tasks any more.`);
+      context.out(`${name} no longer runs any tasks.`);
       return true;
     }
     if (context.nowMs() >= untilMs) {
       const tasks = await nameTasks(context.client(), left, false);
       const parts = [
-        ...tasks.map(task => `${task.name} has not ended on ${name}`),
+        ...tasks.map(task => `${task.name} has not stopped on ${name}`),
         ...starting.map(replica => `${replica} does not run elsewhere yet`),
       ];
       throw new CliError(`${name} is not empty within ${timeout}:\n${parts.join("\n")}`);
     }
     await context.sleep(POLL_MS);
   }
-  context.out("The node is drained in the background.\n");
+  context.out("Draining continues in the background.\n");
   return false;
 }
 

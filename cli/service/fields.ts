@@ -297,7 +297,7 @@ export const FIELD_FLAGS: readonly FieldFlag[] = [
   [
     "update-canary",
     "duration",
-    "update one task, and the others when it has run this long (default 0s)",
+    "update one task, and the others after it has run this long (default 0s)",
     setCanary,
   ],
   ...rolloutFlags("rollback", rollback, ["pause", "continue"]),

@@ -46,7 +46,7 @@ type FlagRow = readonly [name: string, value: string, help: string, ...unknown[]
 
 const SWITCHES: readonly FlagRow[] = [
   ["no-healthcheck", "", "disable any container-specified HEALTHCHECK"],
-  ["privileged", "", "give the containers all rights on their hosts"],
+  ["privileged", "", "give extended privileges to the containers"],
   ["no-resolve-image", "", "do not query the registry to resolve image digest"],
   ["with-registry-auth", "", "send registry authentication details to swarm agents"],
 ];
@@ -63,8 +63,8 @@ const LISTS: readonly FlagRow[] = [
   ["env", "KEY=value", "environment variables"],
   ["group", "group", "supplementary user groups for the container"],
   ["mount", "mount", "file system mounts"],
-  ["device", "host[:container[:rwm]]", "devices of the hosts"],
-  ["tmpfs", "path[:options]", "file systems in memory"],
+  ["device", "host[:container[:rwm]]", "host devices"],
+  ["tmpfs", "path[:options]", "tmpfs mounts"],
   ["security-opt", "option", "security options"],
   ["cap", "capability", "Linux capabilities"],
   ["sysctl", "key=value", "sysctl options"],

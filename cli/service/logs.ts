@@ -26,7 +26,7 @@ const PREFIX = "com.docker.swarm.";
 
 function tailQuery(tail: string): string {
   if (tail === "all" || /^\d{1,9}$/.test(tail)) return tail;
-  throw usage("tail", tail, 'a whole number, 0 or more, or "all" is needed');
+  throw usage("tail", tail, 'must be a non-negative integer or "all"');
 }
 
 /**
@@ -96,7 +96,7 @@ async function sourceOf(client: ApiClient, ref: string): Promise<Source> {
     (await orNull(client.get<ApiTask>(`/tasks/${encodeURIComponent(ref)}`))) ??
     (await newestTask(client, ref));
   if (task !== null) return { path: `/tasks/${task.ID}`, isTerminal: hasTerminal(task.Spec) };
-  throw new CliError(`no such task or service: ${ref}. This lists the tasks: swarmd ps`);
+  throw new CliError(`no such task or service: ${ref}. To list tasks: swarmd ps`);
 }
 
 function hasTerminal(task: ApiTask["Spec"] | undefined): boolean {

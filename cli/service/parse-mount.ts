@@ -132,5 +132,5 @@ export function parseMount(flag: string, text: string): Mutable<Mount> {
 function bool(flag: string, whole: string, value: string): boolean {
   if (["", "true", "1"].includes(value)) return true;
   if (["false", "0"].includes(value)) return false;
-  throw usage(flag, whole, `invalid value '${value}': true or false is needed`);
+  throw usage(flag, whole, `invalid value '${value}': must be true or false`);
 }

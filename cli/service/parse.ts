@@ -70,20 +70,20 @@ export function parseCpus(flag: string, text: string): number {
 export function parseCount(flag: string, text: string): number {
   const value = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(value)) {
-    throw usage(flag, text, "a whole number, 0 or more, is needed");
+    throw usage(flag, text, "must be a non-negative integer");
   }
   return value;
 }
 
 export function parseInteger(flag: string, text: string): number {
   const value = Number(text);
-  if (!/^-?\d+$/.test(text)) throw usage(flag, text, "a whole number is needed");
+  if (!/^-?\d+$/.test(text)) throw usage(flag, text, "must be an integer");
   return value;
 }
 
 export function parseRatio(flag: string, text: string): number {
   const value = Number(text);
-  if (text.trim() === "" || Number.isNaN(value)) throw usage(flag, text, "a number is needed");
+  if (text.trim() === "" || Number.isNaN(value)) throw usage(flag, text, "must be a number");
   return value;
 }
 

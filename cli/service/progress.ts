@@ -62,7 +62,7 @@ export async function waitForServices(
 
 function failureText(failed: readonly ServiceWatch[], open: readonly ServiceWatch[]): string {
   const others = open.map(({ name }) => name).join(", ");
-  const rest = others === "" ? [] : [`Not waited for any more: ${others}`];
+  const rest = others === "" ? [] : [`No longer waiting for: ${others}`];
   return [...failed.map(({ failure }) => failure), ...rest].join("\n");
 }
 
@@ -70,7 +70,7 @@ function timeoutText(open: readonly ServiceWatch[], timeout = ""): string {
   const lines = open.flatMap(({ name, lines: [headline = ""], problems }) => [
     `service ${name} has not converged within ${timeout}: ${headline}`,
     ...problems,
-    `It goes on in the background: swarmd ps ${name}`,
+    `It continues in the background: swarmd ps ${name}`,
   ]);
   return lines.join("\n");
 }

@@ -113,7 +113,7 @@ function failureOf(
   const message = UpdateStatus?.Reason ?? updateText(UpdateStatus?.Message ?? "");
   // Without its image, the replica has printed nothing.
   const hasRun = !saysNoImage(message);
-  const logs = hasRun ? [`See what it printed: swarmd logs ${name}`] : [];
+  const logs = hasRun ? [`See its logs: swarmd logs ${name}`] : [];
   const told = (text: string, ...steps: string[]): string => [text, ...logs, ...steps].join("\n");
   const reason = laterFailureOf(message);
   if (reason !== null) return told(`${name} has failed: ${reason}`);
@@ -125,5 +125,5 @@ function failureOf(
   const text = saysUpdatePaused(message) ? `${name}: ${message}` : `${name} has failed: ${message}`;
   if (isJob) return told(text, `Run it again: swarmd service update --force ${name}`);
   if (PreviousSpec === undefined) return told(text);
-  return told(text, `Return to the version before: swarmd service rollback ${name}`);
+  return told(text, `Return to the previous version: swarmd service rollback ${name}`);
 }

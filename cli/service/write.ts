@@ -64,7 +64,7 @@ function waitOf(flags: Flags): WaitOptions | null {
   const timeout = textOf(flags, "timeout");
   if (!isSet(flags, "detach")) return { quiet: isSet(flags, "quiet"), timeout };
   if (timeout === undefined) return null;
-  throw new CliError("--timeout has no effect with --detach: leave out one of them", EXIT_USAGE);
+  throw new CliError("--timeout has no effect with --detach: remove one of them", EXIT_USAGE);
 }
 
 export async function create(
@@ -183,7 +183,7 @@ export async function rollback(context: CliContext, ref: string, flags: Flags): 
 function parseScale(word: string): [ref: string, count: number] {
   const [, ref, count] = /^(.+)=(\d+)$/.exec(word) ?? [];
   if (ref !== undefined && count !== undefined) return [ref, parseCount("replicas", count)];
-  const usage = "use SERVICE=REPLICAS, with a whole number, 0 or more";
+  const usage = "use SERVICE=REPLICAS, where REPLICAS is a non-negative integer";
   throw new CliError(`invalid scale specifier "${word}": ${usage}`, EXIT_USAGE);
 }
 

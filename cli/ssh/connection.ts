@@ -151,7 +151,7 @@ export class SshConnection {
         if (first !== undefined) resolve(first);
       });
       closed.then(
-        () => reject(new SshError(lastLine(errors()) || "a command ended early")),
+        () => reject(new SshError(lastLine(errors()) || "a command exited early")),
         reject,
       );
     });
@@ -221,7 +221,7 @@ export class SshConnection {
         await finished(stderr, { signal: AbortSignal.timeout(LAST_WORDS_MS) }).catch(() => null);
         this.close();
         throw new SshError(
-          this.#errors().replaceAll("\r", "").trim() || "ssh ended without an error message",
+          this.#errors().replaceAll("\r", "").trim() || "ssh exited without an error message",
         );
       }
       await sleep(realClock, POLL_MS);
@@ -252,7 +252,7 @@ export class SshConnection {
     const stderr = gatherOutput(child.stderr, MAX_OUTPUT_BYTES);
     child.stdin.on("error", () => undefined); // The command may end before it has read everything.
     const [code] = (await once(child, "close")) as [number | null];
-    if (code === LOST && this.#ended) throw new SshError("the connection broke off");
+    if (code === LOST && this.#ended) throw new SshError("the connection was lost");
     return { code: code ?? LOST, stdout: stdout(), stderr: stderr() };
   }
 }

@@ -9,7 +9,7 @@ const MARKER = Buffer.from("-- swarmd --\n");
  * words mean the same in all shells, also in fish and csh.
  */
 export function joinCommand(socket: string): string[] {
-  if (!/^[\w./-]+$/.test(socket)) throw new CliError(`no socket can have the path '${socket}'`);
+  if (!/^[\w./-]+$/.test(socket)) throw new CliError(`'${socket}' is not a valid socket path`);
   const own = `exec swarmd -H unix://${socket} dial-stdio`;
   const docker = `exec docker -H unix://${socket} system dial-stdio`;
   return ["sh", "-c", `'echo "-- swarmd --"; command -v docker >/dev/null && ${docker}; ${own}'`];

@@ -61,7 +61,7 @@ export async function deploy(
   const { timeout } = flags;
   checkStackName(stack);
   if (flags.composeFile.length === 0 && /\.ya?ml$/i.test(stack)) {
-    const text = `${stack} stands where the name of the stack belongs`;
+    const text = `expected a stack name, not the file ${stack}`;
     throw new CliError(`${text}: swarmd stack deploy -c ${stack} NAME`, EXIT_USAGE);
   }
   const files = composeFiles(context, flags.composeFile, surroundings.cwd);

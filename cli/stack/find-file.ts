@@ -18,7 +18,7 @@ export function composeFiles(
   const [file, ...others] = NAMES.filter(name => existsSync(join(cwd, name)));
   if (file === undefined) {
     // The reader of the files then refuses in docker's words.
-    context.warn(`This folder has no ${NAMES.join(", ")}`);
+    context.warn(`This directory has no ${NAMES.join(", ")}`);
     return [];
   }
   const overrides = NAMES.map(name => name.replace(/\.(ya?ml)$/, ".override.$1"));

@@ -31,7 +31,7 @@ async function serve(context: CliContext, flags: UiFlags): Promise<void> {
   const files = await readPageFiles(join(import.meta.dirname, "ui"));
   const server = new UiServer({ port, token, files, mayWrite: flags.write === true }, client);
   context.out(`http://127.0.0.1:${await server.listen()}/#${token}\n`);
-  context.warn("Open this address in a browser on this machine. Ctrl-C ends it.");
+  context.warn("Open this address in a browser on this machine. Press Ctrl-C to stop.");
   await aborted(context.signal);
   server.close();
 }
@@ -40,7 +40,7 @@ export function addUiCommand(program: Command, context: CliContext): void {
   program
     .command("ui")
     .description("Show the cluster in a browser on this machine")
-    .option("--port <port>", "port on 127.0.0.1; 0 takes a free one", DEFAULT_PORT)
+    .option("--port <port>", "port on 127.0.0.1; 0 picks a free one", DEFAULT_PORT)
     .option(
       "--write",
       "let the page change services, stacks and nodes, and open terminals in tasks",

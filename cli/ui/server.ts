@@ -124,7 +124,8 @@ export class UiServer {
     const { method = "", url = "" } = request;
     const file = this.#options.files.get(url.split("?")[0] ?? "");
     if (file !== undefined) {
-      if (method !== "GET" && method !== "HEAD") throw new Refusal(405, "the page is only read");
+      if (method !== "GET" && method !== "HEAD")
+        throw new Refusal(405, "the page's files are read-only");
       const bytes = file.type.startsWith("text/html") ? this.#fill(file, response) : file.bytes;
       response.writeHead(200, { "Content-Type": file.type, "Content-Length": bytes.length });
       response.end(method === "HEAD" ? undefined : bytes);
@@ -134,7 +135,7 @@ export class UiServer {
     const stack = stackRoute(path);
     if (stack !== null) {
       const body = await readBytes(request, MAX_FILE_BYTES, () => {
-        return new Refusal(413, "the file is too long");
+        return new Refusal(413, "the file is too large");
       });
       const answer = await answerStack(this.#client, { ...stack, ...fileIn(body) });
       response.writeHead(200, { "Content-Type": "application/json" });
@@ -176,7 +177,7 @@ export class UiServer {
 
   #checkOwn({ headers }: IncomingMessage): void {
     if (!isOwnRequest(headers, this.#port())) {
-      throw new Refusal(403, "this server answers its own page only");
+      throw new Refusal(403, "this server only accepts requests from its own page");
     }
   }
 
@@ -184,11 +185,11 @@ export class UiServer {
   #checked(method: string, url: string, token = ""): string {
     if (!url.startsWith(`${API}/`)) throw new Refusal(404, "no such page");
     if (!isToken(token, this.#options.token)) {
-      throw new Refusal(401, "wrong token: open the address that `swarmd ui` printed");
+      throw new Refusal(401, "invalid token: open the address that `swarmd ui` printed");
     }
     const path = url.slice(API.length);
     if (!isAllowed(method, path.split("?")[0] ?? "", this.#options.mayWrite)) {
-      throw new Refusal(403, "`swarmd ui` does not pass this request on (--write allows changes)");
+      throw new Refusal(403, "`swarmd ui` does not forward this request (--write allows changes)");
     }
     return path;
   }
@@ -228,7 +229,7 @@ export class UiServer {
 /** Reads `{"file": TEXT, "prune": BOOLEAN}`. */
 function fileIn(body: Buffer): { readonly file: string; readonly prune: boolean } {
   const { file, prune } = JSON.parse(body.toString("utf8")) as Record<string, unknown>;
-  if (typeof file !== "string") throw new Refusal(400, "expected the text of a compose file");
+  if (typeof file !== "string") throw new Refusal(400, "expected the content of a compose file");
   return { file, prune: prune === true };
 }
 

@@ -54,7 +54,7 @@ export async function answerStack(
   const readBytes = (path: string): never => {
     const name = path.replace(`${NO_FOLDER}/`, "");
     throw composeError(
-      `${name}: the page reads no files. Use \`swarmd stack deploy\` for this one`,
+      `${name}: the page cannot read files. Use \`swarmd stack deploy\` for this one`,
     );
   };
   const compose = await loadStackFiles(
@@ -64,8 +64,8 @@ export async function answerStack(
   const relative = new RegExp(`"${NO_FOLDER}/?([^"]*)"`).exec(JSON.stringify(compose.services));
   if (relative !== null) {
     throw composeError(
-      `./${relative[1]}: the page does not know the folder of the file. Write the whole path, or use ` +
-        "`swarmd stack deploy`",
+      `./${relative[1]}: the page does not know the directory of the file. Write the absolute ` +
+        "path, or use `swarmd stack deploy`",
     );
   }
   const rehearsal = new Rehearsal(api);

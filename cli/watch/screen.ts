@@ -60,7 +60,7 @@ export const KEYS: TopTable = {
     ["esc", "back"],
     ["↑ ↓", "select"],
     ["s", "sort by the next column"],
-    ["/", "show only rows with a text"],
+    ["/", "filter the rows"],
     ["l", "logs of the task or service"],
     ["x", "a shell in the task"],
     ["n", "change the number of replicas"],

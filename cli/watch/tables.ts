@@ -180,7 +180,7 @@ export function taskDetails(
   const lines: readonly (readonly [label: string, text: string])[] = [
     [
       "State",
-      `${task.state}, since ${humanDuration(nowMs - task.sinceMs)}; wanted: ${task.desired}`,
+      `${task.state}, since ${humanDuration(nowMs - task.sinceMs)}; desired: ${task.desired}`,
     ],
     ["Why", task.err],
     ["Host", nodeLabel(picture, task.nodeId)],
@@ -218,7 +218,7 @@ export function summary(picture: Picture): string {
   const running = [...serviceCounts(picture).values()].reduce((sum, one) => sum + one.running, 0);
   const leader =
     picture.leader === ""
-      ? "NO LEADER: this may be old"
+      ? "NO LEADER: this may be out of date"
       : `leader ${nodeLabel(picture, picture.leader)}`;
   const { size } = picture.tables.service;
   return `${ready}/${nodes.length} hosts ready, ${leader}, ${size} services, ${running} tasks running`;

@@ -207,7 +207,7 @@ class Top {
     } catch (error) {
       tell(faultText(error));
     }
-    const done = { restart: " restarts", rollback: " goes back to its version before" };
+    const done = { restart: " restarts", rollback: " rolls back to its previous version" };
     const effect = action === "restart" || action === "rollback" ? done[action] : "";
     const text = said.join("; ").replaceAll("\n", " ");
     this.#notice = text === service ? service + effect : text;
@@ -232,7 +232,7 @@ class Top {
 
   async #anyKey(): Promise<void> {
     const { stdin } = this.#context.streams;
-    this.#context.warn("(any key goes back)");
+    this.#context.warn("(press any key to go back)");
     stdin.setRawMode?.(true);
     stdin.resume();
     await once(stdin, "keypress");

@@ -123,7 +123,7 @@ export function operationRoute<
 
 const KINDS: Readonly<Record<Shape["kind"], string>> = {
   string: "a string",
-  bytes: "a string in base64",
+  bytes: "a base64 string",
   bool: "true or false",
   float: "a number",
   integer: "an integer",

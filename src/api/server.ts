@@ -201,7 +201,7 @@ export class ApiServer {
   /** Connects a client that leaves HTTP (attach, exec) with the Engine of the container. */
   async #join(socket: net.Socket, start: Buffer): Promise<void> {
     const gone = new AbortController();
-    const onClose = (): void => gone.abort(new SwarmError("canceled", "the client went away"));
+    const onClose = (): void => gone.abort(new SwarmError("canceled", "the client disconnected"));
     socket.on("close", onClose).on("error", onClose);
     const [method = "", url = ""] = start.toString("latin1", 0, start.indexOf("\r\n")).split(" ");
     const note = this.#notes.begin(socket, method, url);
@@ -300,7 +300,7 @@ function abortedOnClose(response: http.ServerResponse): AbortSignal {
   const controller = new AbortController();
   response.on("close", () => {
     if (response.writableFinished) return;
-    controller.abort(new SwarmError("canceled", "the client went away"));
+    controller.abort(new SwarmError("canceled", "the client disconnected"));
   });
   return controller.signal;
 }

@@ -79,5 +79,5 @@ async function copiesOf({ deps, signal }: Exchange, accepted: object): Promise<r
 function ingressNote(present: ServiceSpec, accepted: object): readonly string[] {
   const next = readService(accepted);
   if (next.hostRoutes.length === 0 || readService(present).usesIngress) return [];
-  return [`${next.name} gets new tasks, because its present ones are not on the network ingress`];
+  return [`${next.name} gets new tasks, because its current ones are not on the ingress network`];
 }

@@ -72,5 +72,8 @@ export function timeoutSignal(clock: Clock, what: string, limitMs: number): Abor
 }
 
 function tooLate(what: string, limitMs: number): SwarmError {
-  return new SwarmError("deadline_exceeded", `${what} was not done within ${limitMs / MS_PER_S} s`);
+  return new SwarmError(
+    "deadline_exceeded",
+    `${what} did not finish within ${limitMs / MS_PER_S} s`,
+  );
 }

@@ -233,7 +233,7 @@ export class ForwardingClient implements ControlClient {
         if (unknown || (stoodStill && isSwarmError(error, "not_leader"))) leadersLost += 1;
         if (leadersLost === LEADERS_LOST_MAX) throw costsLeaders(uncertain, error);
       }
-      logger.debug("operation goes to the next leader", { op });
+      logger.debug("retrying the operation with the next leader", { op });
       // If the time ends here, the outcome of an earlier try is still unknown.
       await sleep(clock, LEADER_POLL_MS, deadline.signal).catch((error: unknown) => {
         throw inDoubt(error);
@@ -345,13 +345,13 @@ function isFinal(error: unknown): boolean {
 }
 
 const UNKNOWN_OUTCOME_TEXT =
-  "The leader was lost before it answered, so whether the change was made is not known. " +
-  "Look before repeating it.";
+  "The leader was lost before it answered, so it is not known whether the change was made. Check " +
+  "before you retry.";
 
 function costsLeaders(uncertain: boolean, cause: unknown): SwarmError {
   const text =
-    "Two leaders in a row were lost during this request, so it is not sent to another one. " +
-    "It may be too much work: make it smaller.";
+    "Two leaders in a row were lost during this request, so it is not sent to another one. The " +
+    "request may be too large: make it smaller.";
   if (!uncertain) return new SwarmError("unavailable", text, {}, cause);
   return new SwarmError("unknown_outcome", `${text} ${UNKNOWN_OUTCOME_TEXT}`, {}, cause);
 }

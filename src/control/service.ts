@@ -125,7 +125,7 @@ export class ControlService {
     if (person !== null) return person;
     throw new SwarmError(
       "unauthenticated",
-      "the cluster does not know this certificate (any more): ask an admin for a new one",
+      "this certificate is unknown or was revoked: ask an admin for a new one",
     );
   }
 

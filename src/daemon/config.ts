@@ -58,25 +58,25 @@ const TICK_MS = { min: 10, max: 5_000 };
 
 function text(raw: Raw): string {
   if (typeof raw === "string" || typeof raw === "number") return String(raw);
-  throw new Error("takes one word");
+  throw new Error("must be a single value");
 }
 
 function path(raw: Raw): string {
   const value = text(raw).replace(/^unix:\/\//, "");
-  if (!isAbsolute(value)) throw new Error(`takes an absolute path, not '${value}'`);
+  if (!isAbsolute(value)) throw new Error(`must be an absolute path, not '${value}'`);
   return value;
 }
 
 function logLevel(raw: Raw): DaemonConfig["logLevel"] {
   const value = text(raw);
   for (const level of LOG_LEVELS) if (level === value) return level;
-  throw new Error(`takes one of ${LOG_LEVELS.join(", ")}, not '${value}'`);
+  throw new Error(`must be one of ${LOG_LEVELS.join(", ")}, not '${value}'`);
 }
 
 function tickMs(raw: Raw): number {
   const value = Number(text(raw));
   if (Number.isInteger(value) && value >= TICK_MS.min && value <= TICK_MS.max) return value;
-  throw new Error(`takes whole milliseconds from ${TICK_MS.min} to ${TICK_MS.max}`);
+  throw new Error(`must be an integer from ${TICK_MS.min} to ${TICK_MS.max}`);
 }
 
 /** Checks the form only, because the interface may appear after the daemon's start. */
@@ -88,7 +88,7 @@ function address(raw: Raw): string {
   const isPort = !value.endsWith(":") && (port === "" || isPortNumber(port));
   if (isHost && isPort && (v6 ?? host + port) !== "") return value;
   throw new Error(
-    `takes an IP address or network interface, with or without :port, not '${value}'`,
+    `must be an IP address or network interface, with or without :port, not '${value}'`,
   );
 }
 
@@ -103,13 +103,13 @@ function pathOrNone(raw: Raw): string {
 function httpAddress(raw: Raw): string {
   const value = text(raw);
   if (value === "" || parseHttpAddress(value) !== null) return value;
-  throw new Error(`takes ADDRESS:PORT, for example 127.0.0.1:9323, not '${value}'`);
+  throw new Error(`must be ADDRESS:PORT, for example 127.0.0.1:9323, not '${value}'`);
 }
 
 function apiAddress(raw: Raw): string {
   const value = text(raw);
   if (value === "" || parseHttpAddress(value) !== null) return value;
-  throw new Error(`takes ADDRESS:PORT, for example 0.0.0.0:${DEFAULT_API_PORT}, not '${value}'`);
+  throw new Error(`must be ADDRESS:PORT, for example 0.0.0.0:${DEFAULT_API_PORT}, not '${value}'`);
 }
 
 /** Metrics name services and nodes, so clients on other hosts must show a certificate. */
@@ -118,19 +118,19 @@ function httpFault(config: DaemonConfig): string | null {
   const address = parseHttpAddress(httpAddr);
   const said = [httpCert, httpKey, httpClientCa].filter(one => one !== "").length;
   if (said !== 0 && said !== 3) {
-    return "--http-cert, --http-key and --http-client-ca go together: say all three or none";
+    return "--http-cert, --http-key and --http-client-ca must be used together";
   }
   if (address === null || isLoopback(address.host) || said === 3) return null;
   return (
-    `--http-addr ${httpAddr} can be reached from other hosts: that needs mutual TLS ` +
-    "(--http-cert, --http-key and --http-client-ca), or use 127.0.0.1"
+    `--http-addr ${httpAddr} can be reached from other hosts: set up mutual TLS (--http-cert, ` +
+    "--http-key and --http-client-ca), or use 127.0.0.1"
   );
 }
 
 function list(raw: Raw): readonly string[] {
   if (typeof raw === "string") return raw === "" ? [] : raw.split(",").map(item => item.trim());
   if (Array.isArray(raw)) return raw.map(item => text(item as Raw));
-  throw new Error("takes a list");
+  throw new Error("must be a list");
 }
 
 function networks(raw: Raw): readonly string[] {
@@ -138,7 +138,7 @@ function networks(raw: Raw): readonly string[] {
     const network = parseCidr(item);
     const canonical = network === null ? canonicalIp(item) : cidrText(masked(network));
     if (canonical !== null) return canonical;
-    throw new Error(`takes IP addresses or networks such as 192.0.2.0/24, not '${item}'`);
+    throw new Error(`must be IP addresses or networks such as 192.0.2.0/24, not '${item}'`);
   });
 }
 
@@ -196,7 +196,7 @@ export const SETTINGS: Settings = {
   },
   apiAddr: {
     flag: "api-addr",
-    help: "ADDRESS:PORT where managers answer people on other machines, with TLS; usually 0.0.0.0:2376",
+    help: "ADDRESS:PORT where managers accept remote users, with TLS; usually 0.0.0.0:2376",
     fallback: "",
     parse: apiAddress,
   },
@@ -208,7 +208,9 @@ export const SETTINGS: Settings = {
   },
   httpAddr: {
     flag: "http-addr",
-    help: "ADDRESS:PORT of /metrics, /livez, /healthz and /readyz; beyond loopback it needs the next three",
+    help:
+      "ADDRESS:PORT of /metrics, /livez, /healthz and /readyz; other addresses than loopback need " +
+      "the next three settings",
     fallback: "",
     parse: httpAddress,
   },
@@ -226,7 +228,7 @@ export const SETTINGS: Settings = {
   },
   httpClientCa: {
     flag: "http-client-ca",
-    help: "authorities that sign the certificates of clients, PEM",
+    help: "CAs that sign client certificates, PEM",
     fallback: "",
     parse: pathOrNone,
   },
@@ -283,7 +285,7 @@ export function loadConfig(sources: ConfigSources): DaemonConfig {
   const unsafe = httpFault(config);
   if (unsafe !== null) faults.push(unsafe);
   if (faults.length > 0) {
-    throw new SwarmError("invalid_argument", `bad configuration:\n  ${faults.join("\n  ")}`);
+    throw new SwarmError("invalid_argument", `invalid configuration:\n  ${faults.join("\n  ")}`);
   }
   return config;
 }
@@ -322,7 +324,7 @@ function readConfigFile(
     if (typeof content === "object" && !Array.isArray(content)) {
       return { ...content } as Readonly<Record<string, Raw>>;
     }
-    faults.push(`${file.path}: is not a list of settings`);
+    faults.push(`${file.path}: must be a mapping of settings`);
   } catch (error) {
     const missing = errnoOf(error) === "ENOENT";
     if (!missing || file.required) faults.push(`${file.path}: ${errorMessage(error)}`);

@@ -231,7 +231,7 @@ export class Lifecycle implements NodeLifecycle {
       this.#mustBeOut();
       const addresses = await this.#resolve(request);
       // As Docker does, start a new cluster if there is no state to recover.
-      if (request.forceNewCluster) this.#deps.logger.warn("no cluster state here: beginning anew");
+      if (request.forceNewCluster) this.#deps.logger.warn("no cluster state found: starting empty");
       await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
       return this.#allOrNothing(async () => {
         const local = this.#localEngine();
@@ -381,7 +381,7 @@ export class Lifecycle implements NodeLifecycle {
     } catch (error) {
       await this.#forget().catch((second: unknown) => {
         const told = { error: errorMessage(second) };
-        this.#deps.logger.error("could not remove what the failed attempt left", told);
+        this.#deps.logger.error("could not clean up after the failed attempt", told);
       });
       throw error;
     }
@@ -467,7 +467,7 @@ export class Lifecycle implements NodeLifecycle {
     if (this.#changing !== null) {
       throw new SwarmError(
         "unavailable",
-        `a swarm ${this.#changing} is under way on this node: wait for it to end`,
+        `a swarm ${this.#changing} is in progress on this node: wait for it to finish`,
       );
     }
     this.#changing = what;

@@ -64,7 +64,7 @@ function help(): string {
   return [
     "Usage: swarmd daemon [flags]",
     "",
-    "Run the daemon in the foreground. A flag wins over its SWARMD_… variable, that over the file.",
+    "Run the daemon in the foreground. A flag overrides its SWARMD_… variable, which overrides the file.",
     "",
     `  --${"config".padEnd(24)}configuration file, YAML (${DEFAULT_CONFIG_FILE})`,
     ...lines,
@@ -110,7 +110,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     const reason = errorMessage(error);
     process.stderr.write(`swarmd: ${reason}\n`);
     const code = exitCodeOf(error);
-    if (FINAL.has(code)) await sockets?.refuseAll(`swarmd has ended: ${reason}`);
+    if (FINAL.has(code)) await sockets?.refuseAll(`swarmd has exited: ${reason}`);
     return code;
   }
 }
@@ -217,7 +217,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
       trimmer.stop();
     }
   } catch (error) {
-    logger.error("the daemon ends", { error: errorMessage(error) });
+    logger.error("the daemon exits", { error: errorMessage(error) });
     throw error;
   } finally {
     await lock.release();

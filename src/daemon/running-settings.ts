@@ -31,7 +31,7 @@ export class RunningSettings {
     const { logLevel, genericResources } = next;
     this.#current = { ...before, logLevel, genericResources };
     const changed = differences(before, this.#current);
-    logger.info("read the settings again", { changed });
+    logger.info("reloaded the settings", { changed });
     const waiting = differences(this.#current, next);
     if (waiting.length === 0) return;
     logger.warn("some changed settings need a restart of the daemon", { settings: waiting });

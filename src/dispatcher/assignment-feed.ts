@@ -109,7 +109,7 @@ export class AssignmentFeed {
       const sequence = session.sendIncremental(view, tasksOf(nodeId), network, edge);
       if (sequence !== null) ends.sent(ending, session.id, sequence);
     } catch (error) {
-      logger.error("a node could not be told of its tasks", {
+      logger.error("could not send a node its tasks", {
         node: nodeId,
         error: errorMessage(error),
       });

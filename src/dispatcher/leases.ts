@@ -78,7 +78,7 @@ export class Leases {
     const writing = this.#writing.get(key) ?? 0;
     const held = store.view.tasksOfNode(nodeId).filter(task => isLease(task, family));
     if (held.length + writing >= LEASES_PER_NODE_MAX) {
-      const text = `this node has ${LEASES_PER_NODE_MAX} ${family} addresses for plain containers`;
+      const text = `this node has ${LEASES_PER_NODE_MAX} ${family} addresses for standalone containers`;
       const advice = "swarmd network leases lists them";
       throw new SwarmError("resource_exhausted", `${text}, which is the limit: ${advice}`);
     }
@@ -103,7 +103,7 @@ export class Leases {
       why = row?.status.err ?? "";
       if (why === "") await sleep(clock, POLL_MS, signal);
     }
-    const text = why || `no address came for network ${name} in time`;
+    const text = why || `no address was allocated on network ${name} in time`;
     throw new SwarmError("resource_exhausted", text);
   }
 

@@ -29,7 +29,7 @@ const LOG_TIMESTAMP = /^\d{1,19}$/;
 function parseObject(json: string, what: string, maxBytes: number): object {
   const bytes = Buffer.byteLength(json);
   if (bytes > maxBytes) {
-    const text = `${what} has ${bytes} bytes, at most ${maxBytes} are taken`;
+    const text = `${what} has ${bytes} bytes, at most ${maxBytes} are allowed`;
     throw new SwarmError("invalid_argument", text);
   }
   const value = parsed(json);
@@ -63,7 +63,7 @@ export function decodeStatusUpdates(updatesJson: readonly string[]): TaskStatusU
   if (updatesJson.length > MAX_UPDATES_PER_MESSAGE) {
     throw new SwarmError(
       "invalid_argument",
-      `a status message holds ${updatesJson.length} updates, at most ${MAX_UPDATES_PER_MESSAGE} are taken`,
+      `a status message holds ${updatesJson.length} updates, at most ${MAX_UPDATES_PER_MESSAGE} are allowed`,
     );
   }
   return updatesJson.map(json => {
@@ -97,7 +97,7 @@ export function decodeAnswer(answer: Omit<Answer, "id">): unknown {
   const code = isLimit ? "resource_exhausted" : "failed_precondition";
   if (error !== "") throw new SwarmError(code, textOf(error));
   if (Buffer.byteLength(answerJson) > ANSWER_MAX_BYTES) {
-    throw new SwarmError("resource_exhausted", "the node's answer is too long");
+    throw new SwarmError("resource_exhausted", "the node's response is too large");
   }
   return parsed(answerJson);
 }

@@ -84,7 +84,7 @@ export class NodePresence {
     this.#patch(id, { description: mended }).catch((error: unknown) => {
       const { logger, signal } = this.#deps;
       if (signal.aborted) return;
-      logger.warn("could not mend a node's description", { node: id, error: errorMessage(error) });
+      logger.warn("could not fix a node's description", { node: id, error: errorMessage(error) });
     });
   }
 
@@ -143,7 +143,7 @@ export class NodePresence {
   #memberNode(nodeId: string): Node {
     const node = this.#node(nodeId);
     if (node !== undefined) return node;
-    throw new SwarmError("permission_denied", `node ${nodeId} is not of this cluster`);
+    throw new SwarmError("permission_denied", `node ${nodeId} is not part of this cluster`);
   }
 
   /** Marks a node that was down as ready, because it was heard again. */

@@ -49,7 +49,7 @@ export class NodeQuestions {
     const to = session(nodeId);
     if (to === undefined) throw new SwarmError("unavailable", "the node has no session");
     if (this.#open.size >= MAX_OPEN_QUESTIONS) {
-      throw new SwarmError("resource_exhausted", "too many questions to nodes; try again later");
+      throw new SwarmError("resource_exhausted", "too many requests to nodes; try again later");
     }
     const id = ids.newId();
     const answer = newDeferred<unknown>();

@@ -113,7 +113,7 @@ export class TaskEnds {
   #warnOf(late: ReadonlySet<string>): void {
     const nodes = [...this.#deps.sessions.values()].filter(session => late.has(session.id));
     if (nodes.length === 0) return;
-    this.#deps.logger.warn("nodes do not keep up with the data path: a task ends all the same", {
+    this.#deps.logger.warn("nodes do not keep up with the data path: stopping a task anyway", {
       nodes: nodes.map(session => session.nodeId),
       waitedMs: DRAIN_TIMEOUT_MS,
     });

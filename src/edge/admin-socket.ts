@@ -29,7 +29,7 @@ export class AdminSocket {
       async signal => {
         const socket = connect({ path: this.#path, signal });
         socket.write(`${command}\n`);
-        const tooLong = (): Error => new Error("the answer of HAProxy is too long");
+        const tooLong = (): Error => new Error("the response of HAProxy is too large");
         return (await readBytes(socket, ANSWER_BYTES_MAX, tooLong)).toString("utf8");
       },
     );
@@ -50,7 +50,7 @@ export class AdminSocket {
   async workerPid(): Promise<number> {
     try {
       const [, pid] = /^Pid: (\d+)$/m.exec(await this.ask("show info")) ?? [];
-      if (pid === undefined) throw new Error("HAProxy has closed its socket without an answer");
+      if (pid === undefined) throw new Error("HAProxy has closed its socket without a response");
       return Number(pid);
     } catch (error) {
       if (["ENOENT", "ECONNREFUSED"].includes(errnoOf(error))) return 0;

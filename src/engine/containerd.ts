@@ -70,7 +70,7 @@ export class ContainerdContent {
     const { plugins } = await this.#call(client, client.plugins, request);
     const root = plugins[0]?.exports["root"];
     if (root !== undefined) return join(root, "blobs");
-    throw new SwarmError("unavailable", "containerd does not say where it keeps images");
+    throw new SwarmError("unavailable", "containerd does not report where it keeps images");
   }
 
   #call<Request, Answer>(

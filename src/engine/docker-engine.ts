@@ -169,7 +169,7 @@ export class DockerEngine {
       );
       const newest = parseApiVersion(answer.ApiVersion ?? "") ?? NO_API;
       if (isOlder(newest, OLDEST_API)) {
-        const speaks = `the Docker Engine speaks API ${formatApiVersion(newest)}`;
+        const speaks = `the Docker Engine supports API ${formatApiVersion(newest)}`;
         const text = `${speaks}, swarmd needs ${formatApiVersion(OLDEST_API)} (Engine 20.10) or newer`;
         throw new SwarmError("failed_precondition", text);
       }

@@ -153,7 +153,7 @@ export class EngineClient {
       for await (const chunk of response as AsyncIterable<string>) {
         const parts = (rest + chunk).split("\n");
         rest = parts.pop() ?? "";
-        if (rest.length > MAX_LINE_CHARS) throw new Error("a line of the answer is too long");
+        if (rest.length > MAX_LINE_CHARS) throw new Error("a line of the response is too long");
         for (const line of parts) if (line !== "") await onLine(line);
       }
     } catch (error) {
@@ -218,7 +218,7 @@ export function askEngine(
     request.on("error", reject);
     request.on("timeout", () => request.destroy(new Error("no answer in time")));
     request.on("response", response => {
-      readBytes(response, MAX_ANSWER_BYTES, () => new Error("the answer is too long")).then(
+      readBytes(response, MAX_ANSWER_BYTES, () => new Error("the response is too large")).then(
         body => resolve({ status: response.statusCode ?? 0, headers: response.headers, body }),
         reject,
       );

@@ -18,7 +18,7 @@ export async function* readJsonLines(stream: Readable): AsyncGenerator<unknown, 
       if (line !== "") yield JSON.parse(line);
     }
     if (rest.length > LINE_LIMIT_CHARS) {
-      throw new SwarmError("internal", "the Docker Engine sent a message without an end");
+      throw new SwarmError("internal", "the Docker Engine sent an unterminated message");
     }
   }
   if (rest.trim() !== "") yield JSON.parse(rest);

@@ -87,7 +87,7 @@ export class ArchiveFlow extends EventEmitter implements EngineBody {
   }
 
   #onClose(): void {
-    const error = new SwarmError("unavailable", "the connection broke off");
+    const error = new SwarmError("unavailable", "the connection was lost");
     if (this.#receiver === null) this.#headEnd.reject(error);
     else if (this.#filter.isComplete) this.#receiver.end();
     else this.emit("error", error);

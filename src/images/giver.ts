@@ -54,7 +54,7 @@ export class ImageGiver {
       await this.#give(request, response, ended.signal);
     } catch (error) {
       if (!ended.signal.aborted) {
-        this.#deps.logger.warn("cannot give an image", { error: errorMessage(error) });
+        this.#deps.logger.warn("cannot send an image", { error: errorMessage(error) });
       }
       if (response.headersSent) response.destroy();
       else reply(response, 500, errorMessage(error));
@@ -99,7 +99,7 @@ export class ImageGiver {
         // A node that has gone closes no second time.
         signal.throwIfAborted();
         archive.on("error", error => {
-          logger.warn("an image breaks off", { image, error: errorMessage(error) });
+          logger.warn("an image transfer was interrupted", { image, error: errorMessage(error) });
           response.destroy();
         });
         response.writeHead(200, CLOSE);

@@ -121,7 +121,7 @@ async function* partsOf(layer: Layer): AsyncGenerator<Part, void> {
       present = { name: folder, path };
       // An image may have links that lead to other files of this host.
       if (!`${path}/`.startsWith(`${root}/`)) {
-        throw new SwarmError("failed_precondition", `${name} leads out of its layer`);
+        throw new SwarmError("failed_precondition", `${name} points outside its layer`);
       }
     }
     yield { path: Buffer.from(join(present.path, basename(name)), "latin1"), length };

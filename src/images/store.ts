@@ -131,7 +131,7 @@ export class ImageStore {
     if (bavail * bsize >= needed) return;
     const [needs, has] = [needed, bavail * bsize].map(bytes => `${Math.round(bytes / MB)} MB`);
     const room = `it needs ${needs} in ${folder}, ${has} are free`;
-    const text = `no room for the image ${givenName(image)}: ${room}`;
+    const text = `not enough disk space for the image ${givenName(image)}: ${room}`;
     throw new SwarmError("resource_exhausted", text);
   }
 
@@ -280,6 +280,6 @@ export class ImageStore {
     }
     if ((await this.find(image, signal)) !== null) return;
     await this.release(nameOnNode(image), signal);
-    throw new SwarmError("data_loss", `a manager sent another image than ${givenName(image)}`);
+    throw new SwarmError("data_loss", `a manager sent a different image than ${givenName(image)}`);
   }
 }

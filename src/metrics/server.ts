@@ -125,7 +125,7 @@ export class MetricsServer {
       const path = (request.url ?? "").replace(/\?.*$/, "");
       send(response, await this.#answer(path));
     } catch (error) {
-      this.#deps.logger.error("could not answer for metrics", { error: errorMessage(error) });
+      this.#deps.logger.error("could not serve a metrics request", { error: errorMessage(error) });
       send(response, { status: 500, type: TEXT, body: "internal error\n" });
     }
   }
@@ -141,7 +141,7 @@ export class MetricsServer {
       case "/readyz":
         return healthAnswer(readinessOf(await this.#deps.health()));
       default:
-        return { status: 404, type: TEXT, body: `there are ${PATHS.join(", ")}\n` };
+        return { status: 404, type: TEXT, body: `the paths are ${PATHS.join(", ")}\n` };
     }
   }
 }

@@ -73,7 +73,7 @@ export class TlsFiles {
       checkContents(contents);
       this.#inUse = contents;
       this.#told = "";
-      this.#logger.info("the certificate of metrics was read again", { path: this.#paths.cert });
+      this.#logger.info("reloaded the metrics certificate", { path: this.#paths.cert });
       return contents;
     } catch (error) {
       this.#tell(errorMessage(error));
@@ -84,7 +84,7 @@ export class TlsFiles {
   #tell(fault: string): void {
     if (fault === this.#told) return;
     this.#told = fault;
-    this.#logger.warn("a new certificate of metrics cannot be used; the old one stays", {
+    this.#logger.warn("the new metrics certificate cannot be used; keeping the old one", {
       error: fault,
     });
   }
@@ -97,7 +97,7 @@ export class TlsFiles {
 function checkContents(contents: TlsContents): void {
   readCertificates(contents.ca, `--${FLAGS.ca}`);
   readCertificates(contents.cert, `--${FLAGS.cert}`);
-  if (contents.key.trim() === "") throw new Error(`--${FLAGS.key} holds no key`);
+  if (contents.key.trim() === "") throw new Error(`--${FLAGS.key} contains no key`);
   try {
     createSecureContext(contents);
   } catch (error) {

@@ -71,7 +71,7 @@ function checkTimezone(timezone: string): void {
   try {
     new Intl.DateTimeFormat("en", { timeZone: timezone });
   } catch {
-    throw refusal(`unknown time zone '${timezone}': it must be one such as Europe/Berlin`);
+    throw refusal(`unknown time zone '${timezone}': use a name such as Europe/Berlin`);
   }
 }
 

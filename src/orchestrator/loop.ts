@@ -282,7 +282,7 @@ export class PlannerLoop {
   #onRefused(i: number, batch: Batch, error: unknown): void {
     const stale = isSwarmError(error, "out_of_sequence") || isSwarmError(error, "not_found");
     const fields = { planner: this.#deps.planners[i]?.name, error: errorMessage(error) };
-    if (stale) this.#deps.logger.debug("a plan is stale and made anew", fields);
+    if (stale) this.#deps.logger.debug("a plan is stale and is computed again", fields);
     else this.#deps.logger.warn("a plan was not committed", fields);
     for (const key of batch.keys) this.#retryLater(i, key);
   }

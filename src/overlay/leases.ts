@@ -104,7 +104,7 @@ export class LocalLeases {
     try {
       await this.source?.release(taskId);
     } catch (error) {
-      this.#deps.logger.info("cannot give an address back yet", { error: errorMessage(error) });
+      this.#deps.logger.info("cannot release an address yet", { error: errorMessage(error) });
       return;
     }
     this.#deps.state.leases.delete(key);
@@ -169,9 +169,9 @@ export class LocalLeases {
     const what = `${addr || addr6} was held for a container that is not here`;
     try {
       await this.source?.release(taskId);
-      this.#deps.onFound(networkId, `${what}: it is given back`);
+      this.#deps.onFound(networkId, `${what}: it is released`);
     } catch (error) {
-      this.#deps.onFound(networkId, `${what}, and cannot be given back: ${errorMessage(error)}`);
+      this.#deps.onFound(networkId, `${what}, and cannot be released: ${errorMessage(error)}`);
     }
     this.#odd.restart(taskId);
   }
@@ -184,10 +184,10 @@ export class LocalLeases {
     this.#odd.restart(this.#deps.state.leases.get(key) ?? "");
     try {
       await this.#lease(networkId, { family: familyOf(address), address });
-      this.#deps.onFound(networkId, `no row held ${address} for its container: one does now`);
+      this.#deps.onFound(networkId, `${address} was not leased for its container: it is now`);
     } catch (error) {
       const why = errorMessage(error);
-      this.#deps.onFound(networkId, `no row holds ${address} for its container: ${why}`);
+      this.#deps.onFound(networkId, `${address} is not leased for its container: ${why}`);
     }
   }
 }

@@ -138,7 +138,7 @@ export class Overlay implements DataPath {
       rows: () => (this.#confirmed ? leaseRowsOf(this.#table, options.nodeId) : null),
       onFound: (networkId, what) => {
         audits.looked(networkId, what);
-        deps.logger.warn("an address and who has it did not agree", { network: networkId, what });
+        deps.logger.warn("an address did not match its lease", { network: networkId, what });
       },
     });
     this.#naming = new Naming({ ...retrying, table, state });

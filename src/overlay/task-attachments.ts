@@ -273,7 +273,7 @@ export class TaskNetworkAttachments {
     const { ipv6 } = facts;
     const without6 = ipv6Problem(network, { ipv6, underlay, mesh: this.#deps.mesh.facts });
     if (without6 !== "" && !network.ingress && !network.subnets.every(isV4)) {
-      const text = `network ${network.name} has IPv6, and this node has not: ${without6}`;
+      const text = `network ${network.name} has IPv6, and this node does not: ${without6}`;
       throw new SwarmError("failed_precondition", text);
     }
     const { programs, meshKeeper } = this.#deps;
@@ -308,7 +308,7 @@ export class TaskNetworkAttachments {
         const problem = (encrypted && meshKeeper.problem) || programs.problems().get(id) || "";
         timer = check();
         if (problem === "") return;
-        const text = `network ${name} cannot be made on this node: ${problem}`;
+        const text = `network ${name} cannot be created on this node: ${problem}`;
         over.abort(new SwarmError("failed_precondition", text));
       });
     let timer = check();

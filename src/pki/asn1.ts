@@ -142,7 +142,7 @@ export function decodePem(label: string, text: string, what: string): Buffer {
   const end = start < 0 ? -1 : text.indexOf(`-----END ${label}-----`, start);
   const body = end < 0 ? "" : text.slice(start + begin.length, end).replaceAll(/\s/g, "");
   if (body === "" || !/^[A-Za-z0-9+/]+={0,2}$/.test(body)) {
-    throw new SwarmError("invalid_argument", `${what} is no PEM ${label}`);
+    throw new SwarmError("invalid_argument", `${what} is not a PEM ${label}`);
   }
   return Buffer.from(body, "base64");
 }

@@ -125,8 +125,8 @@ function checkGiven(given: RootCa, present: X509Certificate): void {
   const isOneName = subjectDer(next).equals(subjectDer(present));
   if (!isOneName || (subjectKeyIdOf(next) !== null && subjectKeyIdOf(present) !== null)) return;
   throw unusable(
-    "it has the name of the present root, and without a subject key identifier in both nothing " +
-      "tells them apart: give it another name",
+    "it has the name of the current root, and they cannot be told apart unless both have a subject " +
+      "key identifier: give it another name",
   );
 }
 

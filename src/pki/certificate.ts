@@ -25,7 +25,7 @@ export function parseCertificate(pem: string, what: string): X509Certificate {
   } catch (error) {
     throw new SwarmError(
       "data_loss",
-      `${what} holds no readable certificate: ${errorMessage(error)}`,
+      `${what} contains no valid certificate: ${errorMessage(error)}`,
     );
   }
 }
@@ -135,7 +135,7 @@ const MAX_ROOTS = 8;
 export function splitCertificates(pem: string, what: string): readonly X509Certificate[] {
   const certificates = readCertificates(pem, what);
   if (certificates.length <= MAX_ROOTS) return certificates;
-  throw new SwarmError("data_loss", `${what} holds ${certificates.length} certificates`);
+  throw new SwarmError("data_loss", `${what} contains ${certificates.length} certificates`);
 }
 
 const BEGIN = /-----BEGIN (?:(?:TRUSTED|X509) )?CERTIFICATE-----/g;
@@ -146,6 +146,6 @@ const BEGIN = /-----BEGIN (?:(?:TRUSTED|X509) )?CERTIFICATE-----/g;
  */
 export function readCertificates(pem: string, what: string): readonly X509Certificate[] {
   const starts = [...pem.matchAll(BEGIN)].map(({ index }) => index);
-  if (starts.length === 0) throw new SwarmError("data_loss", `${what} holds no certificate`);
+  if (starts.length === 0) throw new SwarmError("data_loss", `${what} contains no certificate`);
   return starts.map((start, i) => parseCertificate(pem.slice(start, starts[i + 1]), what));
 }

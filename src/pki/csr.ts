@@ -59,7 +59,7 @@ export function publicKeyOfCsr(pem: string): KeyObject {
   const spki = publicKeyNode(info);
   const signature = bitStringBytes(signatureBits);
   if (info === undefined || spki === undefined || signature === null || items.length !== 3) {
-    throw new SwarmError("invalid_argument", `${WHAT} has not the form of PKCS#10`);
+    throw new SwarmError("invalid_argument", `${WHAT} is not in PKCS#10 format`);
   }
   if (oidText(sequenceItems(algorithm)[0]) !== ECDSA_SHA256) {
     throw new SwarmError("invalid_argument", `${WHAT} is not signed with ECDSA and SHA-256`);

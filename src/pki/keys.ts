@@ -39,9 +39,9 @@ export function loadPrivateKey(pem: string, what: string): KeyObject {
     if (isP256(key)) return key;
   } catch {
     // OpenSSL's error may quote the input, so it is not passed on.
-    throw new SwarmError("data_loss", `${what} holds no readable private key`);
+    throw new SwarmError("data_loss", `${what} contains no valid private key`);
   }
-  throw new SwarmError("data_loss", `${what} holds a key that is not P-256`);
+  throw new SwarmError("data_loss", `${what} contains a key that is not P-256`);
 }
 
 /**
@@ -55,7 +55,7 @@ export function loadCaKey(pem: string, what: string): KeyObject {
     // OpenSSL's error may quote the input, so it is not passed on.
     const why = pem.includes("ENCRYPTED")
       ? "is encrypted: decrypt it first (`openssl pkey`)"
-      : "holds no readable private key";
+      : "contains no valid private key";
     throw new SwarmError("invalid_argument", `${what} ${why}`);
   }
 }

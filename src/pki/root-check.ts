@@ -41,7 +41,9 @@ export function checkDesiredRoot(given: GivenRoot, nowMs: number): void {
   const { notBeforeMs, notAfterMs } = validityOf(cert);
   if (notBeforeMs > nowMs) refuse(`CA certificate is not valid before ${cert.validFrom}`);
   if (notAfterMs < nowMs + YEAR_MS) {
-    refuse(`CA certificate expires too soon: on ${cert.validTo}, and a year is the least`);
+    refuse(
+      `CA certificate expires too soon: on ${cert.validTo}, but it must be valid for at least a year`,
+    );
   }
 }
 
@@ -90,11 +92,11 @@ function certificateFault(cert: X509Certificate): string | null {
   if (!cert.ca) {
     const [isCa] = sequenceItems(extensionOf(cert, "basicConstraints"));
     return isCa === undefined
-      ? "its certificate is no root certificate: it is not that of a CA"
+      ? "its certificate is not a CA certificate"
       : "the key usage of its certificate does not include the signing of certificates";
   }
   if (!cert.verify(cert.publicKey)) {
-    return "its certificate is no root certificate: another CA has signed it";
+    return "its certificate is not a root certificate: another CA has signed it";
   }
   const weak = WEAK_SIGNATURES[signatureOid(cert)];
   if (weak !== undefined) return `its certificate is signed with ${weak}, which is not accepted`;
@@ -109,6 +111,6 @@ function certificateFault(cert: X509Certificate): string | null {
 }
 
 function keyFault(cert: X509Certificate, key: KeyObject): string | null {
-  if (!cert.checkPrivateKey(key)) return "its key is not that of its certificate";
-  return canSign(key) ? null : `its key is of a kind that is not known: ${key.asymmetricKeyType}`;
+  if (!cert.checkPrivateKey(key)) return "its key does not match its certificate";
+  return canSign(key) ? null : `its key has an unsupported type: ${key.asymmetricKeyType}`;
 }

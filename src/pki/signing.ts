@@ -47,6 +47,6 @@ function schemeOf(key: KeyObject): Scheme | undefined {
 function requireScheme(key: KeyObject): Scheme {
   const scheme = schemeOf(key);
   if (scheme !== undefined) return scheme;
-  const text = `a key of the kind ${key.asymmetricKeyType} cannot sign certificates here`;
+  const text = `a key of type ${key.asymmetricKeyType} cannot sign certificates here`;
   throw new SwarmError("invalid_argument", text);
 }

@@ -377,7 +377,7 @@ export class RaftDriver implements RaftNode {
    */
   #onPause(pausedMs: number): void {
     if (this.#core.status().role !== "leader") return;
-    this.#deps.log.warn("this manager stood still and gives up leading", {
+    this.#deps.log.warn("this manager stalled and gives up leadership", {
       pausedMs: Math.round(pausedMs),
     });
     this.#guarded(() => {

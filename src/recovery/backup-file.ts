@@ -155,7 +155,7 @@ function openChunk(sealer: Sealer, sealed: Uint8Array, place: Uint8Array): Uint8
     return sealer.open(sealed, place);
   } catch (error) {
     if (!isSwarmError(error, "data_loss")) throw error;
-    throw new SwarmError("invalid_argument", "the backup's passphrase is another one", {}, error);
+    throw new SwarmError("invalid_argument", "wrong passphrase for this backup", {}, error);
   }
 }
 
@@ -223,7 +223,7 @@ class ByteReader {
     let missing = length;
     while (missing > 0) {
       if (this.#buffer.length === 0 && !(await this.#more())) {
-        throw damaged(this.offset + length - missing, `it is cut short in ${what}`);
+        throw damaged(this.offset + length - missing, `it is truncated in ${what}`);
       }
       const part = this.#buffer.subarray(0, missing);
       this.#buffer = this.#buffer.subarray(part.length);

@@ -39,7 +39,7 @@ export async function readStoredGroup(
   const stored = await storage.open(options.identity);
   if (stored === null) {
     await storage.close();
-    throw new SwarmError("data_loss", `${options.dir} holds no Raft log: restore a backup`);
+    throw new SwarmError("data_loss", `${options.dir} contains no Raft log: restore a backup`);
   }
   try {
     const { snapshot, entries, hardState } = stored;
@@ -70,7 +70,7 @@ export async function writeNewGroup(
   const storage = newStorage(dir, deps);
   if ((await storage.open(identity)) !== null) {
     await storage.close();
-    throw new SwarmError("failed_precondition", `${dir} holds a Raft log already`);
+    throw new SwarmError("failed_precondition", `${dir} already contains a Raft log`);
   }
   try {
     const conf = soleVoter(identity.raftId);

@@ -19,7 +19,7 @@ export function parseHostPort(text: string, defaultPort = DEFAULT_CLUSTER_PORT):
   const port = match?.[2] === undefined ? defaultPort : Number(match[2]);
   if (match?.[1] === undefined || port < 1 || port > PORT_MAX) {
     const form = `host:port, with a port from 1 to ${PORT_MAX}`;
-    throw new SwarmError("invalid_argument", `"${text}" is no address of the form ${form}`);
+    throw new SwarmError("invalid_argument", `"${text}" is not an address of the form ${form}`);
   }
   return { host: match[1], port };
 }

@@ -268,7 +268,7 @@ function wrongPeer(
   const role = expected.role ?? "manager";
   const finding =
     name === null
-      ? "its certificate is not that of a node"
+      ? "its certificate is not a node certificate"
       : name.clusterId !== own.clusterId
         ? "it belongs to another cluster"
         : name.role !== role
@@ -277,6 +277,6 @@ function wrongPeer(
             ? `it is node ${name.nodeId}, not ${expected.nodeId}`
             : null;
   if (finding === null) return undefined;
-  const message = `${addr} answers, but not as the ${role} looked for: ${finding}`;
+  const message = `${addr} answers, but not as the expected ${role}: ${finding}`;
   return new SwarmError("unavailable", message, { addr });
 }

@@ -22,8 +22,8 @@ const TLS_REASON: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: FOREIGN_ROOT,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: FOREIGN_ROOT,
   CERT_SIGNATURE_FAILURE: FOREIGN_ROOT,
-  CERT_HAS_EXPIRED: "shows a certificate that has expired: compare both hosts' clocks",
-  CERT_NOT_YET_VALID: "shows a certificate that is not valid yet: compare both hosts' clocks",
+  CERT_HAS_EXPIRED: "presents a certificate that has expired: compare both hosts' clocks",
+  CERT_NOT_YET_VALID: "presents a certificate that is not valid yet: compare both hosts' clocks",
 };
 
 /** Whether this error of TLS means a certificate that has ended, or that begins later. */
@@ -66,7 +66,7 @@ export function connectError(addr: string, stage: ConnectStage, error: unknown):
 }
 
 function tlsFinding(error: unknown, errno: string): string {
-  if (error instanceof ConnectTimeout) return "it takes connections and says nothing";
+  if (error instanceof ConnectTimeout) return "it accepts connections but sends nothing";
   if (errno === "ECONNRESET" || errno === "EPIPE") return "it closed the connection";
   if (errno.includes("WRONG_VERSION_NUMBER") || errno.includes("PACKET_LENGTH")) {
     return "it does not speak TLS";

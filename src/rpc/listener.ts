@@ -162,7 +162,7 @@ export class TlsListener {
     try {
       this.#tls.setSecureContext(serverContext(credentials));
     } catch (error) {
-      this.#deps.logger.error("new certificate not taken into use", { error: errorMessage(error) });
+      this.#deps.logger.error("new certificate not loaded", { error: errorMessage(error) });
     }
   }
 

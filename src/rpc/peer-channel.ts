@@ -312,7 +312,7 @@ export class PeerChannel {
    * and nothing was done, or to unknown_outcome if the connection failed during the call.
    */
   explain(error: ServiceError | null): SwarmError {
-    if (error === null) return new SwarmError("internal", `${this.addr} answered with nothing`);
+    if (error === null) return new SwarmError("internal", `${this.addr} sent an empty response`);
     if (isServersWord(error)) return fromGrpcError(error);
     if (error.code === status.UNAVAILABLE && this.#failure !== null) {
       const { code, message, details } = this.#failure;

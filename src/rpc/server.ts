@@ -300,7 +300,7 @@ export class RpcServer {
     if (isVerified && peer?.clusterId === this.#deps.identity.current().clusterId) {
       return { peer, certificate, isLate, validity: validityOf(certificate) };
     }
-    this.#deps.logger.info("refused a certificate that is not of this cluster", {
+    this.#deps.logger.info("refused a certificate that this cluster did not issue", {
       remote,
       reason: String(socket.authorizationError ?? "its subject is not that of a node"),
     });

@@ -48,7 +48,7 @@ export class HostCommands implements Commands, LinePrograms {
       child.on("error", error => reject(failure(command, error.message)));
       child.on("close", (code, signal) => {
         if (code === 0) resolve(stdout());
-        else reject(failure(command, stderr() || stdout() || `ended with ${code ?? signal}`));
+        else reject(failure(command, stderr() || stdout() || `exited with ${code ?? signal}`));
       });
       // The program may end without reading its input. Its output explains why.
       child.stdin.on("error", () => undefined);
@@ -87,7 +87,7 @@ async function outputOf(
     throw failure(command, errorMessage(error));
   });
   if (code === 0) return stdout;
-  throw failure(command, stderr || stdout || `ended with ${code}`);
+  throw failure(command, stderr || stdout || `exited with ${code}`);
 }
 
 function environment(): NodeJS.ProcessEnv {

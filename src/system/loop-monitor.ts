@@ -135,7 +135,7 @@ export class LoopMonitor {
     const worst = this.#worst;
     if (worst !== null && nowMs - this.#warnedAtMs >= WARN_EVERY_MS) {
       const gcMs = round(this.#gcMs);
-      this.#deps.logger.warn("the event loop was held", {
+      this.#deps.logger.warn("the event loop was blocked", {
         heldMs: round(worst.heldMs),
         times: this.#untold,
         why: reasonOf(worst, gcMs),
@@ -163,7 +163,7 @@ function newHistogram(): RecordableHistogram {
 
 /** The cause that took most of the time. */
 function reasonOf({ heldMs, fields }: Stall, gcMs: number): string {
-  if (Number(fields["cpuMs"]) < heldMs / 2) return "this process got no processor, or was stopped";
+  if (Number(fields["cpuMs"]) < heldMs / 2) return "this process got no CPU time, or was suspended";
   return gcMs > heldMs / 2 ? "garbage collection" : "work of this process";
 }
 

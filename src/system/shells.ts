@@ -70,7 +70,7 @@ class Shell {
   readonly #clock: Clock;
   #job: Job | null = null;
   #jobs = 0;
-  #why = "its shell ended";
+  #why = "its shell exited";
   #isKilled = false;
   ended = false;
 
@@ -107,7 +107,7 @@ class Shell {
     const job = this.#job;
     if (job === null) return;
     job[where].add(chunk);
-    if (job[where].bytes > this.#options.maxOutputBytes) this.#kill("it said too much");
+    if (job[where].bytes > this.#options.maxOutputBytes) this.#kill("its output is too large");
     const code = job.stdout.endOf(job.mark);
     if (code === null || job.stderr.endOf(job.mark) === null) return;
     this.#job = null;

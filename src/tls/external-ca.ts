@@ -88,13 +88,13 @@ export class ExternalCa implements ExternalSigner {
       basicConstraintsHex: encodeDer(basicConstraintsOfRoot()).toString("hex"),
     });
     return this.#first({ urls, caPem: presentPem }, body, signal, certPem => {
-      const cert = parseCertificate(certPem, "its answer");
+      const cert = parseCertificate(certPem, "its response");
       const present = parseCertificate(presentPem, "the root certificate");
       const fits = cert.ca && cert.publicKey.equals(nextCert.publicKey);
       if (!fits || !cert.verify(present.publicKey) || !subjectDer(cert).equals(subject)) {
         throw new SwarmError(
           "failed_precondition",
-          "its answer is no certificate of the next root",
+          "its response is not a certificate of the next root",
         );
       }
     });
@@ -130,9 +130,9 @@ export class ExternalCa implements ExternalSigner {
         return certPem;
       } catch (error) {
         const { code, message } = toSwarmError(error, "unavailable");
-        const text = `the external CA at ${url} gave no certificate: ${message}`;
+        const text = `the external CA at ${url} issued no certificate: ${message}`;
         failure = new SwarmError(code === "unavailable" ? code : "failed_precondition", text);
-        this.#deps.logger.warn("an external CA gave no certificate", { url, error: message });
+        this.#deps.logger.warn("an external CA issued no certificate", { url, error: message });
       }
     }
     throw failure;
@@ -210,7 +210,7 @@ function post(
     const request = https.request(target, { ...options, method: "POST", headers });
     request.on("error", reject);
     request.on("response", response => {
-      readBytes(response, MAX_ANSWER_BYTES, () => new Error("its answer is too long")).then(
+      readBytes(response, MAX_ANSWER_BYTES, () => new Error("its response is too large")).then(
         bytes => resolve({ status: response.statusCode ?? 0, text: bytes.toString("utf8") }),
         reject,
       );
@@ -228,7 +228,7 @@ function checkNodeCertificate(
   const refuse = (why: string): never => {
     throw new SwarmError("failed_precondition", `its certificate ${why}`);
   };
-  const leaf = parseCertificate(certPem, "its answer");
+  const leaf = parseCertificate(certPem, "its response");
   const root = parseCertificate(rootPem, "the root certificate");
   if (!leaf.verify(root.publicKey)) refuse("is not signed by the cluster's root itself");
   if (!leaf.checkIssued(root)) refuse("names another issuer than the cluster's root");

@@ -178,7 +178,7 @@ export class IdentityStore implements IdentitySource {
     if (this.#loaded !== null) return this.#loaded;
     throw new SwarmError(
       "failed_precondition",
-      'This node is not part of a swarm: use "swarmd init" or "swarmd join" to make it one',
+      'This node is not part of a swarm: use "swarmd init" or "swarmd join" to create or join one',
     );
   }
 

@@ -41,7 +41,7 @@ export function signTrialNode(
 export async function tryRoot(root: RootCa, deps: TrialDeps): Promise<void> {
   const node = await newNode(root, deps);
   await shakeHands(node, node).catch((error: unknown) => {
-    throw unusable(`nodes with certificates of it refuse each other: ${errorMessage(error)}`);
+    throw unusable(`nodes with its certificates would reject each other: ${errorMessage(error)}`);
   });
 }
 
@@ -67,9 +67,9 @@ export async function tryChange(
   } catch (error) {
     throw new SwarmError(
       "invalid_argument",
-      "the root cannot be changed to the given CA: nodes of the present root and of the next would " +
-        `refuse each other meanwhile: ${errorMessage(error)}. Go over to a root of the cluster's own ` +
-        "first (`swarm ca --rotate` alone)",
+      "the root cannot be changed to the given CA: nodes of the current and the next root would " +
+        `reject each other during the rotation: ${errorMessage(error)}. Rotate to a root that the ` +
+        "cluster generates first (`swarm ca --rotate` alone)",
       { rpc: "InvalidArgument" },
     );
   }

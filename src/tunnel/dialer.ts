@@ -60,7 +60,7 @@ export class TunnelDialer {
     try {
       stream.write(ticket);
       if ((await withSignal(readExactly(stream, WELCOME.length), signal)) !== null) return stream;
-      throw new SwarmError("unavailable", "the manager waits for this connection no more");
+      throw new SwarmError("unavailable", "the manager no longer waits for this connection");
     } catch (error) {
       stream.destroy();
       throw error;

@@ -281,7 +281,7 @@ export class Agent implements AgentPort {
     if (this.#started) return;
     throw new SwarmError(
       "unavailable",
-      "the Docker Engine does not answer, so this node's tasks cannot be ended: leave with --force",
+      "the Docker Engine does not answer, so this node's tasks cannot be stopped: leave with --force",
     );
   }
 

@@ -95,7 +95,7 @@ function readOptions(argv: readonly string[]): Options | null {
 function count(flag: string, text: string): number {
   const value = Number(text);
   if (Number.isInteger(value) && value >= 1 && value <= MAX_TRIALS) return value;
-  throw new Error(`${flag} takes a whole number from 1 to ${MAX_TRIALS}, not "${text}"`);
+  throw new Error(`${flag} takes an integer from 1 to ${MAX_TRIALS}, not "${text}"`);
 }
 
 function part(text: string): Part {

@@ -77,7 +77,7 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
 function readRounds(text: string): number {
   const rounds = Number(text);
   if (Number.isInteger(rounds) && rounds >= 1 && rounds <= MAX_ROUNDS) return rounds;
-  throw new Error(`--rounds takes a whole number from 1 to ${MAX_ROUNDS}, not "${text}"`);
+  throw new Error(`--rounds takes an integer from 1 to ${MAX_ROUNDS}, not "${text}"`);
 }
 
 function readParts(text: string): ReadonlySet<string> {

@@ -66,9 +66,9 @@ t.test("people with each role use one project", { skip }, async t => {
     t.match(await done(dev, "docker inspect shop_web"), /KEY=secret-value/);
     t.match(await done(dev, "swarmd ps"), /shop_web\.1/);
     t.match(await refusal(dev, "docker exec blog_web.1 true"), /No such container: blog_web\.1/);
-    t.match(await refusal(dev, "docker run shop/web:1"), /for admins of the cluster only/);
+    t.match(await refusal(dev, "docker run shop/web:1"), /only allowed for cluster admins/);
     const create = "docker service create --name shop_x --mount type=bind,src=/,dst=/host";
-    t.match(await refusal(dev, `${create} shop/web:1`), /power over its hosts \(mount of \/\)/);
+    t.match(await refusal(dev, `${create} shop/web:1`), /host privileges \(mount of \/\)/);
   });
 
   await t.test("operate: another version, as a command and as a stack", async t => {

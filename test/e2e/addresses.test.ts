@@ -81,12 +81,12 @@ t.test("addresses", { skip }, async t => {
     };
     t.match(await refused(...label("ipv4", "10.31.0.77")), /in use by .*service 'db'/);
     t.match(await refused(...label("vip", "10.31.0.77")), /in use by .*service 'db'/);
-    t.match(await refused(...label("ipv4", "10.31.0.1")), /not one that network red gives/);
+    t.match(await refused(...label("ipv4", "10.31.0.1")), /not available for tasks on network red/);
     t.match(
       await refused("--replicas", "2", ...label("ipv4", "10.31.0.78")),
-      /one task alone can have/,
+      /only one task can have/,
     );
-    t.match((await swarmd(m1, ["service", "scale", "-d", "db=2"])).stderr, /one task alone/);
+    t.match((await swarmd(m1, ["service", "scale", "-d", "db=2"])).stderr, /only one task can/);
     const run = (...args: string[]): Promise<string> =>
       m1.swarmDocker(["run", "-d", "--network", "red", ...args, "swarmd/web:1"]);
     await t.rejects(run("--name", "p0", "--ip", "10.31.0.77"), /in use by .*service 'db'/);

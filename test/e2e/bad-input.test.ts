@@ -86,12 +86,12 @@ t.test("bad input", { skip }, async t => {
       ["nobody there", at(strange.nobody), 1, /cannot connect to .*: nothing listens there/],
       ["no host there", [...joining, "10.77.0.44"], 1, /:2377: the host does not answer/],
       ["no such name", [...joining, "nohost.invalid"], 1, /nohost\.invalid:2377: the name is not/],
-      ["no address", [...joining, "10.77.0.1:99999"], 1, /is no address of the form host:port/],
+      ["no address", [...joining, "10.77.0.1:99999"], 1, /is not an address of the form host:port/],
       [
         "a silent port",
         at(strange.silent),
         1,
-        /as a swarm manager \(it takes connections and says n/,
+        /as a swarm manager \(it accepts connections but sends n/,
       ],
       ["a talker", at(strange.banner), 1, /as a swarm manager \(it does not speak TLS\)/],
       ["a web server", at(strange.http), 1, /as a swarm manager \(it does not speak TLS\)/],
@@ -459,7 +459,7 @@ async function checkDataDirs(t: Test, lab: Lab): Promise<void> {
   await t.test("with damaged or missing files", async t => {
     await m2.stop();
     const files: readonly (readonly [string, RegExp])[] = [
-      ["node.json", /node\.json is damaged|half of a membership/],
+      ["node.json", /node\.json is damaged|incomplete membership/],
       ["certificates/node.key", /./],
       ["raft/dek", /raft\/dek is damaged/],
     ];
@@ -474,7 +474,7 @@ async function checkDataDirs(t: Test, lab: Lab): Promise<void> {
       await m2.exec(["sh", "-c", `cat /run/saved >${path}`]);
     }
     await m2.exec(["mv", `${data}/certificates`, "/run/certificates"]);
-    t.match(await daemon(m2), { code: 4, stderr: /holds half of a membership/ });
+    t.match(await daemon(m2), { code: 4, stderr: /contains incomplete membership data/ });
     await m2.exec(["cp", "-a", "/run/certificates", `${data}/certificates`]);
     await m2.start();
     await untilManager(m1, "m2");

@@ -85,7 +85,7 @@ t.test("the members of a cluster", { skip }, async t => {
     t.same(await healthOf(m1), {
       healthy: false,
       engine: true,
-      reasons: ["this node is in no swarm: use swarmd init or swarmd join"],
+      reasons: ["this node is not part of a swarm: use swarmd init or swarmd join"],
     });
   });
 
@@ -389,15 +389,18 @@ t.test("the members of a cluster", { skip }, async t => {
     t.equal(told.code, 2);
     for (const fault of [
       "/run/bad.yaml: unknown setting 'colour'",
-      "/run/bad.yaml: log-level takes one of debug, info, warn, error, not 'loud'",
-      "--raft-tick-ms takes whole milliseconds from 10 to 5000",
-      "SWARMD_DATA_DIR takes an absolute path, not 'relative'",
+      "/run/bad.yaml: log-level must be one of debug, info, warn, error, not 'loud'",
+      "--raft-tick-ms must be an integer from 10 to 5000",
+      "SWARMD_DATA_DIR must be an absolute path, not 'relative'",
     ]) {
       t.ok(told.stderr.includes(fault), fault);
     }
     await m1.exec(["sh", "-c", "mkdir -p /run/open && chmod 755 /run/open"]);
     const open = ["--data-dir", "/run/open", "--socket", "/run/second.sock"];
-    t.match(await daemon(open), { code: 3, stderr: /\/run\/open: it is open to other users/ });
+    t.match(await daemon(open), {
+      code: 3,
+      stderr: /\/run\/open: it is accessible to other users/,
+    });
     t.match(await swarmd(m1, ["-H", "nonsense", "info"]), { code: 2, stderr: /invalid host/ });
     t.match(await swarmd(m1, ["-H", "unix:///none.sock", "info"]), {
       code: 1,

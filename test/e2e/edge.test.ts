@@ -145,9 +145,9 @@ t.test("a service at its host name", { skip }, async t => {
     const wrong = ["--label", "swarmd.host=shop.example.com:81/wrong,weak.example.com"];
     await must(m1, "service", "create", "--name", "wrong", ...wrong, "swarmd/web:1");
     await until("the wrong port is named", async () =>
-      /nothing answers at port 81 of the containers/.test(await must(m1, "edge", "ls")),
+      /nothing listens on port 81 of the containers/.test(await must(m1, "edge", "ls")),
     );
-    t.match(await must(m1, "ps", "wrong"), /wrong: nothing answers at port 81/);
+    t.match(await must(m1, "ps", "wrong"), /wrong: nothing listens on port 81/);
     const weak = join(m1.paths.dir, "weak");
     await m1.exec([
       ...["openssl", "req", "-x509", "-nodes", "-newkey", "rsa:1024", "-subj", "/CN=weak"],

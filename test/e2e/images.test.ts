@@ -352,7 +352,8 @@ t.test("an image that one manager has built", { skip }, async t => {
       "app:4",
     );
     const errors = ["service", "ps", "--no-trunc", "--format", "{{.Error}}", "late"];
-    const reason = /^"no room for the image app:4: it needs \d+ MB in (.*), \d+ MB are free"$/gm;
+    const reason =
+      /^"not enough disk space for the image app:4: it needs \d+ MB in (.*), \d+ MB are free"$/gm;
     const folders = async (): Promise<string[]> =>
       [...(await must(manager, ...errors)).matchAll(reason)].map(([, folder = ""]) => folder);
     await until("the tasks say why", async () => (await folders()).length === full.length);

@@ -98,7 +98,7 @@ t.test("the command line shows the state of the network", { skip }, async t => {
         t.same(report?.programmed, report?.wanted);
       }
     }
-    t.match(await must(m1, "network", "inspect", "--pretty", "blue"), /w2 .*in step/);
+    t.match(await must(m1, "network", "inspect", "--pretty", "blue"), /w2 .*in sync/);
   });
 
   await t.test("a firewall that drops tunnels in one direction is found", async t => {
@@ -108,7 +108,7 @@ t.test("the command line shows the state of the network", { skip }, async t => {
     t.equal(found.code, 1);
     t.match(found.report.findings[0]?.advice, /UDP port 4789/);
     const { stdout } = await swarmd(m1, ["network", "doctor"]);
-    t.match(stdout, /FAIL VXLAN: 5 of 6 ways/);
+    t.match(stdout, /FAIL VXLAN: 5 of 6 paths/);
     await w1.exec(["nft", "delete", "table", "ip", "firewall"]);
     t.same(ways(await examine()), [], "after the repair the doctor finds no fault");
   });

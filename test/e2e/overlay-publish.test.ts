@@ -181,7 +181,7 @@ t.test("published ports", { skip }, async t => {
       code: 1,
       stderr: /Pool overlaps/,
     });
-    t.match(await network(...vni, "three"), { code: 1, stderr: /VXLAN id 5001 is taken/ });
+    t.match(await network(...vni, "three"), { code: 1, stderr: /VXLAN id 5001 is in use/ });
   });
 
   await t.test("a task names a VXLAN id that its host uses elsewhere", async t => {

@@ -56,7 +56,7 @@ t.test("people use the cluster from other machines", { skip }, async t => {
     t.match(await ask(), { code: 1, stderr: /does not have a leader/ });
     await away.heal();
     await ended;
-    await until("the refusal", async () => /does not know this cert/.test((await ask()).stderr));
+    await until("the refusal", async () => /is unknown or was revoked/.test((await ask()).stderr));
   });
 
   await t.test("a worker has no such port, and swarmd asks another manager", async t => {

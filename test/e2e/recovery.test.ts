@@ -155,7 +155,7 @@ t.test("recovery", { skip }, async t => {
     await w2.exec(["sh", "-c", `head -c 2000 ${file} >${file}.cut`]);
     t.match(await swarmd(w2, ["restore", `${file}.cut`, "--advertise-addr", w2.addr]), {
       code: 1,
-      stderr: /the backup is damaged at byte 2000: it is cut short/,
+      stderr: /the backup is damaged at byte 2000: it is truncated/,
     });
     t.match(
       await must(w2, "info"),
@@ -231,7 +231,7 @@ async function deadManager(t: Test, lab: Lab): Promise<void> {
   t.notOk((await nodesOf(m1)).some(({ ID }) => ID === dead.ID));
   await m3.poweron();
   await until("m3 knows that it is out", async () =>
-    /no manager any more|removed/.test(await must(m3, "info")),
+    /no longer a manager|removed/.test(await must(m3, "info")),
   );
   t.not((await swarmd(m3, ["node", "ls"])).code, 0);
   await must(m3, "leave", "--force");

@@ -33,7 +33,7 @@ const APP = "swarmd/app:1";
 /** Short times for tests that do not examine the monitoring of an update. */
 const QUICK = ["--update-monitor", "500ms", "--rollback-monitor", "500ms"];
 /** The numbers that explain why a task has no node. */
-const NUMBERS = /([\d.]+) CPUs? asked, at most ([\d.]+) CPUs? free/;
+const NUMBERS = /([\d.]+) CPUs? requested, at most ([\d.]+) CPUs? free/;
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
@@ -584,7 +584,7 @@ t.test("services", { skip }, async t => {
     t.match(await logs("--tail", "x"), { code: 2, stderr: /invalid argument "x" for "--tail"/ });
     t.match(await swarmd(m1, ["service", "logs", "nothing"]), {
       code: 1,
-      stderr: "no such task or service: nothing. This lists the tasks: swarmd ps\n",
+      stderr: "no such task or service: nothing. To list tasks: swarmd ps\n",
     });
     await remove("talk");
   });

@@ -130,7 +130,7 @@ echo Y >/sys/module/apparmor/parameters/enabled`);
     t.match(stderr, /^ann@\S+: its clock is 120 minutes behind$/m);
     t.match(stderr, /^ben@\S+: sudo needs a password there: run this in a terminal/m);
     t.match(stderr, /^inner: its disk has \d+ MB left for \/var$/m);
-    t.match(stderr, /3 of 4 hosts were left out/);
+    t.match(stderr, /3 of 4 hosts were skipped/);
   });
 
   await t.test("a host with another key than before is left out", async t => {

@@ -151,7 +151,7 @@ t.test(
       "a new laptop learns all managers, and opens their ports for colleagues",
       async t => {
         await lab.onLaptop(["rm", "-r", ".docker"]);
-        t.match((await swarmd("ps")).stderr, /This machine knows no cluster/);
+        t.match((await swarmd("ps")).stderr, /This machine is not connected to a cluster/);
         // Another program has the port of this forwarding: the authority.
         const taken = `0.0.0.0:${new URL(authority.directory).port}`;
         await lab.writeSshConfig(
@@ -171,7 +171,7 @@ t.test(
         for (const { addr } of lab.hosts) {
           const ping = ["curl", "-sk", `https://${addr}:2376/_ping`];
           await eventually(
-            async () => /needs a certificate/.test((await lab.onLaptop(ping)).stdout),
+            async () => /requires a client certificate/.test((await lab.onLaptop(ping)).stdout),
             {
               what: `${addr} answers colleagues`,
             },

@@ -145,7 +145,7 @@ t.test("systemd keeps the API socket", { skip: labUnavailable() ?? noSystemd }, 
 
   await host.exec("sh", "-c", "printf { >/var/lib/swarmd/node.json");
   await host.exec("systemctl", "start", "swarmd");
-  const refusal = { code: 0, stdout: /swarmd has ended: .*node\.json/ };
+  const refusal = { code: 0, stdout: /swarmd has exited: .*node\.json/ };
   t.match(
     await ask(socket),
     refusal,

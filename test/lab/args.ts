@@ -154,7 +154,7 @@ function checked(name: string, flag: FlagSpec, value: string): string {
   const max = flag.max ?? Number.MAX_SAFE_INTEGER;
   const count = /^[0-9]+$/.test(value) ? Number(value) : Number.NaN;
   if (count >= min && count <= max) return value;
-  throw new UsageError(`--${name} must be a whole number from ${min} to ${max}, not "${value}"`);
+  throw new UsageError(`--${name} must be an integer from ${min} to ${max}, not "${value}"`);
 }
 
 export function countFlag(flags: Values, name: string, fallback: number): number {

@@ -63,7 +63,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 
 async function up(lab: Lab, { flags }: Command): Promise<number> {
   if (flags["bare"] && flags["engines-only"]) {
-    throw new UsageError("--bare and --engines-only exclude each other");
+    throw new UsageError("--bare and --engines-only are mutually exclusive");
   }
   const engines: LabMode = flags["engines-only"] ? "engines-only" : "cluster";
   await lab.up({

@@ -80,7 +80,8 @@ export function clientAddr(network: string): string {
 
 export function planHost(name: string, network = DEFAULT_NETWORK): HostPlan {
   const match = /^([mw])([1-9][0-9]{0,2})$/.exec(name);
-  if (match === null) throw new RangeError(`"${name}" is no host name: hosts are m1.. and w1..`);
+  if (match === null)
+    throw new RangeError(`"${name}" is not a valid host name: hosts are m1.. and w1..`);
   const role = match[1] === "m" ? "manager" : "worker";
   const index = Number(match[2]) + (role === "manager" ? 0 : FIRST_WORKER_INDEX);
   const hex = index.toString(16).padStart(2, "0");

@@ -51,7 +51,7 @@ function answer(request: string, response: ServerResponse): void {
 
 const FAILURES: readonly (readonly [command: string, error: RegExp])[] = [
   ["host rm m1", /only manager/],
-  ["host rm w1", /connection broke off/],
+  ["host rm w1", /connection was lost/],
   ["host rm guest", /sudo is missing/],
   ["host rm away", /No route to host/],
   ["up --yes guest away", /no host can be used/],

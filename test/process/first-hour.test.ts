@@ -116,7 +116,7 @@ t.test("the first hour", async t => {
   await t.test("a node is drained in one command", async t => {
     await m1.swarmd(["service", "create", "-d", "--name", "web", "--replicas", "2", APP]);
     await untilRunning(m1, "web", 2);
-    await told(t, m1, ["node", "drain", "--wait", "w1"], { says: ["w1 runs no tasks any more"] });
+    await told(t, m1, ["node", "drain", "--wait", "w1"], { says: ["w1 no longer runs any tasks"] });
     await m1.swarmd(["node", "update", "--availability", "active", "w1"]);
   });
 

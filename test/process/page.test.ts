@@ -160,11 +160,11 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
   await browser.go("#/services");
   await page.getByRole("button", { name: "Deploy a stack…" }).click();
   await page.getByLabel("Name").fill("shop");
-  await page.getByLabel("Text of the compose file").fill("services: {web: {}}");
+  await page.getByLabel("Content of the compose file").fill("services: {web: {}}");
   await page.getByRole("button", { name: "Show the plan" }).click();
   await page.getByText(/invalid image reference for service web/).waitFor();
-  await page.getByRole("button", { name: "Leave it as it is" }).click();
-  await page.getByLabel("Text of the compose file").fill(file("web:1"));
+  await page.getByRole("button", { name: "Cancel" }).click();
+  await page.getByLabel("Content of the compose file").fill(file("web:1"));
   await page.getByRole("button", { name: "Show the plan" }).click();
   await page.getByText("New: service shop_web").waitFor();
   t.equal(
@@ -176,7 +176,7 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
 
   await page.getByRole("main").getByRole("link", { name: "shop", exact: true }).click();
   await page.getByRole("button", { name: "Change the stack…" }).click();
-  const text = page.getByLabel("Text of the compose file");
+  const text = page.getByLabel("Content of the compose file");
   t.equal(await text.inputValue(), file("web:1"), "the page remembers the file");
   await text.fill(file("web:2"));
   await page.getByRole("button", { name: "Show the plan" }).click();
@@ -190,7 +190,7 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
 
   await page.getByRole("button", { name: "Remove…" }).click();
   await page.getByRole("button", { name: "Remove the stack shop" }).click();
-  await page.getByText("This stack is not in the cluster any more.").waitFor();
+  await page.getByText("This stack is no longer in the cluster.").waitFor();
 });
 
 t.test("settings, secrets and events are shown", { skip: browserObstacle() }, async t => {

@@ -73,7 +73,7 @@ export class DaemonProgram {
   logged(message: string, count = 1): Promise<LogLine> {
     return eventually(
       () => {
-        if (this.#hasEnded) throw new Error(`the daemon has ended:\n${this.#log}`);
+        if (this.#hasEnded) throw new Error(`the daemon has stopped:\n${this.#log}`);
         const lines = this.#log.split("\n").filter(line => line.startsWith("{"));
         const found = lines.map(line => JSON.parse(line) as LogLine);
         return found.filter(({ msg }) => msg === message)[count - 1];

@@ -308,7 +308,7 @@ function specOf(name: string, replicas: number, tag: string): ServiceSpec {
 
 function waitingTask(name: string, slot: number, timestampMs: number): Change {
   const err =
-    "no suitable node (insufficient resources on 5 nodes): 48 GiB memory asked, at most 23.5 GiB free on w1";
+    "no suitable node (insufficient resources on 5 nodes): 48 GiB memory requested, at most 23.5 GiB free on w1";
   const status = aStatus("pending", { timestampMs, err, message: "pending task scheduling" });
   const ids = { id: idOf(`${name}v1x`, slot), serviceId: serviceId(name), serviceName: name };
   return { op: "create", table: "tasks", row: aTask({ ...ids, slot, status }) };

@@ -42,7 +42,7 @@ export function problemsOf(
 function managerProblems({ leader, reachable }: Picture, { hosts }: ClusterView): Problem[] {
   const problems: Problem[] = [];
   if (leader === "") {
-    const detail = "No change is possible, and this picture may be old.";
+    const detail = "No change is possible, and this view may be out of date.";
     problems.push({ isUrgent: true, text: "There is no leader", detail, link: "#/managers" });
   }
   const away = hosts.filter(({ node }) => reachable.get(node.id) === false);

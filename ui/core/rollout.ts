@@ -74,7 +74,7 @@ function stepsOf(
   );
   const steps = starting.map(task => ({
     taskId: task.id,
-    text: `${taskLabel(task, service)} is ${task.state} and has to run`,
+    text: `${taskLabel(task, service)} is ${task.state} and not yet running`,
     untilMs: Number.isFinite(deadlineMs) ? task.createdAtMs + deadlineMs : null,
   }));
   const runningSince = news
@@ -83,7 +83,9 @@ function stepsOf(
   if (left > 0) return [...steps, nextStep(left, starting.length, runningSince, policy)];
   if (steps.length > 0) return steps;
   const untilMs = Math.max(0, ...runningSince) + monitorMs;
-  return [{ taskId: "", text: "All tasks are new, and the last one is watched", untilMs }];
+  return [
+    { taskId: "", text: "All tasks are updated, and the last one is being monitored", untilMs },
+  ];
 }
 
 /** A task occupies the update until it runs, and then for the delay between steps. */

@@ -46,10 +46,10 @@ export function settingsOf(spec: ServiceSpec, networkName: (ref: string) => stri
     Configs: service.configs.map(({ ConfigName, File }) => fileText(ConfigName, File)),
     Limits: amountTexts(resources.Limits),
     Reserved: amountTexts(resources.Reservations),
-    "Runs only where": service.placement.constraintTexts,
+    Constraints: service.placement.constraintTexts,
     Updates: [policyText(service.update)],
     Labels: labelTexts(spec.Labels),
-    "Labels of containers": labelTexts(container.Labels),
+    "Container labels": labelTexts(container.Labels),
   };
   const others = specChanges({}, spec).filter(({ what }) => !TOLD.test(what));
   return [

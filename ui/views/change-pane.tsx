@@ -43,7 +43,7 @@ export function ChangePane({ change, onClose, onDone = onClose }: Props) {
       <h2>{change.title}</h2>
       <div role="status">
         {step.kind === "planning" && <p>Planning…</p>}
-        {step.kind === "making" && <p>Making the change…</p>}
+        {step.kind === "making" && <p>Applying the change…</p>}
         {step.kind === "failed" && <p class="bad">{step.reason}</p>}
         {step.kind === "planned" && step.plan}
       </div>
@@ -54,7 +54,7 @@ export function ChangePane({ change, onClose, onDone = onClose }: Props) {
           </button>
         )}
         <button type="button" onClick={onClose}>
-          Leave it as it is
+          Cancel
         </button>
       </p>
     </section>
@@ -78,7 +78,9 @@ export function Plan({ plan }: { readonly plan: TasksPlan }) {
           {plural(tasks, "task")} would wait: {reason}
         </p>
       ))}
-      {unfinished && <p class="bad">The update would not go on until these tasks have a host.</p>}
+      {unfinished && (
+        <p class="bad">The update would not continue until these tasks have a host.</p>
+      )}
       {changed.length > 0 && (
         <table class="plan">
           <thead>

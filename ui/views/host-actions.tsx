@@ -20,7 +20,7 @@ export function HostActions({ node, managers }: Props) {
   const next: Availability = node.availability === "active" ? "drain" : "active";
   const move = (): void => {
     setChange({
-      title: next === "drain" ? `Drain ${node.name}` : `Let ${node.name} take tasks`,
+      title: next === "drain" ? `Drain ${node.name}` : `Activate ${node.name}`,
       plan: async () => {
         const input = { params: { ref: node.id }, query: { availability: next } };
         return <Plan plan={await callOwn("POST /swarmd/v1/nodes/{ref}/plan", input)} />;
@@ -39,7 +39,7 @@ export function HostActions({ node, managers }: Props) {
   return (
     <div class="tools">
       <button type="button" onClick={move}>
-        {next === "drain" ? "Drain…" : "Let it take tasks…"}
+        {next === "drain" ? "Drain…" : "Activate…"}
       </button>
       <button type="button" onClick={turn}>
         {isManager ? "Demote…" : "Promote…"}

@@ -42,13 +42,13 @@ export function HostMap({ view, filter }: MapProps) {
       {shown.map(host => (
         <Host key={host.node.id} host={host} view={view} isNamed={isNamed} />
       ))}
-      {shown.length === 0 && <p>No host or service fits the filter.</p>}
+      {shown.length === 0 && <p>No host or service matches the filter.</p>}
       <p class="legend">
         <span class="track">
           <i />
           <b />
         </span>
-        The bar shows what tasks reserve, and the mark what is in use. Free is what is neither.
+        The bar shows what tasks reserve, and the mark what is in use. The rest is free.
       </p>
     </section>
   );

@@ -34,7 +34,7 @@ export function ManagersPage({ view, nowMs }: Props) {
       {error !== "" && <p class="card urgent">{error}</p>}
       <dl class="summary">
         {managers !== null && (
-          <Fact name="May still fail" isBad={left <= 0}>
+          <Fact name="Failures tolerated" isBad={left <= 0}>
             {Math.max(0, left)} <small>of {voters.length}</small>
           </Fact>
         )}
@@ -42,7 +42,7 @@ export function ManagersPage({ view, nowMs }: Props) {
           <>
             <Fact name="Term">{status.raft.term}</Fact>
             <Fact name="Committed entry">{status.raft.commit}</Fact>
-            <Fact name="Asked manager">
+            <Fact name="Queried manager">
               <HostLink id={status.raft.nodeId} view={view} />{" "}
               <small>swarmd {status.version}</small>
             </Fact>

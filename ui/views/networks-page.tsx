@@ -30,7 +30,7 @@ export function NetworksPage({ networks }: ListProps) {
               <th>Network</th>
               <th>Subnets</th>
               <th>Encrypted</th>
-              <th>Containers may attach</th>
+              <th>Attachable</th>
             </tr>
           </thead>
           <tbody>
@@ -158,12 +158,12 @@ export function NetworkPage({ network, nowMs }: NetworkProps) {
         <Fact name="Subnets">{network.subnets.join(", ")}</Fact>
         <Fact name="Encrypted">{network.encrypted ? "yes" : "no"}</Fact>
         {value !== null && (
-          <Fact name="All nodes in step" isBad={!value.inStep}>
+          <Fact name="All nodes in sync" isBad={!value.inStep}>
             {value.inStep ? "yes" : "no"}
           </Fact>
         )}
       </dl>
-      {value === null && error === "" && <p class="quiet">Asking the nodes…</p>}
+      {value === null && error === "" && <p class="quiet">Querying the nodes…</p>}
       {value !== null && <Status status={value} nowMs={nowMs} />}
       <Commands lines={[`swarmd network inspect --pretty ${network.name}`]} />
     </>
@@ -182,7 +182,7 @@ function Status({ status, nowMs }: { readonly status: NetworkStatus; readonly no
           <thead>
             <tr>
               <th>Node</th>
-              <th>Assignments followed</th>
+              <th>Assignments applied</th>
               <th>Programmed</th>
               <th>Repairs</th>
               <th>Checked</th>
@@ -198,7 +198,7 @@ function Status({ status, nowMs }: { readonly status: NetworkStatus; readonly no
       </section>
       <section>
         <h2>
-          Who is on it <small>{plural(endpoints.length, "endpoint")}</small>
+          Endpoints <small>{plural(endpoints.length, "endpoint")}</small>
         </h2>
         <table>
           <thead>
@@ -207,7 +207,7 @@ function Status({ status, nowMs }: { readonly status: NetworkStatus; readonly no
               <th>Node</th>
               <th>Addresses</th>
               <th>State</th>
-              <th>Gets connections</th>
+              <th>Receives traffic</th>
             </tr>
           </thead>
           <tbody>

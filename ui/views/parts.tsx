@@ -97,7 +97,7 @@ export function HostLink({ id, view }: { readonly id: string; readonly view: Clu
 export function Commands({ lines }: { readonly lines: readonly string[] }) {
   return (
     <section class="commands">
-      <h2>The same on a command line</h2>
+      <h2>The same on the command line</h2>
       <Command text={lines.join("\n")} />
     </section>
   );
@@ -125,7 +125,7 @@ export function Command({ text }: { readonly text: string }) {
 export function Missing({ what }: { readonly what: string }) {
   return (
     <p class="opening">
-      This {what} is not in the cluster any more. <a href="#/">All hosts</a>
+      This {what} is no longer in the cluster. <a href="#/">All hosts</a>
     </p>
   );
 }

@@ -48,8 +48,8 @@ export function SchedulePane({ service, tasks, nowMs }: Props) {
 
 const EFFECTS = {
   run: ["Run now", "One run starts at once. The schedule stays as it is."],
-  suspend: ["Suspend the schedule", "No more runs start. One that is under way goes on."],
-  resume: ["Resume the schedule", "Runs start again, from the next due time on."],
+  suspend: ["Suspend the schedule", "No new runs start. A run in progress continues."],
+  resume: ["Resume the schedule", "Runs start again at the next due time."],
 } as const;
 
 function ScheduleActions({ job }: { readonly job: CronJob }) {

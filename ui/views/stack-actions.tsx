@@ -121,7 +121,7 @@ function StackForm({ stack, isHidden, onFile, onCancel }: FormProps) {
         required
         rows={16}
         spellcheck={false}
-        aria-label="Text of the compose file"
+        aria-label="Content of the compose file"
         placeholder={"services:\n  web:\n    image: nginx\n    ports: [8080:80]"}
         value={text}
         onInput={event => setText(event.currentTarget.value)}
@@ -135,7 +135,7 @@ function StackForm({ stack, isHidden, onFile, onCancel }: FormProps) {
         Remove services that are not in the file
       </label>
       <p class="quiet">
-        The file cannot refer to variables or other files of your machine. For those there is{" "}
+        The file cannot refer to variables or other files of your machine. For those, use{" "}
         <code>swarmd stack deploy</code>.
       </p>
       <p class="tools">

@@ -69,7 +69,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
       </section>
       {others.length > 0 && (
         <section>
-          <h2>Others of this slot</h2>
+          <h2>Other tasks of this slot</h2>
           <TaskTable tasks={others} view={view} nowMs={nowMs} />
         </section>
       )}

@@ -134,7 +134,9 @@ function dependencies(
   if (!isDict(value)) return value;
   checkDependsOn(key, value);
   if (Object.values(value).some(one => dictOf(one)["restart"] === true)) {
-    warn(`${key}: depends_on: restart has no effect, services are not restarted for each other`);
+    warn(
+      `${key}: depends_on: restart has no effect, services are not restarted with their dependencies`,
+    );
   }
   return Object.keys(value);
 }

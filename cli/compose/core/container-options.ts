@@ -43,7 +43,7 @@ const ALL = -1;
 function deviceRequest(said: DeviceSettings, key: string): DeviceRequest {
   const { driver = "", count, device_ids: ids = [], capabilities = [], options = {} } = said;
   if (count !== undefined && ids.length > 0) {
-    throw composeError(`${key}: count and device_ids exclude each other`);
+    throw composeError(`${key}: count and device_ids are mutually exclusive`);
   }
   if (count === 0) throw composeError(`${key}: count must be all, or 1 or more`);
   return {

@@ -118,7 +118,7 @@ export function afterLabel(file: ComposeFile, service: string): Readonly<Record<
   const { depends_on: dependencies = [], deploy } = serviceOf(dictOf(file.services[service]));
   if (dependencies.length === 0) return {};
   if (deploy?.labels?.[AFTER_LABEL] !== undefined) {
-    throw composeError(`depends_on and the label ${AFTER_LABEL} say the same: use one of them`);
+    throw composeError(`depends_on and the label ${AFTER_LABEL} conflict: use one of them`);
   }
   const present = dependencies.filter(
     ({ name, optional }) => !optional || Object.hasOwn(file.services, name),

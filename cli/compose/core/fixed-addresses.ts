@@ -28,7 +28,7 @@ function manyTasks({ deploy = {} }: ReturnType<typeof serviceOf>): string {
   const { mode = "", replicas = 1, update_config: update, rollback_config: rollback } = deploy;
   if (mode.startsWith("global") || replicas > 1) return "the service can have several tasks";
   const isDoubled = [update, rollback].some(config => config?.order === "start-first");
-  return isDoubled ? "order start-first has two tasks for a while" : "";
+  return isDoubled ? "order start-first runs two tasks during an update" : "";
 }
 
 function outside(value: string, { ipam }: ComposeNetwork): boolean {

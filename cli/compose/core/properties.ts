@@ -27,7 +27,7 @@ const FORBIDDEN: Readonly<Record<string, string>> = {
     "To share a volume between services, define it using the top-level `volumes` option and " +
     "reference it from each service that shares it using the service-level `volumes` option.",
   pre_start:
-    "Make the step a service of its own, on which this one depends with the condition " +
+    "Make the step a separate service, and let this one depend on it with the condition " +
     "service_completed_successfully.",
 };
 

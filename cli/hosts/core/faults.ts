@@ -60,7 +60,7 @@ function membershipFault({ swarmd }: HostFacts, cluster: SeenCluster | null): Ho
   if (cluster.nodes.some(({ id }) => id === swarmd.nodeId)) return null;
   return {
     cause: `it belongs to another cluster, with the managers ${swarmd.managers.join(", ")}`,
-    cure: "run `swarmd leave` there first, if it should change",
+    cure: "run `swarmd leave` there first, if it should join this one",
   };
 }
 
@@ -81,15 +81,15 @@ function systemFault({
   const missing = hasApt ? "without systemd" : `with ${system}, not Debian or Ubuntu`;
   return {
     cause: `swarmd cannot be installed on a host ${missing}`,
-    cure: "install Docker Engine and swarmd there by hand (docs/installing.md), and repeat this",
+    cure: "install Docker Engine and swarmd there by hand (docs/installing.md), and run this command again",
   };
 }
 
 function engineFault({ engine }: HostFacts): HostFault | null {
   if (engine.isInSwarm) {
     return {
-      cause: "its Docker Engine is in a swarm of its own",
-      cure: "run `docker swarm leave --force` there (its services end)",
+      cause: "its Docker Engine is in swarm mode",
+      cure: "run `docker swarm leave --force` there (its services stop)",
     };
   }
   if (engine.isRootless) {
@@ -109,7 +109,10 @@ function diskFault({ engine, swarmd, freeBytes }: HostFacts): HostFault | null {
   const isComplete = engine.state !== "absent" && swarmd.version !== "";
   const free = Math.floor(freeBytes / MB);
   if (isComplete || free >= NEEDED_MB) return null;
-  return { cause: `its disk has ${free} MB left for /var`, cure: `make ${NEEDED_MB} MB free` };
+  return {
+    cause: `its disk has ${free} MB left for /var`,
+    cure: `it needs ${NEEDED_MB} MB: free some space`,
+  };
 }
 
 /** The clocks of all hosts and of this machine have one vote each. */

@@ -19,7 +19,7 @@ export function membershipText(step: MembershipStep): string {
 }
 
 export function apiText(apiAddr: string): string {
-  return `open ${apiAddr} for colleagues`;
+  return `open ${apiAddr} for remote users`;
 }
 
 /** Whether nothing is missing on any host. */
@@ -38,7 +38,7 @@ function hostText({ programs, membership, isUpgraded, apiAddr }: HostPlan): stri
 export function planRows(plan: ClusterPlan, seen: readonly SeenHost[]): string[][] {
   const listed = seen.map(({ host, facts }) => {
     const own = plan.hosts.find(one => one.host === host);
-    return [host, facts.system, own === undefined ? "left out" : hostText(own) || "nothing to do"];
+    return [host, facts.system, own === undefined ? "skipped" : hostText(own) || "nothing to do"];
   });
   return [...listed, ...plan.others.map(other => [other.host, "(not listed)", hostText(other)])];
 }

@@ -252,8 +252,8 @@ function refusal(view: StateView, network: Network, address: string, owner: stri
   const { spec, subnets } = network;
   if (owner === "") {
     return (
-      `address ${address} is not one that network ${spec.Name} gives to tasks: it is outside its ` +
-      `subnets (${subnets.map(({ subnet }) => subnet).join(", ")}), or a gateway's, or reserved`
+      `address ${address} is not available for tasks on network ${spec.Name}: it is outside its ` +
+      `subnets (${subnets.map(({ subnet }) => subnet).join(", ")}), or is a gateway, or is reserved`
     );
   }
   const values = { address, network: spec.Name, owner: ownerText(view, owner) };

@@ -39,7 +39,7 @@ function plan(view: StateView, ctx: PlanContext): Plan {
   for (const { id } of waiting) {
     const { value: overlayIndex } = free.next();
     if (overlayIndex === undefined) {
-      const text = `no free data path index: all ${MAX_OVERLAY_INDEX} are taken`;
+      const text = `no free data path index: all ${MAX_OVERLAY_INDEX} are in use`;
       return { changes, wakeAtMs: ctx.nowMs + RETRY_MS, notes: [{ kind: "node", id, text }] };
     }
     changes.push({ op: "patch", table: "nodes", id, fields: { overlayIndex } });

@@ -32,10 +32,10 @@ const ANSWER_MS = 500;
 const UNAUTHENTICATED = 401;
 
 const NO_CERTIFICATE =
-  "this port needs a certificate of the cluster: an admin makes one with `swarmd access add`";
+  "this port requires a client certificate: an admin can create one with `swarmd access add`";
 
 const FOREIGN =
-  "this certificate is not of this cluster: an admin makes one with `swarmd access add`";
+  "this certificate was not issued by this cluster: an admin can create one with `swarmd access add`";
 
 interface Open {
   readonly socket: Socket;
@@ -132,7 +132,7 @@ export class PeoplePort {
     );
     await listener.listen();
     this.#listener = listener;
-    logger.info("api listens for people on other machines", { addr });
+    logger.info("api listens for remote users", { addr });
   }
 
   /** The port is tried again soon. The same reason is logged once. */
@@ -188,12 +188,13 @@ export class PeoplePort {
     if (entry === null) return FOREIGN;
     const { name, role, project, expiresAtMs } = entry;
     if (code !== "CERT_HAS_EXPIRED") {
-      return `the certificate of ${name} cannot be used (${code}): is the clock of this manager right?`;
+      return `the certificate of ${name} cannot be used (${code}): is this manager's clock correct?`;
     }
     const place = project === "" ? "" : ` --project ${project}`;
     return (
-      `the certificate of ${name} ended on ${new Date(expiresAtMs).toISOString().slice(0, 10)}: an ` +
-      `admin makes a new one with \`swarmd access add ${name} --role ${role}${place} > ${name}.tar\``
+      `the certificate of ${name} expired on ${new Date(expiresAtMs).toISOString().slice(0, 10)}: ` +
+      `an admin can create a new one with \`swarmd access add ${name} --role ${role}${place} > ` +
+      `${name}.tar\``
     );
   }
 
@@ -218,7 +219,7 @@ export class PeoplePort {
       this.#recheckKey(key, connections, signal).catch(async (error: unknown) => {
         await this.#answered(signal);
         const reason = errorMessage(error);
-        this.#deps.logger.info("closed connections of a person", { reason });
+        this.#deps.logger.info("closed connections of a user", { reason });
         for (const { socket } of connections) socket.destroy();
       });
     }
@@ -246,7 +247,7 @@ export class PeoplePort {
       .call("access.used", { key }, signal)
       .catch((error: unknown) => {
         this.#notedAtMs.delete(key);
-        logger.debug("cannot store the use of a key", { error: errorMessage(error) });
+        logger.debug("cannot record the last use of a key", { error: errorMessage(error) });
       });
   }
 }

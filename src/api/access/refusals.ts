@@ -5,6 +5,6 @@ import type { Person } from "../../model/access/person.ts";
 export function onlyAdmins({ name }: Person, what: string): SwarmError {
   return new SwarmError(
     "permission_denied",
-    `${what} is for admins of the cluster only, not for ${name}`,
+    `${what} is only allowed for cluster admins, not for ${name}`,
   );
 }

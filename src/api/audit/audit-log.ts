@@ -94,7 +94,7 @@ export class AuditLog implements AuditStore {
       try {
         await this.#append(lines.join(""), this.#waitingSinceMs);
         if (this.#dropped === 0) continue;
-        this.#logger.info("requests are logged again", { missing: this.#dropped });
+        this.#logger.info("the audit log is written again", { missing: this.#dropped });
         this.#dropped = 0;
       } catch (error) {
         this.#drop(lines.length, errorMessage(error));
@@ -105,7 +105,8 @@ export class AuditLog implements AuditStore {
   }
 
   #drop(count: number, error: string): void {
-    if (this.#dropped === 0) this.#logger.error("cannot log requests", { dir: this.#dir, error });
+    if (this.#dropped === 0)
+      this.#logger.error("cannot write the audit log", { dir: this.#dir, error });
     this.#dropped += count;
   }
 

@@ -133,7 +133,7 @@ export class RemoteContainers {
     joinStreams(socket, stream, () => {
       if (isAnswered) socket.destroy();
       else if (!socket.writableEnded) {
-        const error = lost(place.nodeId, stream.errored ?? new Error("it broke off"));
+        const error = lost(place.nodeId, stream.errored ?? new Error("it was closed unexpectedly"));
         refuseRaw(socket, error, this.#deps.clock);
       }
     });
@@ -195,7 +195,7 @@ export class RemoteContainers {
 
   async #open({ nodeId }: Pick<Place, "nodeId">, signal: AbortSignal): Promise<Duplex> {
     const tunnels = this.#deps.manager()?.tunnels;
-    if (tunnels === undefined) throw lost(nodeId, new Error("this node is no manager any more"));
+    if (tunnels === undefined) throw lost(nodeId, new Error("this node is no longer a manager"));
     return tunnels.open(nodeId, { kind: "engine" }, signal);
   }
 

@@ -44,12 +44,12 @@ export function readBody(request: IncomingMessage, clock: Clock): Promise<Buffer
 }
 
 function clientGone(): SwarmError {
-  return new SwarmError("canceled", "the client went away");
+  return new SwarmError("canceled", "the client disconnected");
 }
 
 function tooSlow(): SwarmError {
   const [whole, next] = [BODY_TIMEOUT_MS / MS_PER_S, BODY_IDLE_TIMEOUT_MS / MS_PER_S];
-  const text = `the request body did not arrive within ${whole} s, or nothing of it for ${next} s`;
+  const text = `the request body did not arrive within ${whole} s, or stalled for ${next} s`;
   return new SwarmError("deadline_exceeded", text, { http: 408 });
 }
 

@@ -19,7 +19,10 @@ export function countParam(otherwise: number): (query: URLSearchParams, name: st
   return (query, name) => {
     const text = query.get(name) || `${otherwise}`;
     if (/^\d{1,15}$/.test(text)) return Number(text);
-    throw new SwarmError("invalid_argument", `${name} must be a whole number, not '${text}'`);
+    throw new SwarmError(
+      "invalid_argument",
+      `${name} must be a non-negative integer, not '${text}'`,
+    );
   };
 }
 

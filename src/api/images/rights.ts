@@ -33,9 +33,9 @@ export async function checkImages(
     if (status === 200) continue;
     throw new SwarmError(
       "permission_denied",
-      `the registry does not confirm that ${limited.name} may use image ${image}: ` +
-        "check its name, and send your credentials with --with-registry-auth. " +
-        "If it is in no registry, send it first: swarmd image push",
+      `the registry does not confirm that ${limited.name} may use image ${image}: check its name, ` +
+        "and send your credentials with --with-registry-auth. If it is not in a registry, push it " +
+        "first: swarmd image push",
     );
   }
 }

@@ -21,5 +21,5 @@ export function checkRequest(person: Person | null, method: string, url: string)
   if (rule === "admin") throw onlyAdmins(person, `${method} ${path}`);
   if (isAtLeast(roleAnywhere(person), rule)) return;
   const text = `${method} ${path} needs the role ${rule}, which ${person.name} does not have`;
-  throw new SwarmError("permission_denied", `${text}: an admin can give it (swarmd access add)`);
+  throw new SwarmError("permission_denied", `${text}: an admin can grant it (swarmd access add)`);
 }

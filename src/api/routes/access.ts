@@ -6,7 +6,7 @@ import { type ApiRoute, operationRoute } from "../route.ts";
 function roleOf(text: string): Role {
   const role = ROLES.find(one => one === text);
   if (role !== undefined) return role;
-  throw new SwarmError("invalid_argument", `there is no role '${text}': use ${ROLES.join(", ")}`);
+  throw new SwarmError("invalid_argument", `invalid role '${text}': use ${ROLES.join(", ")}`);
 }
 
 /** Routes of swarmd for the people who use the API from other machines. */
@@ -15,7 +15,7 @@ export const ACCESS_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/access",
     operation: "access.list",
-    help: "Returns the keys of people, with their roles.",
+    help: "Returns the keys of users, with their roles.",
   }),
   operationRoute({
     method: "POST",
@@ -37,7 +37,7 @@ export const ACCESS_ROUTES = [
       publicKeyPem: PublicKey,
     }),
     help:
-      "Gives a person access: `Name`, `Role`, `Project` (optional), `Address` of the managers " +
+      "Gives a user access: `Name`, `Role`, `Project` (optional), `Address` of the managers " +
       "(optional), and `PublicKey` (P-256, PEM). Returns the certificate.",
   }),
   operationRoute({
@@ -46,6 +46,6 @@ export const ACCESS_ROUTES = [
     operation: "access.remove",
     status: 204,
     args: ({ params }) => params,
-    help: "Takes a person's access away, and ends open connections.",
+    help: "Revokes a user's access, and closes open connections.",
   }),
 ] as const satisfies readonly ApiRoute[];

@@ -40,7 +40,7 @@ function passphraseOf({ request }: Exchange): string {
   if (passphrase !== "") return passphrase;
   throw new SwarmError(
     "invalid_argument",
-    `${PASSPHRASE_HEADER}: base64 of a passphrase is needed`,
+    `${PASSPHRASE_HEADER} must be a base64-encoded passphrase`,
   );
 }
 
@@ -60,7 +60,7 @@ export const BACKUP_ROUTES = [
     access: "admin",
     handler: restore,
     help:
-      "Makes a cluster of this node from a backup in the body. " +
-      "Query: `listenAddr`, `advertiseAddr`, `dataPathAddr`, `force`.",
+      "Restores the backup in the body on this node, as a new cluster. Query: `listenAddr`, " +
+      "`advertiseAddr`, `dataPathAddr`, `force`.",
   },
 ] as const satisfies readonly ApiRoute[];

@@ -11,7 +11,7 @@ export const CRON_ROUTES = [
     operation: "cron.list",
     query: { service: textParam() },
     args: ({ query }) => ({ ref: query.service }),
-    help: "Returns the services on a schedule with their last and next run. `?service=ID` selects one.",
+    help: "Returns the scheduled services with their last and next run. `?service=ID` selects one.",
   }),
   operationRoute({
     method: "POST",
@@ -19,7 +19,7 @@ export const CRON_ROUTES = [
     page: "write",
     operation: "cron.run",
     args: ({ params }) => params,
-    help: "Starts a run of a service on a schedule now.",
+    help: "Starts a run of a scheduled service now.",
   }),
   operationRoute({
     method: "POST",
@@ -27,7 +27,7 @@ export const CRON_ROUTES = [
     page: "write",
     operation: "cron.suspend",
     args: ({ params }) => ({ ...params, suspended: true }),
-    help: "Starts no more runs of the service.",
+    help: "Suspends the schedule of the service.",
   }),
   operationRoute({
     method: "POST",
@@ -35,7 +35,7 @@ export const CRON_ROUTES = [
     page: "write",
     operation: "cron.suspend",
     args: ({ params }) => ({ ...params, suspended: false }),
-    help: "Starts runs of the service again, from the next due time on.",
+    help: "Resumes the schedule of the service at its next due time.",
   }),
   operationRoute({
     method: "POST",
@@ -44,7 +44,7 @@ export const CRON_ROUTES = [
     body: struct("labels", { Foreign: STRINGS }),
     args: ({ body }) => ({ foreign: required(body.Foreign, "Foreign") }),
     help:
-      "Sets which tools' labels the cluster understands, for schedules and host names: " +
-      '`{"Foreign": ["cronjob", "traefik"]}`, or an empty list.',
+      'Sets which tools\' labels the cluster supports, for schedules and host names: `{"Foreign": ' +
+      '["cronjob", "traefik"]}`, or an empty list.',
   }),
 ] as const satisfies readonly ApiRoute[];

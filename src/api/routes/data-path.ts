@@ -19,7 +19,7 @@ export const DATA_PATH_ROUTES = [
     isLogged: false,
     page: "read",
     operation: "network.doctor",
-    help: "Has all hosts probe each other and returns the results.",
+    help: "Tests the connections between all hosts and returns the results.",
   }),
   operationRoute({
     method: "GET",
@@ -32,6 +32,6 @@ export const DATA_PATH_ROUTES = [
     pattern: "/swarmd/v1/mesh/rotate",
     operation: "mesh.rotate",
     status: 202,
-    help: "Starts a change of the keys of encrypted networks and returns the new generation.",
+    help: "Starts a rotation of the keys of encrypted networks and returns the new generation.",
   }),
 ] as const satisfies readonly ApiRoute[];

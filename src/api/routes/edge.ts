@@ -43,15 +43,15 @@ export const EDGE_ROUTES = [
       }),
     }),
     help:
-      "Starts to serve host names, or changes the given settings: `Authority` (URL of an ACME directory), " +
-      "`AuthorityRoot` (PEM), `Email`, `Constraints` for the nodes, and `EabKeyID` with `EabKey` " +
-      "(external account binding).",
+      "Starts serving host names, or changes the given settings: `Authority` (URL of an ACME " +
+      "directory), `AuthorityRoot` (PEM), `Email`, `Constraints` for the nodes, and `EabKeyID` " +
+      "with `EabKey` (external account binding).",
   }),
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/edge/off",
     operation: "edge.off",
-    help: "Serves host names no longer. Certificates are kept.",
+    help: "Stops serving host names. Certificates are kept.",
   }),
   operationRoute({
     method: "POST",
@@ -70,6 +70,6 @@ export const EDGE_ROUTES = [
       certificatePem: Certificate,
       keyPem: Key,
     }),
-    help: "Stores a certificate of the user: `Certificate` with its chain, and `Key`, both in PEM.",
+    help: "Stores your own certificate: `Certificate` with its chain, and `Key`, both in PEM.",
   }),
 ] as const satisfies readonly ApiRoute[];

@@ -39,6 +39,6 @@ export const ENGINE_ROUTES: readonly RouteTraits[] = [
     method: "POST",
     pattern: "/swarmd/v1/tasks/{ref}/ports/{port}",
     access: "operations",
-    help: "Becomes a connection to that port in the task's container (`Upgrade: tcp`).",
+    help: "Upgrades to a connection to that port in the task's container (`Upgrade: tcp`).",
   },
 ];

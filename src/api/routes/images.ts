@@ -49,7 +49,7 @@ export const IMAGE_ROUTES = [
     pattern: "/swarmd/v1/images",
     operation: "image.list",
     args: () => ({ prune: false }),
-    help: "Returns the images that no registry has, with the services that need them, and the nodes.",
+    help: "Returns the images that are not in a registry, with the services that need them, and the nodes.",
   }),
   operationRoute({
     method: "POST",

@@ -6,13 +6,13 @@ export const LEASE_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/leases",
     operation: "lease.list",
-    help: "Returns the addresses that nodes lease for their plain containers on overlay networks.",
+    help: "Returns the addresses that nodes lease for their standalone containers on overlay networks.",
   }),
   operationRoute({
     method: "DELETE",
     pattern: "/swarmd/v1/leases/{ref}",
     operation: "lease.release",
     args: ({ params }) => params,
-    help: "Frees such an address. If a container still uses it, its node leases it again.",
+    help: "Releases such an address. If a container still uses it, its node leases it again.",
   }),
 ] as const satisfies readonly ApiRoute[];

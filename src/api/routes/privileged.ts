@@ -17,6 +17,6 @@ export const PRIVILEGED_ROUTES = [
     operation: "privileged.allow",
     body: struct("setting", { Allowed: BOOL }),
     args: ({ body }) => ({ allowed: required(body.Allowed, "Allowed") }),
-    help: 'Allows such services (`{"Allowed": true}`) or no further ones (`false`).',
+    help: 'Allows such services (`{"Allowed": true}`) or refuses new ones (`false`).',
   }),
 ] as const satisfies readonly ApiRoute[];

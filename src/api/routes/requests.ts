@@ -41,8 +41,8 @@ export const REQUEST_ROUTES = [
         .catch(error => ownRequests(exchange, filter, error));
     },
     help:
-      "Returns the changes, shells, reads of logs and secrets, and refusals that the managers have " +
-      "logged, in order of time. `?since=MS&person=NAME&project=NAME` selects some. If `until` is not " +
-      "null, ask again from the next millisecond on. `silent` names managers whose requests are missing.",
+      "Returns the audit log, oldest first: changes, shells, reads of logs and secrets, and denied " +
+      "requests. `?since=MS&person=NAME&project=NAME` filters it. If `until` is not null, request " +
+      "again from the next millisecond. `silent` names managers whose requests are missing.",
   }),
 ] as const satisfies readonly ApiRoute[];

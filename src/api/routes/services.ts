@@ -80,7 +80,7 @@ export const SERVICE_ROUTES = [
     pattern: "/swarmd/v1/services/{ref}/author",
     access: "operations",
     answer: async ({ params }, exchange) => authorOf(await exchange.run("service.get", params)),
-    help: "Returns who set the present spec of the service, and when. `null` if that is not known.",
+    help: "Returns who set the current spec of the service, and when. `null` if that is not known.",
   }),
   operationRoute({
     method: "POST",
@@ -100,7 +100,7 @@ export const SERVICE_ROUTES = [
     }),
     help:
       'Takes `{"Services": [{"ID": …, "Version": …, "Spec": …}]}` and gives the services the ' +
-      "published ports of these specs, all at once, so that they can exchange ports. Everything " +
-      'else of the services stays. With `"HostNames": true`, the label `swarmd.host` changes too.',
+      "published ports of these specs, all at once, so that they can exchange ports. Nothing else " +
+      'in the services changes. With `"HostNames": true`, the label `swarmd.host` changes too.',
   }),
 ] as const satisfies readonly ApiRoute[];

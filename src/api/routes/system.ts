@@ -88,7 +88,7 @@ async function info(exchange: Exchange): Promise<void> {
   const warnings = [
     ...(Array.isArray(own) ? own : []),
     ...swarmWarnings(local, cluster),
-    ...(problem === "" ? [] : [`WARNING: people on other machines cannot connect: ${problem}`]),
+    ...(problem === "" ? [] : [`WARNING: remote users cannot connect: ${problem}`]),
   ];
   const all = warnings.length > 0 ? { Warnings: warnings } : {};
   exchange.reply(200, { ...engineInfo, ...all, Swarm: swarm });
@@ -140,7 +140,7 @@ export const SYSTEM_ROUTES = [
     page: "read",
     answer: (_, exchange) => statusOf(exchange),
     help:
-      "Returns the state of this daemon, its Raft member and its event loop. " +
-      "Answers without a quorum and outside a cluster.",
+      "Returns the state of this daemon, its Raft member and its event loop. Works without a " +
+      "quorum and outside a cluster.",
   }),
 ] as const satisfies readonly ApiRoute[];

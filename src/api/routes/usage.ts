@@ -6,6 +6,6 @@ export const USAGE_ROUTES = [
     pattern: "/swarmd/v1/usage",
     page: "read",
     operation: "usage.get",
-    help: "Returns the processors and the memory that each host and each running task uses now.",
+    help: "Returns the CPU and memory that each host and each running task uses now.",
   }),
 ] as const satisfies readonly ApiRoute[];

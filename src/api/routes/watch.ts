@@ -35,7 +35,7 @@ export const WATCH_ROUTES = [
     page: "read",
     handler: watch,
     help:
-      "Sends the whole state and then every change, one JSON object a line. " +
-      "`?since=INDEX` continues after that index, unless `cluster=ID` is another cluster.",
+      "Sends the whole state and then every change, one JSON object per line. `?since=INDEX` " +
+      "continues after that index, unless `cluster=ID` is another cluster.",
   },
 ] as const satisfies readonly ApiRoute[];

@@ -6,8 +6,9 @@ export function needsRole(person: Person, role: Role, name: string): SwarmError 
   const [project = ""] = name.split("_", 1);
   const where = project === "" ? "" : ` --project ${project}`;
   return refused(
-    `${person.name} needs the role ${role} ${name === "" ? "in the whole cluster" : `for ${name}`}: ` +
-      `an admin can give it (swarmd access add ${person.name} --role ${role}${where})`,
+    `${person.name} needs the role ${role} ` +
+      `${name === "" ? "in the whole cluster" : `for ${name}`}: an admin can grant it (swarmd access ` +
+      `add ${person.name} --role ${role}${where})`,
   );
 }
 
@@ -35,8 +36,8 @@ export function hostInUse(host: string): SwarmError {
 
 export function volumeOfAdmins(volume: string): SwarmError {
   return refused(
-    `volume ${volume} is mounted by a service with power over its hosts: only an admin of the whole ` +
-      "cluster may mount it elsewhere",
+    `volume ${volume} is mounted by a service with host privileges: only a cluster admin may mount ` +
+      "it elsewhere",
   );
 }
 
@@ -46,8 +47,8 @@ function projectsOf({ rights }: Person): readonly string[] {
 
 /** The error for what gives a service power over its hosts. */
 export function needsAdmin(what: string, powers: readonly string[]): SwarmError {
-  const text = `${what} power over its hosts (${[...new Set(powers)].join(", ")})`;
-  return refused(`${text}: only an admin of the whole cluster may do this`);
+  const text = `${what} host privileges (${[...new Set(powers)].join(", ")})`;
+  return refused(`${text}: only a cluster admin may do this`);
 }
 
 /** The same error as for an object that does not exist, because its name alone would tell something. */

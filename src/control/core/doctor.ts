@@ -89,12 +89,12 @@ export function diagnose(
         from: host.hostname,
         to: "",
         problem: `it could not probe: ${answer.probe}`,
-        advice: "look at the daemon's log on that host",
+        advice: "check the daemon's log on that host",
       });
       continue;
     }
     for (const problem of answer.probe.troubles) {
-      const advice = "mend what is named; the daemon's log on that host has the details";
+      const advice = "fix the reported problem; the daemon's log on that host has the details";
       verdicts.findings.push({ what: "node", from: host.hostname, to: "", problem, advice });
     }
     judgeControl(setup, host, answer.probe, verdicts);
@@ -156,7 +156,7 @@ function judgeWays(
       what: "wireguard",
       from: host.hostname,
       to: "",
-      problem: `it takes no part in encrypted networks: ${probe.sealedProblem}`,
+      problem: `it cannot use encrypted networks: ${probe.sealedProblem}`,
       advice: "install wireguard-tools and a kernel with WireGuard, or wireguard-go",
     });
   }
@@ -193,9 +193,9 @@ function blocked(port: number, from: ProbedHost, to: ProbedHost): DoctorFinding 
     to: to.hostname,
     problem: `no packet to ${to.addr} UDP port ${port} arrives`,
     advice:
-      `let UDP port ${port} pass from ${from.addr} to ${to.addr} in the firewalls of both hosts ` +
-      `and of the network between them (RFC 7348)${why.join("")}; if the network gives these packets ` +
-      `another source address, name it in the setting data-path-sources of ${to.hostname}`,
+      `allow UDP port ${port} from ${from.addr} to ${to.addr} in the firewalls of both hosts and ` +
+      `of the network between them (RFC 7348)${why.join("")}; if the network gives these packets ` +
+      `another source address, add it to the setting data-path-sources of ${to.hostname}`,
   };
 }
 
@@ -204,10 +204,10 @@ function unsealed(from: ProbedHost, to: ProbedHost): DoctorFinding {
     what: "wireguard",
     from: from.hostname,
     to: to.hostname,
-    problem: `no packet to ${to.addr} by the encrypted mesh arrives`,
+    problem: `no packet to ${to.addr} arrives through the encrypted mesh`,
     advice:
-      `let UDP ports ${MESH_PORTS} pass between ${from.addr} and ${to.addr}, both ways, ` +
-      "and look at `wg show` on both hosts",
+      `allow UDP ports ${MESH_PORTS} between ${from.addr} and ${to.addr}, both ways, and check ` +
+      "`wg show` on both hosts",
   };
 }
 
@@ -228,7 +228,7 @@ function judgeSize(
       `packets of up to ${reached} bytes pass to ${to.addr}, ` +
       `but the interface with ${from.addr} sends up to ${underlayMtu}`,
     advice:
-      `set the MTU of that interface to ${reached} (ip link set dev INTERFACE mtu ${reached}), ` +
-      "or mend the path",
+      `set the MTU of that interface to ${reached} (ip link set dev INTERFACE mtu ${reached}), or ` +
+      "fix the path",
   });
 }

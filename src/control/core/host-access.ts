@@ -33,7 +33,7 @@ export function checkHostAccess(view: StateView, spec: ServiceSpec, present?: Se
   if (first === undefined) return;
   throw rpcError(
     "failed_precondition",
-    `this cluster does not allow services with ${first}, which gives a container power over its ` +
-      "host: swarmd update --allow-privileged allows it",
+    `this cluster does not allow services with ${first}, which gives a container host privileges: ` +
+      "to allow it, run swarmd update --allow-privileged",
   );
 }

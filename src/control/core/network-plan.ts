@@ -121,7 +121,7 @@ function askedVni(networks: readonly Network[], spec: Network["spec"]): number |
   const asked = Number(spec.Options?.[VNI_OPTION]?.split(",")[0] ?? "0");
   if (!Number.isInteger(asked) || asked <= 0) return null;
   if (asked >= VNI_END || networks.some(({ vni }) => vni === asked)) {
-    throw rpcError("invalid_argument", `VXLAN id ${asked} is taken or out of range`);
+    throw rpcError("invalid_argument", `VXLAN id ${asked} is in use or out of range`);
   }
   return asked;
 }
@@ -144,7 +144,7 @@ function nextVni(
     const vni = FIRST_VNI + ((start - FIRST_VNI + i) % count);
     if (!taken.has(vni)) return vni;
   }
-  throw new SwarmError("resource_exhausted", "every VXLAN id is taken");
+  throw new SwarmError("resource_exhausted", "every VXLAN id is in use");
 }
 
 function askedSubnet(text: string, taken: readonly IpNetwork[]): IpNetwork {

@@ -80,17 +80,17 @@ export function problemsOf(
   const problems: string[] = [];
   if (report.problem !== "") problems.push(report.problem);
   if (sequence.programmed < sequence.sent) {
-    const text = `its kernel has followed assignments up to ${sequence.programmed}`;
+    const text = `its kernel has applied assignments up to ${sequence.programmed}`;
     problems.push(`${text} of ${sequence.sent}`);
   }
   const { told, wanted, programmed } = report;
-  if (told === null) problems.push("it was not told of this network");
+  if (told === null) problems.push("it has not received this network");
   else if (expected !== null && told.digest !== expected.digest) {
     const [is, should] = [told, expected].map(
       ({ services, endpoints, serving }) =>
         `${services} services, ${endpoints} endpoints, ${serving} serving`,
     );
-    problems.push(`it knows other rows than the leader: ${is} instead of ${should}`);
+    problems.push(`its state differs from the leader's: ${is} instead of ${should}`);
   }
   if (wanted !== null && programmed === null) problems.push("its namespace is not programmed");
   if (wanted !== null && programmed !== null) {

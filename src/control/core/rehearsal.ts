@@ -67,7 +67,7 @@ export function refuseLarge(spec: ServiceSpec): void {
 
 function refuseMany(tasks: number): void {
   if (tasks <= REHEARSED_TASKS_MAX) return;
-  const text = `${tasks} tasks are too many to plan ahead: at most ${REHEARSED_TASKS_MAX}`;
+  const text = `${tasks} tasks are too many to plan: the limit is ${REHEARSED_TASKS_MAX}`;
   throw rpcError("failed_precondition", text);
 }
 

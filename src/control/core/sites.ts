@@ -118,10 +118,10 @@ export class Sites {
     const { certificatePem, expiresAtMs, imported, problem } = row;
     if (certificatePem === "") return problem || "the certificate is being ordered";
     if (this.#faults.get(host) === "certificate") {
-      return `HAProxy refuses the certificate: swarmd edge import ${row.id} stores another one`;
+      return `HAProxy refuses the certificate: swarmd edge import ${row.id} replaces it`;
     }
     if (imported === true && expiresAtMs <= this.#nowMs + WARNING_MS) {
-      const ends = expiresAtMs <= this.#nowMs ? "has expired" : "ends soon";
+      const ends = expiresAtMs <= this.#nowMs ? "has expired" : "expires soon";
       return `the certificate ${ends}: swarmd edge import ${row.id} stores a new one`;
     }
     return problem === "" ? "" : `the certificate is not renewed: ${problem}`;
@@ -142,8 +142,8 @@ export class Sites {
     const isSettled = ready.some(({ status }) => status.timestampMs + PORT_CHECK_MS < this.#nowMs);
     if (this.#faults.get(routeKey(route)) !== "port" || !isSettled) return "";
     return (
-      `nothing answers at port ${target} of the containers: ` +
-      `name the program's port, as in swarmd.host=${host}:PORT${path}`
+      `nothing listens on port ${target} of the containers: name the program's port, as in ` +
+      `swarmd.host=${host}:PORT${path}`
     );
   }
 }

@@ -43,5 +43,5 @@ export function findTaskContainer(
   const names = meant.map(taskName).sort();
   const more = names.length > MAX_CANDIDATES ? ` and ${names.length - MAX_CANDIDATES} more` : "";
   const list = names.slice(0, MAX_CANDIDATES).join(", ");
-  throw new SwarmError("invalid_argument", `${ref} may be any of these: ${list}${more}`);
+  throw new SwarmError("invalid_argument", `${ref} is ambiguous, it matches: ${list}${more}`);
 }

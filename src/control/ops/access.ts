@@ -40,9 +40,9 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
     const addr = `0.0.0.0:${DEFAULT_API_PORT}`;
     throw new SwarmError(
       "failed_precondition",
-      `no manager answers people on other machines yet: run \`swarmd up --api-addr ${addr} ` +
-        `USER@MANAGER\`, or add the line \`api-addr: ${addr}\` to /etc/swarmd/swarmd.yaml on each ` +
-        "manager and restart swarmd there",
+      `no manager accepts remote users yet: run \`swarmd up --api-addr ${addr} USER@MANAGER\`, or ` +
+        `add the line \`api-addr: ${addr}\` to /etc/swarmd/swarmd.yaml on each manager and restart ` +
+        "swarmd there",
     );
   }
   return ctx.exclusive([LOCK], async () => {
@@ -79,17 +79,17 @@ function checked({ name, role, project, address }: AddAccessArgs): string {
   const refuse = (text: string): SwarmError => new SwarmError("invalid_argument", text);
   if (!NAME.test(name)) {
     throw refuse(
-      `'${name}' cannot be a person's name: use up to 64 letters, digits and _.@-, with a letter or ` +
+      `'${name}' is not a valid user name: use up to 64 letters, digits and _.@-, with a letter or ` +
         "digit first",
     );
   }
   if (project !== "" && !PROJECT.test(project)) {
     throw refuse(
-      `'${project}' cannot be a project's name: use up to 63 letters, digits, dots and hyphens`,
+      `'${project}' is not a valid project name: use up to 63 letters, digits, dots and hyphens`,
     );
   }
   if (role === "admin" && project !== "") {
-    throw refuse("an admin may do everything in the whole cluster: leave the project out");
+    throw refuse("an admin may do everything in the whole cluster: omit the project");
   }
   return address === "" ? "" : formatHostPort(parseHostPort(address, DEFAULT_API_PORT));
 }
@@ -111,7 +111,7 @@ async function removeAccess(
     const entries = [...ctx.view.table("access").all()];
     const removed = entries.filter(entry => entry.name === name);
     if (removed.length === 0) {
-      throw new SwarmError("not_found", `nobody has the name '${name}': see \`swarmd access ls\``);
+      throw new SwarmError("not_found", `no such user '${name}': see \`swarmd access ls\``);
     }
     const { id } = clusterOf(ctx.view);
     const isLast = removed.length === entries.length;

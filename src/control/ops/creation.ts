@@ -31,5 +31,5 @@ function exists({ view }: OperationContext, { table, id, name }: NewObject): boo
   const existing = view.table(table).get(id);
   if (existing === undefined) return false;
   if (existing.spec.Name === name) return true;
-  throw new SwarmError("already_exists", `an object with id ${id} exists`);
+  throw new SwarmError("already_exists", `an object with id ${id} already exists`);
 }

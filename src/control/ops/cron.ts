@@ -40,7 +40,8 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
   const runs = (state?.runs ?? []).map((run, i): CronRun => {
     return { ...runOf(run), ...(i === 0 && failure !== null && { failing: true }) };
   });
-  const fails = failure === null ? [] : [`fails and is tried again: ${problemOf(view, failure)}`];
+  const fails =
+    failure === null ? [] : [`failed and is being retried: ${problemOf(view, failure)}`];
   const waits = state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
   return {
     id: service.id,
@@ -75,7 +76,7 @@ function notesOf({ skipped, suspended }: ScheduleState): readonly string[] {
 /** Why the labels of swarm-cronjob have no effect, or an empty string. */
 export function whyNotScheduled(view: StateView): string {
   const tool = toolIn(view, "cronjob");
-  if (tool !== null) return `left to service ${tool.spec.Name}, which runs swarm-cronjob`;
+  if (tool !== null) return `handled by service ${tool.spec.Name}, which runs swarm-cronjob`;
   return "swarm.cronjob labels are not in use: swarmd update --foreign-labels cronjob";
 }
 
@@ -120,7 +121,7 @@ async function runCronJob(ctx: OperationContext, args: Ref): Promise<None> {
     const isRunning = currentRun(service) !== null;
     const fails = isRunning && failureOfRun(ctx.view, service) !== null;
     if (isRunning && !fails && schedule?.overlap !== "replace") {
-      const text = `a run of service ${spec.Name} is under way: wait for its end`;
+      const text = `a run of service ${spec.Name} is in progress: wait until it finishes`;
       throw rpcError("failed_precondition", text);
     }
     const end = { failed: true, atMs: ctx.nowMs };

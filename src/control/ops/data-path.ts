@@ -162,15 +162,18 @@ function slowRotation(ctx: OperationContext): readonly DoctorFinding[] {
     what: "wireguard",
     from,
     to: "",
-    problem: `it does not reach every host by generation ${mesh.generation} of the mesh's keys`,
-    advice: "let UDP ports 51820 and 51821 pass between all hosts: generations take turns",
+    problem: `it cannot reach every host with generation ${mesh.generation} of the mesh keys`,
+    advice: "allow UDP ports 51820 and 51821 between all hosts: generations alternate between them",
   }));
 }
 
 function absence(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {
   if (node.status.state !== "ready") {
     const problem = `the node is ${node.status.state}: ${node.status.message || "no session"}`;
-    return { problem, advice: "see that the host and its daemon run and reach the managers" };
+    return {
+      problem,
+      advice: "check that the host and its daemon are running and can reach the managers",
+    };
   }
   const overlay = node.description?.overlay;
   if (overlay === undefined) {
@@ -179,10 +182,10 @@ function absence(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {
   }
   if (overlay.problem !== "") {
     const problem = `overlay networks are off: ${overlay.problem}`;
-    return { problem, advice: "mend what is named and restart the daemon there" };
+    return { problem, advice: "fix the reported problem and restart the daemon there" };
   }
   if (node.overlayIndex !== undefined && overlay.addr !== "") return null;
-  const problem = "it has no place in the data path yet";
+  const problem = "it has not joined the data path yet";
   return { problem, advice: "try again in a moment" };
 }
 

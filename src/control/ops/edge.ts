@@ -57,7 +57,7 @@ async function importCertificate(
 ): Promise<{ readonly id: string; readonly expiresAtMs: number }> {
   const isWildcard = name.startsWith("*.");
   const host = hostName(isWildcard ? name.slice(2) : name);
-  if (host === null) throw new SwarmError("invalid_argument", `'${name}' is no host name`);
+  if (host === null) throw new SwarmError("invalid_argument", `'${name}' is not a valid host name`);
   const id = isWildcard ? `*.${host}` : host;
   const certificate = readCertificate(certificatePem, "the certificate");
   for (const one of splitChain(certificatePem)) {
@@ -65,7 +65,7 @@ async function importCertificate(
   }
   const key = loadCaKey(keyPem, "the key");
   if (!certificate.checkPrivateKey(key)) {
-    throw new SwarmError("invalid_argument", "the key does not belong to the certificate");
+    throw new SwarmError("invalid_argument", "the key does not match the certificate");
   }
   if (certificate.checkHost(isWildcard ? `any.${host}` : host) === undefined) {
     const names = certificate.subjectAltName ?? certificate.subject;
@@ -73,7 +73,7 @@ async function importCertificate(
   }
   const { notBeforeMs, notAfterMs: expiresAtMs } = validityOf(certificate);
   if (expiresAtMs <= ctx.nowMs) {
-    throw new SwarmError("invalid_argument", `the certificate ended on ${certificate.validTo}`);
+    throw new SwarmError("invalid_argument", `the certificate expired on ${certificate.validTo}`);
   }
   if (notBeforeMs > ctx.nowMs + CLOCK_ERROR_MS) {
     const { validFrom } = certificate;

@@ -22,7 +22,7 @@ async function understandLabels(
   const unknown = args.foreign.find(name => !FOREIGN_LABELS.includes(name));
   if (unknown !== undefined) {
     const known = FOREIGN_LABELS.join(", ");
-    throw rpcError("invalid_argument", `unknown foreign labels '${unknown}': known are ${known}`);
+    throw rpcError("invalid_argument", `unknown foreign labels '${unknown}': use ${known}`);
   }
   const [hasCron, hasTraefik] = ["cronjob", "traefik"].map(name => args.foreign.includes(name));
   if (hasCron) checkSchedules(ctx.view);
@@ -49,8 +49,8 @@ function hostNameNotes(view: StateView): readonly string[] {
   if (outside.length === 0) return [];
   const names = outside.map(({ spec }) => spec.Name).join(" ");
   return [
-    "the edge reaches new tasks only, so replace the present ones: " +
-      `for name in ${names}; do swarmd service update --force $name; done`,
+    `the edge reaches new tasks only, so replace the current ones: for name in ${names}; do swarmd ` +
+      "service update --force $name; done",
   ];
 }
 

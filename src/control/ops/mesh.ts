@@ -28,13 +28,13 @@ async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
       throw rpcError("failed_precondition", `${text}: waiting for ${waits}`);
     }
     if (!hasEncryptedNetwork(ctx.view)) {
-      const text = "no network is encrypted, so there are no keys to change";
-      const make = "`swarmd network create --opt encrypted NAME` makes one";
+      const text = "no network is encrypted, so there are no keys to rotate";
+      const make = "`swarmd network create --opt encrypted NAME` creates one";
       throw rpcError("failed_precondition", `${text}: ${make}`);
     }
     const old = nodesOfOneKey(ctx.view);
     if (old.length > 0) {
-      const text = "nodes of an older version cannot change their keys and would be cut off";
+      const text = "nodes of an older version cannot rotate their keys and would be cut off";
       throw rpcError("failed_precondition", `${text}: upgrade swarmd on ${old.join(", ")} first`);
     }
     const mesh = nextMesh(now, ctx.tokens.newMeshKey(), ctx.nowMs);

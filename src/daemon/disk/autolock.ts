@@ -36,7 +36,7 @@ export class KeyGuard {
   run(signal: AbortSignal): Promise<void> {
     const duty: Duty = {
       tables: ["cluster"],
-      failure: "cannot seal the keys on disk",
+      failure: "cannot encrypt the keys on disk",
       level: "error",
       step: () => this.#follow().then(() => null),
     };
@@ -61,6 +61,6 @@ export class KeyGuard {
     sealer.rekey(next);
     this.#tidy = true;
     if (wanted === had) return;
-    logger.info(wanted === null ? "keys on disk are open" : "keys on disk are sealed");
+    logger.info(wanted === null ? "keys on disk are not encrypted" : "keys on disk are encrypted");
   }
 }

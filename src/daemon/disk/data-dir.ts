@@ -22,7 +22,7 @@ export async function lockDataDir(dataDir: string): Promise<DataDirLock> {
     await makeDirs(dataDir);
     const { mode } = await stat(dataDir);
     if ((mode & OTHERS) !== 0) {
-      throw new Error("it is open to other users: `chmod 700` it");
+      throw new Error("it is accessible to other users: `chmod 700` it");
     }
     // LevelDB's own error would not say that the file system is read-only.
     await access(dataDir, constants.R_OK | constants.W_OK | constants.X_OK);

@@ -50,8 +50,8 @@ export async function ensureDataFormat(
     throw new SwarmError(
       "failed_precondition",
       `the data directory ${dataDir} was written by swarmd ${found.by} in format ${found.format}; ` +
-        `this is swarmd ${productVersion}, which knows formats up to ${format}. Start that version ` +
-        "again, or start this one on an empty directory and join it or restore a backup",
+        `this is swarmd ${productVersion}, which supports formats up to ${format}. Start that ` +
+        "version again, or start this one on an empty directory and join it or restore a backup",
     );
   }
   // Early directories of the first format have no such file.
@@ -61,8 +61,8 @@ export async function ensureDataFormat(
     if (migration === undefined) {
       throw new SwarmError(
         "failed_precondition",
-        `this swarmd cannot bring the data directory ${dataDir} on from format ${at}: start a ` +
-          "version in between first",
+        `this swarmd cannot migrate the data directory ${dataDir} from format ${at}: start an ` +
+          "intermediate version first",
       );
     }
     deps.logger.info("migrating the data directory", { from: at, what: migration.what });
@@ -85,8 +85,8 @@ async function readRecord(path: string): Promise<FormatRecord | null> {
   if (record !== null) return record;
   throw new SwarmError(
     "data_loss",
-    `${path} is damaged: put {"format": ${DATA_FORMAT}, "by": "…"} there if this directory is of ` +
-      "this version, else remove the directory and join the cluster again",
+    `${path} is damaged: put {"format": ${DATA_FORMAT}, "by": "…"} there if this version wrote the ` +
+      "directory, otherwise remove the directory and join the cluster again",
   );
 }
 

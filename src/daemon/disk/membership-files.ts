@@ -69,7 +69,7 @@ export class MembershipFiles {
     try {
       await this.stateFile.save({ ...state, leaving: true });
     } catch (error) {
-      this.#logger.warn("could not note the leave", { error: errorMessage(error) });
+      this.#logger.warn("could not record that this node leaves", { error: errorMessage(error) });
     }
   }
 
@@ -85,7 +85,7 @@ export class MembershipFiles {
     if (state === null && !this.#identity.present) return eraseNewGroups(this.#dataDir);
     if (state === null && existsSync(raftDirOf(this.#dataDir)))
       throw await halfMembership(this.#dataDir);
-    this.#logger.warn("removing what an interrupted change of membership has left");
+    this.#logger.warn("cleaning up after an interrupted membership change");
     await this.#erase();
   }
 }
@@ -103,7 +103,7 @@ async function halfMembership(dataDir: string): Promise<SwarmError> {
   const files = await readdir(dataDir);
   return new SwarmError(
     "data_loss",
-    `${dataDir} holds half of a membership (${files.join(", ")}): restore it, or remove the ` +
-      "directory and join the cluster again",
+    `${dataDir} contains incomplete membership data (${files.join(", ")}): restore it, or remove ` +
+      "the directory and join the cluster again",
   );
 }

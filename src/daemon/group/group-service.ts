@@ -57,7 +57,7 @@ async function join(
   const nodeId = callerOf(deps, context);
   const node = deps.store.view.table("nodes").get(nodeId);
   if (node === undefined || node.spec.Role !== "manager") {
-    throw new SwarmError("permission_denied", `node ${nodeId} is no manager of this cluster`);
+    throw new SwarmError("permission_denied", `node ${nodeId} is not a manager of this cluster`);
   }
   const { stateFeatures } = request;
   const joined = deps.gate.admit(nodeId, stateFeatures);
@@ -101,7 +101,7 @@ async function dialBack(deps: MembershipDeps, peer: PeerInfo, signal: AbortSigna
     throw new SwarmError(
       "failed_precondition",
       "could not connect to prospective new cluster member using its advertised address: " +
-        `${errorMessage(error)}. Check its --advertise-addr, and that the leader may reach it`,
+        `${errorMessage(error)}. Check its --advertise-addr, and that the leader can reach it`,
       { addr: peer.addr },
       error,
     );

@@ -53,12 +53,12 @@ export class Leadership {
 
   #lead(signal: AbortSignal, term: number): void {
     const { raft, clock, logger, onBroken } = this.#deps;
-    logger.info("this manager leads", { term });
+    logger.info("this manager is the leader", { term });
     const work = (inner: AbortSignal): Promise<void> => this.#work(inner);
     const handOver = (inner: AbortSignal): Promise<void> => raft.transferLeadership(inner);
     const ended = this.#ended.then(async () => {
       await leadTerm(signal, { work, handOver, clock, logger });
-      logger.info("this manager no longer leads", { term });
+      logger.info("this manager is no longer the leader", { term });
     });
     this.#ended = onBroken === undefined ? ended : ended.catch(onBroken);
   }

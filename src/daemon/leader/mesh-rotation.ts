@@ -27,7 +27,7 @@ export class MeshRotation {
   run(signal: AbortSignal): Promise<void> {
     const duty: Duty = {
       tables: ["nodes", "cluster", "networks"],
-      failure: "cannot change the keys of the mesh",
+      failure: "cannot rotate the mesh keys",
       step: () => this.#step(signal),
     };
     return onChanges(duty, this.#deps, signal);
@@ -55,7 +55,7 @@ export class MeshRotation {
       return null;
     }
     await this.#write(cluster, nextMesh(mesh, newKey(), clock.nowMs()), signal);
-    logger.info("the mesh is to have new keys", { generation: generation + 1 });
+    logger.info("rotating the mesh keys", { generation: generation + 1 });
     return 0;
   }
 

@@ -21,7 +21,7 @@ export class RoleManager {
   run(signal: AbortSignal): Promise<void> {
     const duty: Duty = {
       tables: ["nodes", "members"],
-      failure: "could not take a manager out of the group",
+      failure: "could not remove a manager from the Raft group",
       step: () => this.#reconcile(signal),
     };
     return onChanges(duty, this.#deps, signal);
@@ -30,7 +30,7 @@ export class RoleManager {
   async #reconcile(signal: AbortSignal): Promise<null> {
     const { raft, logger } = this.#deps;
     for (const member of this.#unwanted()) {
-      logger.info("taking a manager out of the group", { node: member.nodeId });
+      logger.info("removing a manager from the Raft group", { node: member.nodeId });
       if (member.raftId === raft.raftId) await raft.transferLeadership(signal);
       else await raft.removeMember(member.raftId, signal);
     }

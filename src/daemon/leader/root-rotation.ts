@@ -87,7 +87,7 @@ export class RootRotation {
     if (cluster?.nextRoot) await sleep(clock, ASK_AGAIN_MS, signal);
     const duty: Duty = {
       tables: ["nodes", "cluster"],
-      failure: "cannot end the rotation of the root",
+      failure: "cannot complete the root rotation",
       step: () => this.#tryFinish(signal),
     };
     return onChanges(duty, this.#deps, signal);

@@ -30,7 +30,7 @@ export async function refuseEngineInSwarm(
   throw new SwarmError(
     "failed_precondition",
     `the Docker Engine at ${engineSocket} is in swarm mode itself: take it out of its swarm first ` +
-      `(docker -H unix://${engineSocket} swarm leave --force ends its services), or give swarmd ` +
+      `(docker -H unix://${engineSocket} swarm leave --force stops its services), or give swarmd ` +
       "another Engine (--docker-host)",
   );
 }
@@ -47,7 +47,7 @@ async function isInSwarm(
     return status === HTTP_OK || MEMBER_WORDS.some(pattern => pattern.test(words));
   } catch (error) {
     signal.throwIfAborted();
-    logger.warn("the Docker Engine does not say whether it is in a swarm", {
+    logger.warn("the Docker Engine does not report whether it is in a swarm", {
       error: errorMessage(error),
     });
     return false;

@@ -69,8 +69,8 @@ async function givenRoot(
   if (given === "" && keyPem === "") return null;
   if (given === "" || keyPem === "") {
     const text =
-      "a cluster begins with a root whose key it has: give SigningCACert and SigningCAKey, or none " +
-      "of them; `swarm ca --rotate --external-ca` goes over to a root of an external CA";
+      "a new cluster needs the key of its root CA: set both SigningCACert and SigningCAKey, or " +
+      "neither; `swarm ca --rotate --external-ca` switches to an external CA later";
     throw new SwarmError("invalid_argument", text);
   }
   const root = { certPem, keyPem };

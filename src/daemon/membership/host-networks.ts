@@ -21,7 +21,7 @@ export async function networksOfHost(
     return await networksInUse(await withDeadline(clock, what, ASK_TIMEOUT_MS, signal, ask));
   } catch (error) {
     signal.throwIfAborted();
-    logger.warn("the Docker Engine does not tell its address pools", {
+    logger.warn("the Docker Engine does not report its address pools", {
       error: errorMessage(error),
     });
     return networksInUse({});

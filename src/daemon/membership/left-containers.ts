@@ -35,7 +35,7 @@ export async function removeLeftContainers(
       await Promise.all(found.map(({ Id }) => remove(Id, inner)));
     });
   } catch (error) {
-    logger.warn("containers of the left cluster remain", { error: errorMessage(error) });
+    logger.warn("containers of the former cluster remain", { error: errorMessage(error) });
   }
 }
 

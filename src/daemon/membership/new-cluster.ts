@@ -48,7 +48,7 @@ export async function forceNewGroup(
     const why = node.problem === "" ? "" : ` (${node.problem})`;
     throw new SwarmError(
       "failed_precondition",
-      `only a manager that is up can be made a new cluster of; this node is none now${why}`,
+      `only a running manager can force a new cluster, and this node is not one${why}`,
     );
   }
   const addresses = await addressesAnew(host, request, node.state);

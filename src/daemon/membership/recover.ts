@@ -62,8 +62,8 @@ export async function checkQuorumLost(
   if (retiredBy !== undefined) {
     throw new SwarmError(
       "failed_precondition",
-      `this node is no manager of its cluster any more, as the manager at ${retiredBy.addr} says: ` +
-        "it becomes a worker by itself; promote it there",
+      `this node is no longer a manager, according to the manager at ${retiredBy.addr}: it becomes ` +
+        "a worker automatically; promote it there",
     );
   }
   const needed = Math.floor(conf.voters.length / 2) + 1;
@@ -73,8 +73,8 @@ export async function checkQuorumLost(
   throw new SwarmError(
     "failed_precondition",
     `the quorum is not lost: ${alive} of the ${conf.voters.length} managers answer (this one and ` +
-      `${where}) and ${needed} are enough. A new cluster would take away what they go on to write. ` +
-      "Remove managers that are gone with `swarmd node demote` and `swarmd node rm`",
+      `${where}) and ${needed} are enough. A new cluster would lose their further writes. Remove ` +
+      "managers that are gone with `swarmd node demote` and `swarmd node rm`",
     { alive, needed },
   );
 }
@@ -97,7 +97,7 @@ export async function prepareForcedGroup(
     ? null
     : founderRow({ nodeId, availability: "active", state, credentials }, deps);
   const next = await prepare({ dataDir, clusterId, nodeId, state, old, row }, deps);
-  deps.logger.warn("making a new group of this manager's own log", {
+  deps.logger.warn("creating a new Raft group from this manager's log", {
     lastIndex: old.lastIndex,
     term: old.term,
   });
@@ -143,7 +143,8 @@ export async function checkClusterGone(
   throw new SwarmError(
     "failed_precondition",
     `the cluster of this backup is alive: its managers answer at ${where}. Join this node to it ` +
-      "instead; a restore takes them out of their cluster as soon as they meet (--force to do it)",
+      "instead; a restore takes them out of their cluster as soon as they meet (use --force to " +
+      "restore anyway)",
   );
 }
 

@@ -138,7 +138,7 @@ function soleAddress(interfaces: Interfaces): string {
 
 /** The host part of host:port. */
 export function hostOf(addr: string): string {
-  return split(addr, `'${addr}' is not an address`).host;
+  return split(addr, `'${addr}' is not a valid address`).host;
 }
 
 /** The IP address for overlay networks: the requested one, else the advertised one. */

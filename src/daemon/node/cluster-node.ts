@@ -310,20 +310,20 @@ export class ClusterNode {
       addrs.every(addr => this.state.managers.includes(addr));
     if (addrs.length === 0 || same) return;
     void this.#record.save({ managers: addrs }).catch((error: unknown) => {
-      this.#deps.logger.warn("could not note the managers", { error: errorMessage(error) });
+      this.#deps.logger.warn("could not record the managers", { error: errorMessage(error) });
     });
   }
 
   #onRemoved(signal: AbortSignal): void {
     this.#removed = true;
-    this.#deps.logger.warn("this node was removed from the cluster; its tasks end");
+    this.#deps.logger.warn("this node was removed from the cluster; stopping its tasks");
     const limit = AbortSignal.any([
       signal,
-      timeoutSignal(this.#deps.clock, "ending the tasks", STOP_TASKS_TIMEOUT_MS),
+      timeoutSignal(this.#deps.clock, "stopping the tasks", STOP_TASKS_TIMEOUT_MS),
     ]);
     const stopped = this.#worker?.stopTasks(limit) ?? Promise.resolve();
     this.#tasksEnded = stopped.catch((error: unknown) => {
-      this.#deps.logger.warn("could not end every task", { error: errorMessage(error) });
+      this.#deps.logger.warn("could not stop every task", { error: errorMessage(error) });
     });
   }
 }

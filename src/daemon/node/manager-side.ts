@@ -213,8 +213,9 @@ export class ManagerSide {
    */
   async #learnRole(retiredBy: string, signal: AbortSignal): Promise<void> {
     this.#problem =
-      `this node is no manager any more: it was removed, or a new group was made without it (says ` +
-      `the manager at ${retiredBy}). It learns its role as soon as the leader renews its certificate`;
+      "this node is no longer a manager: it was removed, or a new cluster was forced without it " +
+      `(according to the manager at ${retiredBy}). It learns its role as soon as the leader renews ` +
+      "its certificate";
     this.#deps.logger.warn("this manager was retired while it was away", { by: retiredBy });
     const renew = async (): Promise<void> => {
       if (this.#deps.identity.current().role === "worker") return;

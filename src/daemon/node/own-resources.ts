@@ -10,14 +10,14 @@ export function readOwnResources(items: readonly string[]): readonly GenericReso
   const resources = items.map(readOne);
   for (const [kind, same] of groupBy(resources, kindOf)) {
     const isMixed = same.some(({ DiscreteResourceSpec }) => DiscreteResourceSpec !== undefined);
-    if (same.length > 1 && isMixed) throw new Error(`takes one number for ${kind}, or its ids`);
+    if (same.length > 1 && isMixed) throw new Error(`must have one number for ${kind}, or its ids`);
   }
   return resources;
 }
 
 function readOne(item: string): GenericResourceSpec {
   const [, Kind = "", value = ""] = /^([^=\s]+)=(\S+)$/.exec(item) ?? [];
-  if (value === "") throw new Error(`takes KIND=NUMBER or KIND=ID, not '${item}'`);
+  if (value === "") throw new Error(`must be KIND=NUMBER or KIND=ID, not '${item}'`);
   return /^\d{1,15}$/.test(value)
     ? { DiscreteResourceSpec: { Kind, Value: Number(value) } }
     : { NamedResourceSpec: { Kind, Value: value } };

@@ -25,7 +25,7 @@ export class RunningNode {
     failure.promise.catch(() => undefined);
     this.failed = failure.promise;
     this.#ended = this.node.run(this.#stop.signal, mode).catch((error: unknown) => {
-      deps.logger.error("the node cannot go on", { error: errorMessage(error) });
+      deps.logger.error("the node cannot continue", { error: errorMessage(error) });
       failure.reject(error);
     });
   }

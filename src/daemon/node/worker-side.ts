@@ -319,7 +319,7 @@ async function overlayMemoryDir(
     await folder.ensure();
     return folder.dir;
   } catch (error) {
-    logger.info("the mesh key is not kept over a restart", { reason: errorMessage(error) });
+    logger.info("the mesh key will not survive a restart", { reason: errorMessage(error) });
     return null;
   }
 }

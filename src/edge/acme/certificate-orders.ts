@@ -196,7 +196,7 @@ export class CertificateOrders {
     if (orderAtMs > nowMs) return { orderAtMs, failures: 0, problem: "" };
     const failures = row.failures + 1;
     const [began, now] = [validity.notBeforeMs, nowMs].map(ms => new Date(ms).toISOString());
-    const problem = `the new certificate began at ${began}, and the leader's clock shows ${now}`;
+    const problem = `the new certificate is valid from ${began}, and the leader's clock shows ${now}`;
     return { orderAtMs: nowMs + retryMs(failures), failures, problem };
   }
 

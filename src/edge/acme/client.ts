@@ -156,7 +156,7 @@ export class AcmeClient {
       const { json } = await this.#session.post(url, null, signal);
       const { status, challenge, problem } = readAuthorization(json);
       if (status !== "pending") continue;
-      if (challenge === null) throw refused("it offers no check by HTTP for this name");
+      if (challenge === null) throw refused("it offers no HTTP-01 challenge for this name");
       if (challenge.status === "pending" && !answered.has(challenge.url)) {
         answered.add(challenge.url);
         await this.#session.post(challenge.url, {}, signal).catch((error: unknown) => {
@@ -207,5 +207,8 @@ function refused(reason: string): SwarmError {
 
 function locationOf({ location }: AcmeAnswer): string {
   if (location !== "") return location;
-  throw new SwarmError("unavailable", "the answer of the certificate authority has no Location");
+  throw new SwarmError(
+    "unavailable",
+    "the response of the certificate authority has no Location header",
+  );
 }

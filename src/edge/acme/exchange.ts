@@ -19,7 +19,7 @@ export function exchange(url: string, options: RequestOptions, body = ""): Promi
     request.on("error", reject);
     request.on("response", response => {
       const { statusCode: status = 0, headers } = response;
-      readBytes(response, ANSWER_BYTES_MAX, () => new Error("the answer is too long")).then(
+      readBytes(response, ANSWER_BYTES_MAX, () => new Error("the response is too large")).then(
         bytes => resolve({ status, headers, text: bytes.toString("utf8") }),
         reject,
       );

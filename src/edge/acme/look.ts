@@ -31,7 +31,7 @@ export async function lookAtName(
 ): Promise<string> {
   const addresses = (await place.addressesOf(name).catch(() => [])).slice(0, ADDRESSES_MAX);
   if (addresses.length === 0) {
-    return "the name has no address: add a DNS record that leads to the cluster's hosts";
+    return "the name has no address: add a DNS record that points to the cluster's hosts";
   }
   const token = randomBytes(16).toString("base64url");
   const answers = await Promise.allSettled(
@@ -41,13 +41,13 @@ export async function lookAtName(
     answer => answer.status === "fulfilled" && answer.value !== `${token}.${thumbprint}`,
   );
   if (wrong >= 0) {
-    return `the name leads to ${addresses[wrong]}, where another program answers at port 80`;
+    return `the name points to ${addresses[wrong]}, where another program answers on port 80`;
   }
   const failures = answers.flatMap(one => (one.status === "rejected" ? [one.reason] : []));
   if (failures.length < addresses.length) return "";
   return (
-    `the name leads to ${addresses.toSorted().join(" and ")}, ` +
-    `where no host of this cluster answers at port 80: ${errorMessage(failures[0])}`
+    `the name points to ${addresses.toSorted().join(" and ")}, where no host of this cluster ` +
+    `answers on port 80: ${errorMessage(failures[0])}`
   );
 }
 

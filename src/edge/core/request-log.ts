@@ -30,7 +30,9 @@ export const LOG_LINES = [
 
 /** The answers that the back of the proxy gives in place of a task, with their reasons. */
 const OWN_ANSWERS: Readonly<Record<string, string>> = {
-  502: "the task closed without an answer, or its headers were invalid, above 15 KB or too many",
+  502:
+    "the task closed the connection without a response, or its headers were invalid, above 15 KB " +
+    "or too many",
   503: "no task accepted the connection",
   504: "the task did not answer in time",
 };
@@ -92,9 +94,11 @@ function readLine(line: string, wanted: string): EdgeRequest | null {
 function problemOf(end: string): string {
   const [by = "", during = ""] = end;
   if (end === "PR") return "the request was invalid, or its headers were above 15 KB or too many";
-  if (by === "C" || by === "c") return "the visitor left";
+  if (by === "C" || by === "c") return "the client disconnected";
   if (by !== "S" && by !== "s") return "";
   if (during === "C") return "the proxy accepted no more requests";
-  if (during === "D") return "the task ended during its answer";
-  return by === "s" ? "the task did not answer in time" : "the task closed without an answer";
+  if (during === "D") return "the task stopped during its response";
+  return by === "s"
+    ? "the task did not answer in time"
+    : "the task closed the connection without a response";
 }

@@ -10,7 +10,7 @@ import { isOfRegistry, parseImageReference, repositoryOf } from "../../model/tex
 
 /** Why a person who is not an admin may not load an image with this name; null if they may. */
 export function pushRefusal(view: StateView, person: Person, image: string): string | null {
-  if (isOfRegistry(image)) return "its name is that of a registry: push it there";
+  if (isOfRegistry(image)) return "its name refers to a registry: push it there";
   if (parseImageReference(image).digest !== "" || shortDigestOf(image) !== "") {
     return "it needs a tag of your own";
   }
@@ -33,6 +33,6 @@ export function pushRefusal(view: StateView, person: Person, image: string): str
     .unordered()
     .flatMap(({ spec, previousSpec }) => [spec, previousSpec ?? spec]);
   return specs.some(spec => uses(spec) && isForeign(spec))
-    ? "a service of another project, or one with power over hosts, uses it: ask an admin"
+    ? "a service of another project, or one with host privileges, uses it: ask an admin"
     : null;
 }

@@ -25,8 +25,8 @@ export interface Health {
 const STATES: Readonly<Record<HealthFacts["state"], string>> = {
   active: "",
   error: "",
-  inactive: "this node is in no swarm: use swarmd init or swarmd join",
-  pending: "a change of this node's membership is under way",
+  inactive: "this node is not part of a swarm: use swarmd init or swarmd join",
+  pending: "a change of this node's membership is in progress",
   locked: "this manager is locked: use swarmd unlock",
 };
 
@@ -40,9 +40,9 @@ export function healthOf(facts: HealthFacts): Health {
   say(facts.problem !== "", facts.problem);
   say(
     isMember && facts.isManager && !facts.hasLeader,
-    "no leader is known: most managers are away, or an election is under way",
+    "no leader is known: most managers are unreachable, or an election is in progress",
   );
-  say(isMember && !facts.isServed, "no manager serves this node: it gets no tasks");
+  say(isMember && !facts.isServed, "this node is not connected to a manager: it gets no tasks");
   return { healthy: reasons.length === 0, engine: facts.hasEngine, reasons };
 }
 

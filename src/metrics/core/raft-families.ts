@@ -32,7 +32,7 @@ function peerFamilies({ status, names, reachable }: RaftFacts): Family[] {
     family(
       "gauge",
       "swarmd_raft_peer_reachable",
-      "Whether another manager answered lately; peer is its node id.",
+      "Whether another manager responded recently; peer is its node id.",
       peers.map(id => ({ labels: labels(id), value: reachable(id) ? 1 : 0 })),
     ),
     family(
@@ -131,7 +131,7 @@ export function raftFamilies(facts: RaftFacts): Family[] {
     ),
     counter(
       "swarmd_raft_pauses_total",
-      "Times that this process stood still, for lack of processor time or because it was stopped.",
+      "Times that this process stalled, for lack of CPU time or because it was suspended.",
       counts.pauses,
     ),
   ];

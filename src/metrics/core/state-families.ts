@@ -90,7 +90,7 @@ function scheduleFamily(view: StateView): Family {
       { labels: { ...labels, result: "failed" }, value: schedule.failed },
     ];
   });
-  const help = "Finished runs of services on a schedule, by result.";
+  const help = "Finished runs of scheduled services, by result.";
   return family("counter", "swarmd_cron_runs_total", help, samples);
 }
 
@@ -106,7 +106,7 @@ function certificateFamilies(view: StateView): Family[] {
     family(
       "gauge",
       "swarmd_certificate_expiry_timestamp_seconds",
-      "When the certificate of a host name ends, in seconds since 1970. 0: there is none.",
+      "When the certificate of a host name expires, in seconds since 1970. 0: there is none.",
       samples(({ expiresAtMs }) => expiresAtMs / MS_PER_S),
     ),
     family(

@@ -48,7 +48,7 @@ export async function askNode<K extends QuestionName>(
     last = await askPage(next);
     all = pages.join(all, last);
   }
-  throw new SwarmError("resource_exhausted", "the node's answer is too long");
+  throw new SwarmError("resource_exhausted", "the node's response is too large");
 }
 
 /** Both are by node id, in the order of the nodes. */

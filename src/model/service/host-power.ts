@@ -106,7 +106,7 @@ function powerOfMount({ Type = "volume", Source = "", VolumeOptions }: Mount): r
   if (Type !== "volume") return [`mount of ${Source}`];
   const { Name: driver = "", Options: options = {} } = VolumeOptions?.DriverConfig ?? {};
   if (Object.keys(options).length === 0) return [];
-  return isElsewhere(driver, options) ? [] : [`volume ${Source} with options of its driver`];
+  return isElsewhere(driver, options) ? [] : [`volume ${Source} with driver options`];
 }
 
 /**

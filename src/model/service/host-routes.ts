@@ -71,7 +71,7 @@ export function usesIngressIn(view: StateView, spec: ServiceSpec): boolean {
 /** Why host names in labels of Traefik have no effect. Empty if they do. */
 export function whyNoTraefik(view: StateView): string {
   const tool = toolIn(view, "traefik");
-  if (tool !== null) return `left to service ${tool.spec.Name}, which runs Traefik`;
+  if (tool !== null) return `handled by service ${tool.spec.Name}, which runs Traefik`;
   return understands(view, "traefik") ? "" : "not in use: swarmd update --foreign-labels traefik";
 }
 

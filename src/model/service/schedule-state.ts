@@ -100,7 +100,7 @@ function without({ open }: ScheduleState, dueMs: number, times: DueTimes): reado
 
 /** Why nothing was started at a due time, for users. */
 export const SKIP_TEXTS: Readonly<Record<NonNullable<ScheduleState["skipped"]>["reason"], string>> =
-  { running: "the run before was still going", late: "its deadline had passed" };
+  { running: "the previous run was still in progress", late: "its deadline had passed" };
 
 /** Records that nothing was started at a due time, and why. */
 export function skip(

@@ -116,7 +116,7 @@ export function neverMeets(spec: ServiceSpec, condition: StartCondition): string
   if (condition === "started") return null;
   if (service.schedule !== null) return "runs on a schedule: only its start can be waited for";
   if (condition === "completed") {
-    return service.isJob ? null : "never completes: it is no job (mode replicated-job)";
+    return service.isJob ? null : "never completes: it is not a job (mode replicated-job)";
   }
   if (service.isJob) return "is a job: wait until it has started or completed";
   if (hasCheck(service)) return null;

@@ -24,7 +24,7 @@ export function readRule(text: string): readonly Target[] | string {
   if (text === "") return "it has no rule";
   if (text.length > RULE_LENGTH_MAX) return "its rule is too long";
   const tokens = tokensOf(text);
-  if (tokens === null) return "its rule cannot be read";
+  if (tokens === null) return "its rule cannot be parsed";
   try {
     const matches = new RuleReader(tokens).read();
     const targets = matches.flatMap(({ host, path }) => (host ? { host, path: path ?? "" } : []));
@@ -68,7 +68,7 @@ class RuleReader {
 
   read(): readonly Match[] {
     const matches = this.#any();
-    if (this.#peek().kind !== "end") throw new Unknown("its rule cannot be read");
+    if (this.#peek().kind !== "end") throw new Unknown("its rule cannot be parsed");
     return matches;
   }
 
@@ -94,8 +94,8 @@ class RuleReader {
       return matches;
     }
     const { kind, value } = this.#take();
-    if (kind === "end") throw new Unknown("its rule cannot be read");
-    if (kind !== "word") throw new Unknown(`swarmd does not know '${value}' in its rule`);
+    if (kind === "end") throw new Unknown("its rule cannot be parsed");
+    if (kind !== "word") throw new Unknown(`swarmd does not support '${value}' in its rule`);
     this.#expect("(");
     const texts: string[] = [];
     do texts.push(this.#take().value);
@@ -122,7 +122,7 @@ class RuleReader {
   }
 
   #expect(sign: string): void {
-    if (!this.#takes(sign)) throw new Unknown("its rule cannot be read");
+    if (!this.#takes(sign)) throw new Unknown("its rule cannot be parsed");
   }
 }
 
@@ -135,7 +135,7 @@ function matcher(name: string, text: string): Match {
   switch (name.toLowerCase()) {
     case "host": {
       const host = hostName(text);
-      if (host === null) throw new Unknown(`'${text}' is no host name`);
+      if (host === null) throw new Unknown(`'${text}' is not a valid host name`);
       return { host, path: null };
     }
     case "pathprefix": {
@@ -144,7 +144,7 @@ function matcher(name: string, text: string): Match {
       return { host: null, path };
     }
     default:
-      throw new Unknown(`swarmd does not know ${name} in its rule`);
+      throw new Unknown(`swarmd does not support ${name} in its rule`);
   }
 }
 

@@ -15,7 +15,7 @@ const WAIT_REASONS = {
   service: {
     text: "waits for {services}",
     meaning: "The service starts after others, which have not reached the condition.",
-    remedy: "Look at the named service. `:optional` in `swarmd.after` ends the wait if it fails.",
+    remedy: "Check the named service. `:optional` in `swarmd.after` ends the wait if it fails.",
   },
   settle: {
     text: "waits a moment, in case the services change that it starts after",
@@ -44,7 +44,7 @@ const WAIT_REASONS = {
   },
   noPort: {
     text: "no free published port in {range}",
-    meaning: "The cluster should choose a published port, and all are in use.",
+    meaning: "All ports that the cluster can choose from are in use.",
     remedy: "Publish a port of your choice.",
   },
   volumes: {
@@ -74,12 +74,12 @@ const WAIT_REASONS = {
   },
   constraints: {
     text: "scheduling constraints not satisfied on {nodes}",
-    meaning: "The nodes lack what the service's constraints name.",
+    meaning: "The nodes do not match the service's constraints.",
     remedy: "Change the constraints, or the labels of nodes.",
   },
   platform: {
     text: "unsupported platform on {nodes}",
-    meaning: "The image is for other processors or systems.",
+    meaning: "The image is for another architecture or operating system.",
     remedy: "Use an image for the platform of the nodes.",
   },
   hostPort: {
@@ -115,22 +115,22 @@ const WAIT_REASONS = {
   main: {
     text: "waits for {task} to run",
     meaning: "A companion starts after the task that it accompanies.",
-    remedy: "Look at that task.",
+    remedy: "Check that task.",
   },
   previous: {
     text: "waits until {replica} is ready",
     meaning: "The replicas start one after another (`swarmd.start=ordered`).",
-    remedy: "Look at that replica.",
+    remedy: "Check that replica.",
   },
   engineLost: {
     text: "the Docker Engine of this node does not answer",
     meaning: "The node cannot start or watch containers.",
-    remedy: "`journalctl -u docker` on that node says why.",
+    remedy: "`journalctl -u docker` on that node shows why.",
   },
   notReady: {
     text: "not ready: {why}",
     meaning: "The container runs, and the check of `swarmd.ready` fails.",
-    remedy: "Repair the program, or the check.",
+    remedy: "Fix the program or the check.",
   },
 } as const satisfies Readonly<Record<string, WaitReason>>;
 

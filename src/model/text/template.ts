@@ -114,7 +114,7 @@ export function expandEnvironment(
 /** `join SEPARATOR TEXT…` */
 function join([separator, ...texts]: readonly Value[]): string {
   if (typeof separator !== "string" || !texts.every(text => typeof text === "string")) {
-    throw new FunctionFault("needs a separator and texts");
+    throw new FunctionFault("needs a separator and strings");
   }
   return texts.join(separator);
 }

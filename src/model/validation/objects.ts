@@ -115,7 +115,7 @@ const V6_PREFIX_MAX = 126;
 
 function validateFamilies({ EnableIPv4, EnableIPv6, IPAM }: NetworkSpec): void {
   if (EnableIPv4 === false) {
-    throw refusal("an overlay network always has IPv4 addresses: leave out --ipv4=false");
+    throw refusal("an overlay network always has IPv4 addresses: remove --ipv4=false");
   }
   for (const { Subnet = "" } of IPAM?.Config ?? []) {
     if (familyOf(Subnet) === "ipv4") continue;
@@ -123,7 +123,7 @@ function validateFamilies({ EnableIPv4, EnableIPv6, IPAM }: NetworkSpec): void {
       throw refusal(`subnet ${Subnet} is IPv6, and the network is not: add --ipv6`);
     }
     if (Number(Subnet.split("/")[1]) > V6_PREFIX_MAX) {
-      throw refusal(`subnet ${Subnet} is too small: /${V6_PREFIX_MAX} is the smallest of IPv6`);
+      throw refusal(`subnet ${Subnet} is too small: /${V6_PREFIX_MAX} is the smallest for IPv6`);
     }
   }
 }

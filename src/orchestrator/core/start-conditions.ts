@@ -102,7 +102,7 @@ function hasStarted({ status, runningSinceMs }: Task): boolean {
 /** Why the service will not reach the condition without help. Null if it may still do so. */
 function failureOf(view: StateView, service: Service, nowMs: number): string | null {
   const { spec, updateStatus } = service;
-  const again = `repair it, then run: swarmd service update --force ${spec.Name}`;
+  const again = `fix it, then run: swarmd service update --force ${spec.Name}`;
   if (readService(spec).isJob) {
     if (outcomeOfJob(view, service, nowMs) !== "failed") return null;
     return `it has failed${lastError(view, service)} (${again})`;
@@ -111,7 +111,7 @@ function failureOf(view: StateView, service: Service, nowMs: number): string | n
   if (state.endsWith("paused")) return `its ${updateStatus?.message}`;
   const tasks = view.tasksOfService(service.id);
   if (tasks.length === 0 || tasks.some(task => isWanted(task.desiredState))) return null;
-  return `its tasks have ended${lastError(view, service)} (${again})`;
+  return `its tasks have exited${lastError(view, service)} (${again})`;
 }
 
 function lastError(view: StateView, { id }: Service): string {

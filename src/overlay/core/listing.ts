@@ -41,7 +41,7 @@ export function judgeRules(
   const fixed = listing.fixed.join("\n");
   const share: Record<string, string> = { ...before?.share };
   const verdicts = families.map(family => judgeFamily(listing, family, expected[family], share));
-  const others = before !== null && before.fixed !== fixed ? "its chains are not as loaded" : null;
+  const others = before !== null && before.fixed !== fixed ? "its chains were changed" : null;
   return {
     wrong: others ?? verdicts.find(wrong => wrong !== null) ?? null,
     base: { fixed, share },
@@ -69,7 +69,8 @@ function judgeFamily(
     const [, mod = ""] = / mod (\d+) /.exec(body) ?? [];
     const does = body.replace(/ mod \d+ /, " mod # ");
     share[ip] ??= does;
-    if (mod !== String(count) || does !== share[ip]) return `its rules: chain n${count} is another`;
+    if (mod !== String(count) || does !== share[ip])
+      return `its rules: chain n${count} was changed`;
   }
   return null;
 }

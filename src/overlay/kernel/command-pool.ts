@@ -119,7 +119,7 @@ class PooledProgram {
   #onEnded(): void {
     this.ended = true;
     const errors = errorsIn(this.#output, this.#nothingFailed, { hasEnded: true });
-    this.#waiting?.reject(new SwarmError("unavailable", errors || "it ended"));
+    this.#waiting?.reject(new SwarmError("unavailable", errors || "it exited"));
     this.#waiting = null;
   }
 }
@@ -170,7 +170,7 @@ export class NamespaceCommandPool {
       if (program.hasAnswered) throw error;
       if (this.#proven.has(tool)) return false;
       this.#unusable.add(tool);
-      this.#deps.logger.info("a program is started anew for each change: it does not listen", {
+      this.#deps.logger.info("a program is restarted for each change: it does not listen", {
         program: tool,
       });
       return false;

@@ -53,7 +53,7 @@ const NEEDED: readonly (readonly string[])[] = [
 const WANTED: readonly { readonly command: readonly string[]; readonly off: string }[] = [
   {
     command: ["conntrack", "--version"],
-    off: "UDP flows stay with a backend that has gone (install conntrack)",
+    off: "UDP flows stay with a backend that is gone (install conntrack)",
   },
   {
     command: ["iptables", "--version"],
@@ -104,8 +104,8 @@ async function missingSctp(commands: Commands): Promise<string> {
     succeeds(commands, ["test", "-e", SCTP_TRACKING]),
     succeeds(commands, ["sh", "-c", SCTP_SOCKETS]),
   ]);
-  if (!sockets) return "the kernel has no SCTP (CONFIG_IP_SCTP), nor a module of it";
-  return tracked ? "" : "the kernel tracks no SCTP connections (CONFIG_NF_CT_PROTO_SCTP)";
+  if (!sockets) return "the kernel has no SCTP support (CONFIG_IP_SCTP), built in or as a module";
+  return tracked ? "" : "the kernel cannot track SCTP connections (CONFIG_NF_CT_PROTO_SCTP)";
 }
 
 async function missingWireguard(commands: Commands): Promise<string> {
@@ -117,7 +117,7 @@ async function missingWireguard(commands: Commands): Promise<string> {
   const inKernel = await succeeds(commands, add);
   if (inKernel) await succeeds(commands, ["ip", "link", "del", PROBE_TUNNEL]);
   if (inKernel || (await succeeds(commands, ["wireguard-go", "--version"]))) return "";
-  const lack = "neither the kernel has WireGuard nor is there a wireguard-go";
+  const lack = "the kernel has no WireGuard, and wireguard-go is not installed";
   return `${lack}${await rebootAdvice(commands)}`;
 }
 

@@ -30,8 +30,8 @@ const FIREWALLD_DEVICES = ["nft", "list", "table", "inet", "firewalld"];
 const FIREWALLD_ZONE = "--zone=trusted";
 
 const NO_ENGINE_RULES =
-  "containers on this node may not reach other networks: somebody removed the Engine's firewall " +
-  "rules (iptables -F), which it makes again when it restarts";
+  "containers on this node may not reach other networks: the Engine's firewall rules were removed " +
+  "(iptables -F). Restart the Engine to recreate them";
 
 const DELETE_TABLE6 = ["nft", "delete", "table", "ip6", HOST_TABLE];
 
@@ -107,7 +107,7 @@ export class HostProgram {
     const wrong = text !== listed;
     this.#deps.audits.looked(HOST_SCOPE, wrong ? "the host's rules" : null);
     if (wrong) {
-      this.#deps.logger.warn("the host's rules were changed by other hands: repairing them");
+      this.#deps.logger.warn("the host's rules were changed by another program: repairing them");
       this.#script = "";
       this.#listed = null;
       await this.#worker.attempt();

@@ -217,11 +217,11 @@ export class Namespaces {
       const device = vxlanWith(links, "port", port);
       const user = device === "" ? "another program or tunnel" : `the device ${device}`;
       const text =
-        `UDP port ${port} is in use on this host by ${user}: end it, or give the cluster another ` +
+        `UDP port ${port} is in use on this host by ${user}: stop it, or give the cluster another ` +
         "port (init --data-path-port)";
       throw new SwarmError("failed_precondition", text, {}, error);
     }
-    const holder = vxlanWith(links, "id", vni) || "in a network namespace of others";
+    const holder = vxlanWith(links, "id", vni) || "in another network namespace";
     throw new SwarmError(
       "failed_precondition",
       `VXLAN id ${vni} is in use on this host by the device ${holder}: delete that device, or ` +

@@ -156,7 +156,7 @@ export class NetworkPrograms {
     if (!untouched) return false;
     this.#deps.audits.looked(networkId, wrong);
     if (wrong === null) return false;
-    this.#deps.logger.warn("the data path was changed by other hands: repairing it", {
+    this.#deps.logger.warn("the data path was changed by another program: repairing it", {
       network: networkId,
       what: wrong,
     });
@@ -174,7 +174,7 @@ export class NetworkPrograms {
         ? "its tunnel or its uplink is gone or down"
         : "its tunnel is gone or down";
     }
-    if (!sameTunnel(found.tunnel, program.programmed.tunnel)) return "its tunnel is another";
+    if (!sameTunnel(found.tunnel, program.programmed.tunnel)) return "its tunnel was replaced";
     const { ipAdd, bridgeAdd, ipDelete } = diffNetwork(
       { ...withoutGateways(found, program.plan), rules: program.programmed.rules },
       program.plan,
@@ -295,7 +295,7 @@ export class NetworkPrograms {
     const gateway = gateways.find(one => familyOf(one) === "ipv4");
     if (ingress || gateway === undefined || this.#dns.has(networkId)) return;
     this.#dns.set(networkId, await this.#deps.openDns(networkId, gateway));
-    this.#deps.logger.info("network is here", { network: namespaceOf(networkId) });
+    this.#deps.logger.info("network is ready on this node", { network: namespaceOf(networkId) });
   }
 
   #closeDns(networkId: string): void {

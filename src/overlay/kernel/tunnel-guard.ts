@@ -56,7 +56,7 @@ export class TunnelGuard {
     const listed = await this.#list();
     if (this.#loaded !== loaded || listed === loaded.listed) return;
     this.#deps.audits.looked(HOST_SCOPE, "the rules that protect the tunnels");
-    this.#deps.logger.warn("somebody changed the rules that protect the tunnels: repairing them");
+    this.#deps.logger.warn("the rules that protect the tunnels were changed: repairing them");
     this.#loaded = null;
     await this.update();
   }

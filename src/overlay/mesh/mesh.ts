@@ -170,11 +170,11 @@ export class Mesh {
       if (state === "up") continue;
       // The next `sync` sets it up like a new one.
       this.#devices.set(generation, { ...known, mtu: 0 });
-      this.#deps.logger.warn("an end of the encrypted mesh is lost: repairing it", {
+      this.#deps.logger.warn("a device of the encrypted mesh is missing: repairing it", {
         device,
         state,
       });
-      return `the encrypted mesh's end ${device}`;
+      return `the encrypted mesh's device ${device}`;
     }
     return null;
   }

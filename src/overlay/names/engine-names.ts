@@ -54,7 +54,7 @@ export class EngineNames {
     const name = `${query.type} ${query.name} ${sandbox}`;
     if ((this.#unknown.get(name) ?? 0) > clock.monoMs()) return null;
     if (this.#asked.size >= MAX_ENTRIES) {
-      throw new SwarmError("resource_exhausted", `${MAX_ENTRIES} questions wait for the Engine`);
+      throw new SwarmError("resource_exhausted", `${MAX_ENTRIES} queries wait for the Engine`);
     }
     const id = randomInt(rng, IDS);
     const answer = await this.#exchange({ ...query, id }, withId(message, id), sandbox);

@@ -81,8 +81,8 @@ async function createNetwork({ state, network }: DriverPorts, request: Request):
   if (known === null) {
     throw new SwarmError(
       "invalid_argument",
-      "this driver's networks are made by swarmd: create an overlay network with " +
-        "`docker network create -d overlay` on swarmd's socket",
+      "this driver's networks are created by swarmd: create an overlay network with `docker " +
+        "network create -d overlay` on swarmd's socket",
     );
   }
   const { internal, ingress } = known;
@@ -216,7 +216,10 @@ function requestPool(request: Request): object {
   const pool = text(request, "Pool");
   const networkId = text(object(request, "Options"), NETWORK_OPTION);
   if (pool === "" || networkId === "") {
-    throw new SwarmError("invalid_argument", "this driver's address pools are the cluster's");
+    throw new SwarmError(
+      "invalid_argument",
+      "this driver's address pools are managed by the cluster",
+    );
   }
   return { PoolID: `${networkId}/${pool}`, Pool: pool, Data: {} };
 }

@@ -92,7 +92,7 @@ async function readRequest(
   request: http.IncomingMessage,
 ): Promise<Readonly<Record<string, unknown>>> {
   const bytes = await readBytes(request, MAX_REQUEST_BYTES, () => {
-    return new SwarmError("invalid_argument", "the request is too long");
+    return new SwarmError("invalid_argument", "the request is too large");
   });
   const text = bytes.toString("utf8");
   const parsed: unknown = text === "" ? {} : JSON.parse(text);

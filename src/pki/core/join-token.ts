@@ -29,8 +29,8 @@ export function parseJoinToken(text: string): JoinToken {
   const parts = text.trim().split("-");
   const [prefix, version, digest = "", secret = ""] = parts;
   if (prefix !== PREFIX) throw invalidToken(`it does not begin with ${PREFIX}-`);
-  if (version !== VERSION) throw invalidToken(`only version ${VERSION} is known`);
-  if (parts.length !== PART_COUNT) throw invalidToken("it has not the four parts of a token");
+  if (version !== VERSION) throw invalidToken(`only version ${VERSION} is supported`);
+  if (parts.length !== PART_COUNT) throw invalidToken("it does not have the four parts of a token");
   if (!DIGEST_PATTERN.test(digest)) {
     throw invalidToken(`its third part is not ${DIGEST_LENGTH} digits and lower case letters`);
   }
@@ -38,7 +38,7 @@ export function parseJoinToken(text: string): JoinToken {
     throw invalidToken(`its last part is not ${ID_LENGTH} digits and lower case letters`);
   }
   const value = parseBase36(digest);
-  if (value >= MAX_DIGEST) throw invalidToken("its third part is no digest");
+  if (value >= MAX_DIGEST) throw invalidToken("its third part is not a digest");
   return { rootDigestHex: value.toString(16).padStart(DIGEST_BYTES * 2, "0"), secret };
 }
 

@@ -29,7 +29,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   if (changes.length > MAX_CHANGES) {
     throw new SwarmError(
       "invalid_argument",
-      `${changes.length} members changed at once; the most is ${MAX_CHANGES}`,
+      `${changes.length} members changed at once; the limit is ${MAX_CHANGES}`,
     );
   }
   const contextAt = HEADER_BYTES + changes.length * CHANGE_BYTES;

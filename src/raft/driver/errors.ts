@@ -21,7 +21,7 @@ export function notLeader(context: DriverContext): SwarmError {
 export function unknownOutcome(why: string, cause?: unknown): SwarmError {
   return new SwarmError(
     "unknown_outcome",
-    `it is not known whether the change was made: ${why}. Read the state before repeating it`,
+    `it is not known whether the change was made: ${why}. Check the state before you retry`,
     {},
     cause,
   );
@@ -41,7 +41,7 @@ export function refused(context: DriverContext, reason: Refusal): SwarmError {
       ),
     "too-large": () => new SwarmError("invalid_argument", "the change is too large for one entry"),
     "conf-change-pending": () =>
-      new SwarmError("unavailable", "another change of the managers is under way; try again"),
+      new SwarmError("unavailable", "another change of the managers is in progress; try again"),
     "conf-change-invalid": () =>
       new SwarmError("failed_precondition", "the managers cannot be changed that way"),
   };

@@ -36,7 +36,7 @@ export class Handover {
         new SwarmError("failed_precondition", `member ${target} cannot take over the leadership`),
       );
     }
-    this.#handing?.done.reject(new SwarmError("canceled", "leadership goes to somebody else"));
+    this.#handing?.done.reject(new SwarmError("canceled", "leadership goes to another manager"));
     const done = newDeferred<void>();
     done.promise.catch(() => undefined);
     this.#handing = { to: target, done };

@@ -101,7 +101,7 @@ export class Membership {
     if (clash !== undefined) {
       throw new SwarmError(
         "already_exists",
-        `node ${clash.nodeId} is a manager already, as member ${clash.raftId}: remove it first`,
+        `node ${clash.nodeId} is already a manager, as member ${clash.raftId}: remove it first`,
       );
     }
     const { conf } = this.#context.core.status();
@@ -125,7 +125,7 @@ export class Membership {
     if (rest.length === 0) {
       throw new SwarmError(
         "failed_precondition",
-        "this is the last manager: removing it would end the cluster",
+        "this is the last manager: removing it would destroy the cluster",
       );
     }
     const { alive, needed } = this.#health(rest);

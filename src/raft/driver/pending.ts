@@ -65,7 +65,7 @@ export class PendingEntries {
     for (const [at, { waiter }] of this.#pending) {
       if (at > index) continue;
       this.#pending.delete(at);
-      waiter.reject(unknownOutcome("the managers went on without this one"));
+      waiter.reject(unknownOutcome("the managers continued without this one"));
     }
     this.#removed();
   }
@@ -115,7 +115,7 @@ export class PendingEntries {
 function notWritten(): SwarmError {
   return new SwarmError(
     "not_leader",
-    "leadership changed and the change was not made; repeat it at the new leader",
+    "leadership changed and the change was not made; retry it at the new leader",
     { leader: null },
   );
 }

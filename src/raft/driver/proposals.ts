@@ -104,7 +104,7 @@ export class Proposals {
     if (data.length > MAX_ENTRY_BYTES) {
       return new SwarmError(
         "invalid_argument",
-        `the change takes ${data.length} bytes; the most is ${MAX_ENTRY_BYTES}`,
+        `the change takes ${data.length} bytes; the limit is ${MAX_ENTRY_BYTES}`,
       );
     }
     if (this.#context.leadership().role !== "leader") return notLeader(this.#context);

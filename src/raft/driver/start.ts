@@ -58,7 +58,7 @@ function checked(options: DriverOptions, stored: StoredState): StoredState {
   if (options.start !== "bootstrap") return stored;
   throw new SwarmError(
     "failed_precondition",
-    "the data directory holds a cluster already: a new one needs an empty directory",
+    "the data directory already contains a cluster: a new one needs an empty directory",
   );
 }
 

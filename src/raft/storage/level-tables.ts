@@ -70,7 +70,7 @@ interface Handle {
 
 /** Describes the damage of a table; null if there is none. */
 function tableDamage(table: Buffer): string | null {
-  if (table.length < FOOTER_BYTES) return "it is cut short";
+  if (table.length < FOOTER_BYTES) return "it is truncated";
   const footer = new Cursor(table.subarray(table.length - FOOTER_BYTES));
   if (!table.subarray(table.length - MAGIC.length).equals(MAGIC)) return "its end is wrong";
   const metaindex = handleAt(footer);

@@ -97,13 +97,13 @@ function encodeBlock(entries: readonly Entry[], chain: number, sealer: Sealer): 
 /** Throws data_loss unless the record is exactly one that was written for `index`. */
 export function decodeBlock(bytes: Uint8Array, index: number, sealer: Sealer): DecodedBlock {
   const where = `entry ${index}`;
-  if (bytes.length < HEADER_BYTES) throw damaged(where, "its record is cut short");
+  if (bytes.length < HEADER_BYTES) throw damaged(where, "its record is truncated");
   const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const chain = record.readUInt32LE(CRC_AT);
   if (chain !== recordCrc(record)) throw damaged(where, "its checksum is wrong");
   const format = record.readUInt8(0);
   if (format !== ENTRY_FORMAT && format !== BLOCK_FORMAT) {
-    throw damaged(where, `its format is ${format}, known is up to ${BLOCK_FORMAT}`);
+    throw damaged(where, `its format is ${format}, this swarmd reads up to ${BLOCK_FORMAT}`);
   }
   const stored = Number(record.readBigUInt64LE(16));
   if (stored !== index) throw damaged(where, `it holds entry ${stored}`);
@@ -144,7 +144,7 @@ export function encodeMeta(value: unknown): Uint8Array {
  * type.
  */
 export function decodeMeta<T>(bytes: Uint8Array, where: string): T {
-  if (bytes.length < 4) throw damaged(where, "it is cut short");
+  if (bytes.length < 4) throw damaged(where, "it is truncated");
   const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const text = record.subarray(4);
   if (record.readUInt32LE(0) !== crc32c(text)) throw damaged(where, "its checksum is wrong");

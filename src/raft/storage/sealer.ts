@@ -67,7 +67,7 @@ export class AesGcmSealer implements Sealer {
         failure = error;
       }
     }
-    throw wrongKey("the key or the place is not the one it was sealed with", failure);
+    throw wrongKey("it was encrypted with another key or for another position", failure);
   }
 
   #nextNonce(): Buffer {
@@ -102,5 +102,5 @@ function openWith(key: Uint8Array, sealed: Uint8Array, place: Uint8Array): Uint8
 }
 
 function wrongKey(why: string, cause?: unknown): SwarmError {
-  return new SwarmError("data_loss", `an encrypted record does not open: ${why}`, {}, cause);
+  return new SwarmError("data_loss", `an encrypted record cannot be decrypted: ${why}`, {}, cause);
 }

@@ -234,13 +234,13 @@ class SnapshotReader {
 
   async #header(): Promise<void> {
     const start = await this.#take(MAGIC.length + 4);
-    if (!start.subarray(0, MAGIC.length).equals(MAGIC)) throw this.#damaged("it is no snapshot");
+    if (!start.subarray(0, MAGIC.length).equals(MAGIC)) throw this.#damaged("it is not a snapshot");
     const length = start.readUInt32LE(MAGIC.length);
     if (length > MAX_HEADER_BYTES) throw this.#damaged("the header's length is wrong");
     const bytes = await this.#take(length);
     const header = decodeMeta<Header>(bytes, this.#path);
     if (header.format !== FORMAT) {
-      throw this.#damaged(`its format is ${header.format}, known is ${FORMAT}`);
+      throw this.#damaged(`its format is ${header.format}, this swarmd reads ${FORMAT}`);
     }
     if (header.meta.index !== this.#meta.index || header.meta.term !== this.#meta.term) {
       throw this.#damaged(`it covers index ${header.meta.index}, term ${header.meta.term}`);
@@ -261,7 +261,7 @@ class SnapshotReader {
     while (filled < length) {
       const rest = length - filled;
       const { bytesRead } = await this.#handle.read(buffer, filled, rest, this.#offset);
-      if (bytesRead === 0) throw this.#damaged("it is cut short");
+      if (bytesRead === 0) throw this.#damaged("it is truncated");
       filled += bytesRead;
       this.#offset += bytesRead;
     }

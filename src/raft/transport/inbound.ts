@@ -156,7 +156,7 @@ export class Inbound {
     if (hello.clusterId !== this.#options.clusterId) throw this.#otherCluster();
     const { self } = this.#options;
     if (hello.to !== self.raftId) {
-      throw new Refusal(status.NOT_FOUND, `member ${self.raftId} lives here, not ${hello.to}`);
+      throw new Refusal(status.NOT_FOUND, `member ${self.raftId} runs here, not ${hello.to}`);
     }
     if (this.#deps.nodeIdOf !== null && this.#deps.nodeIdOf(call) !== from.nodeId) {
       throw new Refusal(status.PERMISSION_DENIED, "the certificate is another node's");
@@ -206,7 +206,7 @@ export class Inbound {
       throw new Refusal(status.INVALID_ARGUMENT, "a snapshot is announced by a snap message");
     }
     if (message.to !== this.#options.self.raftId) {
-      throw new Refusal(status.NOT_FOUND, `member ${message.to} does not live here`);
+      throw new Refusal(status.NOT_FOUND, `member ${message.to} does not run here`);
     }
     const known = this.#streams.get(message.from);
     if (this.#deps.nodeIdOf !== null && known?.peer.nodeId !== this.#deps.nodeIdOf(call)) {
@@ -217,7 +217,7 @@ export class Inbound {
   #watch(call: ServerReadableStream<SnapshotChunk, unknown>): { feed(): void; stop(): void } {
     const arm = () =>
       this.#deps.clock.setTimer("raft snapshot", SNAPSHOT_IDLE_MS, () => {
-        call.destroy(new Refusal(status.DEADLINE_EXCEEDED, "the sender fell silent"));
+        call.destroy(new Refusal(status.DEADLINE_EXCEEDED, "the sender stopped sending"));
       });
     let timer = arm();
     return {

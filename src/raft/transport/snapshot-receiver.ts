@@ -121,7 +121,7 @@ export class SnapshotReceiver {
   }
 
   checkComplete(): void {
-    if (!this.#complete) throw new Refusal(status.ABORTED, "the snapshot was cut short");
+    if (!this.#complete) throw new Refusal(status.ABORTED, "the snapshot was truncated");
   }
 
   /**
@@ -167,7 +167,7 @@ export class SnapshotReceiver {
     if (meta === null) throw malformed();
     const remains = this.#deps.remains.claim(meta, fromBytes);
     if (remains === null && fromBytes > 0) {
-      throw new Refusal(status.ABORTED, "what an earlier call has brought is gone");
+      throw new Refusal(status.ABORTED, "the data of an earlier call is gone");
     }
     this.#message = message;
     this.#bytes = remains?.bytes ?? 0;

@@ -85,7 +85,7 @@ function askForPart(client: RaftClient, job: SnapshotJob, clock: Clock): Promise
       else if (reply.raftId === message.to) {
         resolve({ bytes: reply.snapshotBytes, crc: reply.snapshotCrc32c });
       } else {
-        reject(new SwarmError("unavailable", `member ${reply.raftId} lives there now`));
+        reject(new SwarmError("unavailable", `member ${reply.raftId} runs there now`));
       }
     });
   });

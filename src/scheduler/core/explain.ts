@@ -11,7 +11,7 @@ import type { NodeInfo } from "./node-info.ts";
 export interface Explanation {
   /** "insufficient resources on 2 nodes; 1 node not available for new tasks"; may be empty. */
   readonly phrase: string;
-  /** "64 GiB memory asked, at most 12.3 GiB free on w2"; may be empty. */
+  /** "64 GiB memory requested, at most 12.3 GiB free on w2"; may be empty. */
   readonly detail: string;
 }
 
@@ -133,12 +133,12 @@ function togetherDetail(infos: readonly NodeInfo[], dimensions: readonly Dimensi
   const list = (of: (dimension: Dimension) => number) =>
     dimensions.map(dimension => amount(dimension, of(dimension))).join(" and ");
   const free = list(dimension => freeOn(dimension, best));
-  return `${list(({ asked }) => asked)} asked together, ${nodeName(best)} has ${free} free`;
+  return `${list(({ asked }) => asked)} requested together, ${nodeName(best)} has ${free} free`;
 }
 
 /** A task and its companions need one node for all. */
 function askedText({ parts }: Demand): string {
-  return parts === undefined ? "asked" : "asked with companions";
+  return parts === undefined ? "requested" : "requested with companions";
 }
 
 function amount(dimension: Dimension, value: number): string {

@@ -160,7 +160,7 @@ export class ImageDecoder {
   }
 
   #take(value: unknown): void {
-    if (this.#phase === "done") throw damaged("there is more after its end");
+    if (this.#phase === "done") throw damaged("there is data after its end");
     if (this.#phase === "header") this.#takeHeader(value);
     else if (Array.isArray(value)) this.#takeRow(value[0], value[1]);
     else this.#takeTrailer(value);

@@ -59,7 +59,12 @@ function parsed(body: string): unknown {
   try {
     return JSON.parse(body);
   } catch (error) {
-    throw new SwarmError("unavailable", `its answer is no JSON: ${quoted(body)}`, {}, error);
+    throw new SwarmError(
+      "unavailable",
+      `its response is not valid JSON: ${quoted(body)}`,
+      {},
+      error,
+    );
   }
 }
 

@@ -110,7 +110,7 @@ export interface Decision {
 }
 
 export const ENGINE_LOST_TEXT = waitReason("engineLost", {});
-const LOST_TEXT = "the task's container has gone: it was removed without swarmd";
+const LOST_TEXT = "the task's container is gone: it was removed without swarmd";
 export const DISCONNECTED_TEXT = "the task's container was disconnected from one of its networks";
 
 /** Returns the next step of a task, for every combination of inputs. */
@@ -308,7 +308,7 @@ function ended(input: MachineInput, container: ContainerView): Decision {
   if (container.phase === "exited") return input.mayRestart ? WAIT : finish(input, container);
   if (container.phase === "removing") return step("inspect", recheck(input));
   if (container.phase === "created") {
-    return reportError(input, container.error || "the task's container is not running any more");
+    return reportError(input, container.error || "the task's container is no longer running");
   }
   return reportError(input, input.interrupted ? INTERRUPTED_TEXT : LOST_TEXT);
 }

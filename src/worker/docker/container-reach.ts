@@ -36,7 +36,8 @@ export class ContainerReach {
       return { join: stream => void this.#serve(stream), abandon: () => undefined };
     }
     const { State } = await this.#taskContainer(target.containerId, signal);
-    if (State.Pid === 0) throw new SwarmError("failed_precondition", "the container does not run");
+    if (State.Pid === 0)
+      throw new SwarmError("failed_precondition", "the container is not running");
     const socket = await connectToContainer(State.Pid, target.port, signal).catch(
       (error: unknown) => {
         const text = `cannot connect to port ${target.port} in the container: ${errorMessage(error)}`;
@@ -68,7 +69,7 @@ export class ContainerReach {
   async #admit(head: RequestHead, signal: AbortSignal): Promise<RequestHead> {
     const asked = reachableRequest(head.method, head.path);
     if (asked === null) {
-      const text = `${head.method} ${head.path} is answered only on the container's own node`;
+      const text = `${head.method} ${head.path} is only available on the container's own node`;
       throw new SwarmError("permission_denied", text);
     }
     const id = asked.kind === "exec" ? await this.#containerOfExec(asked.ref, signal) : asked.ref;
@@ -98,7 +99,7 @@ export class ContainerReach {
       .getContainer(encodeURIComponent(id))
       .inspect();
     if (answer.Config.Labels?.[CLUSTER_LABEL] === this.#clusterId) return answer;
-    throw new SwarmError("permission_denied", `container ${id} is no task of this cluster`);
+    throw new SwarmError("permission_denied", `container ${id} is not a task of this cluster`);
   }
 }
 

@@ -183,7 +183,7 @@ export class DockerExecutor implements Executor {
     if (registryAuth === null) {
       throw new SwarmError(
         "unavailable",
-        `the credentials for ${withoutPins(service.image)} have not come yet`,
+        `the credentials for ${withoutPins(service.image)} have not arrived yet`,
       );
     }
     const images = new Set(imagesOf(service));

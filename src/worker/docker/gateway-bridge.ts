@@ -38,7 +38,7 @@ export async function ensureGatewayBridge(
       return;
     } catch (error) {
       if (signal.aborted || isSwarmError(error, "already_exists")) return;
-      deps.logger.info("cannot make the gateway bridge yet", { error: errorMessage(error) });
+      deps.logger.info("cannot create the gateway bridge yet", { error: errorMessage(error) });
     }
     await sleep(deps.clock, backoff.nextMs(), signal).catch(() => undefined);
   }

@@ -36,7 +36,7 @@ export class MemoryFolder {
       await this.#deps.mountTmpfs(this.dir);
     } catch (error) {
       const disk = `secrets are kept in memory only, and ${dirname(this.dir)} is on a disk`;
-      const way = "run swarmd as root, or with --socket in a folder on a tmpfs";
+      const way = "run swarmd as root, or with --socket in a directory on a tmpfs";
       const text = `${disk} where no tmpfs can be mounted (${errorMessage(error)}): ${way}`;
       throw new SwarmError("failed_precondition", text, {}, error);
     }

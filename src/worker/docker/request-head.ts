@@ -53,5 +53,5 @@ function parse(text: string, body: Buffer): RequestHead {
 }
 
 function malformed(why: string): SwarmError {
-  return new SwarmError("invalid_argument", `this is no HTTP request: ${why}`);
+  return new SwarmError("invalid_argument", `invalid HTTP request: ${why}`);
 }

@@ -94,7 +94,7 @@ async function giveTo(path: string, { uid, gid, target }: TaskFile): Promise<voi
     const owner = `user ${uid} and group ${gid}`;
     throw new SwarmError(
       "failed_precondition",
-      `cannot give ${target} to ${owner}: swarmd does not run as root on this node`,
+      `cannot change the owner of ${target} to ${owner}: swarmd does not run as root on this node`,
       {},
       error,
     );

@@ -31,7 +31,7 @@ export async function* readTaskLogs(
 ): AsyncGenerator<LogMessage, void> {
   const reading = new AbortController();
   setMaxListeners(0, reading.signal);
-  const stop = (): void => reading.abort(new SwarmError("canceled", "the reader has gone"));
+  const stop = (): void => reading.abort(new SwarmError("canceled", "the reader has disconnected"));
   signal.addEventListener("abort", stop, { once: true });
   if (signal.aborted) stop();
   const problems: string[] = [];

@@ -20,7 +20,7 @@ export function answerBy(answerers: Answerers): AnswerSource {
   return async <K extends QuestionName>(question: Question<K>, signal: AbortSignal) => {
     const kind: K = question.kind;
     if (Object.hasOwn(answerers, kind)) return answerers[kind](question, signal);
-    throw new SwarmError("unimplemented", "this release does not know the question");
+    throw new SwarmError("unimplemented", "this release does not support the request");
   };
 }
 

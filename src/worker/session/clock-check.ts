@@ -28,7 +28,8 @@ export class ClockCheck {
     if (differs === this.#differs) return;
     this.#differs = differs;
     const fields = { manager: this.#manager, aheadSeconds: Math.round(aheadMs / MS_PER_S) };
-    if (differs) logger.warn("this host's clock differs from the leader's: set both", fields);
+    if (differs)
+      logger.warn("this host's clock differs from the leader's: synchronize them", fields);
     else logger.info("this host's clock agrees with the leader's again", fields);
   }
 }

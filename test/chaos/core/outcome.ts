@@ -17,7 +17,7 @@ export interface Verdict {
 const FIRST_ERROR = 400;
 
 /** Texts of a 503 that leave the outcome open. */
-const UNKNOWN_WORDS = ["is not known", "Look before repeating"];
+const UNKNOWN_WORDS = ["is not known", "Check before you retry"];
 /** Texts of server errors after which nothing was changed. */
 const REFUSED_WORDS = [
   "update out of sequence",

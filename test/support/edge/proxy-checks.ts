@@ -103,7 +103,7 @@ t.test("a request whose program fails is delivered once, answered and logged", a
         t.equal(await ask(method, path), 502, path);
         t.equal(delivered.filter(line => line.endsWith(path)).length, 1);
         const lines = await rig.logged(SHOP, line => line.path === path);
-        t.match(lines, { length: 1, 0: { status: 502, problem: /closed without an answer/ } });
+        t.match(lines, { length: 1, 0: { status: 502, problem: /without a response/ } });
       }
     }
   }
@@ -131,7 +131,9 @@ t.test("a request ends when its visitor leaves", async t => {
   await Promise.all([waiting, polling]);
   await eventually(() => socket.destroyed, { what: "the program's connection is closed" });
   for (const path of ["/poll", "/unready"]) {
-    t.match(await rig.logged(SHOP, line => line.path === path), [{ problem: "the visitor left" }]);
+    t.match(await rig.logged(SHOP, line => line.path === path), [
+      { problem: "the client disconnected" },
+    ]);
   }
 });
 

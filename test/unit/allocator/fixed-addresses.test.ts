@@ -60,9 +60,9 @@ t.test("labels that fix addresses", async t => {
     [{ "swarmd.network.net.ipv4": "10.4.0" }, {}, /must be an IPv4 address/],
     [{ "swarmd.network.net.vip6": "10.4.0.1" }, {}, /must be an IPv6 address/],
     [{ "swarmd.network.net.mac": "01:00:00:00:00:01" }, {}, /MAC address of one device/],
-    [own, two(), /one task alone can have, and the service wants 2 at once/],
+    [own, two(), /only one task can have, and the service runs 2 at once/],
     [own, { Mode: { Global: {} } }, /one on every node/],
-    [own, { UpdateConfig: { Order: "start-first" } }, /start-first has two/],
+    [own, { UpdateConfig: { Order: "start-first" } }, /start-first runs two/],
     [{ ...own, "swarmd.network.net.vip": "10.4.0.9" }, {}, /ask for the same address/],
     [{ "swarmd.network.net.vip": "10.4.0.9" }, { EndpointSpec: { Mode: "dnsrr" } }, /no virtual/],
   ] as const) {
@@ -240,7 +240,7 @@ t.test("an address that is in use is refused with its owner", async t => {
   const of = (address: string): Labels => ({ "swarmd.network.net.ipv4": address });
   t.match(await make(of("10.4.0.2")), /in use by service 'db'/);
   t.match(await make(of("10.4.0.5")), /in use by a container on node n9/);
-  t.match(await make(of("10.4.0.1")), /not one that network net gives to tasks/);
+  t.match(await make(of("10.4.0.1")), /not available for tasks on network net/);
   t.match(await make(of("10.5.0.9")), /outside its subnets \(10\.4\.0\.0\/24, /);
   t.match(await make({ "swarmd.network.far.mac": "02:00:00:00:00:01" }), /not on that network/);
   t.equal(await make(of("10.4.0.77")), "done");

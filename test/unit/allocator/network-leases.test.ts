@@ -23,7 +23,7 @@ t.test("one node cannot lease the addresses of all networks", async t => {
       (error: Error) => error.message,
     );
   const tries = Array.from({ length: LEASES_PER_NODE_MAX + 2 }, () => take("n1", "ipv4"));
-  const text = /^this node has 256 ipv4 addresses for plain containers, which is the limit/;
+  const text = /^this node has 256 ipv4 addresses for standalone containers, which is the limit/;
   t.match(await Promise.race(tries), text);
   const count = (nodeId: string): number => store.view.tasksOfNode(nodeId).length;
   t.equal(count("n1"), LEASES_PER_NODE_MAX);

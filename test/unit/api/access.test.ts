@@ -60,7 +60,10 @@ t.test("people reach the containers of their tasks, and no others", async t => {
   const exec = (who: string, json: object): Promise<{ status: number; text: string }> =>
     port.ask(who, { method: "POST", path: `/containers/${id}/exec`, json });
   for (const json of [{ Privileged: true }, { privileged: "x" }, { Cmd: [], PRIVILEGED: 1 }]) {
-    t.match(await exec("deploy", json), { status: 403, text: /--privileged is for admins/ });
+    t.match(await exec("deploy", json), {
+      status: 403,
+      text: /--privileged is only allowed for cluster admins/,
+    });
   }
   t.match(await get("deploy", "/exec/e1/json"), /No such exec instance/);
   const { Id } = JSON.parse((await exec("deploy", { Cmd: ["sh"] })).text);
@@ -89,7 +92,7 @@ t.test("the networks of the Engine are not for people", async t => {
   t.match(await ask("GET", "/networks/bridge"), /^404/);
   t.match(await ask("DELETE", "/networks/bridge"), /^404/);
   const create = await ask("POST", "/networks/create", { Name: "shop_x", Driver: "bridge" });
-  t.match(create, /^403 .*for admins of the cluster only/);
+  t.match(create, /^403 .*only allowed for cluster admins/);
   t.same(
     port.engine.requests.filter(one => one.includes("/networks")),
     [],

@@ -88,12 +88,12 @@ t.test("a folder that cannot be written loses lines, and says so once", async t 
     log.add(request(name));
     await log.flushed();
   }
-  t.match(told, [["cannot log requests", { error: /EEXIST|ENOTDIR/ }]]);
+  t.match(told, [["cannot write the audit log", { error: /EEXIST|ENOTDIR/ }]]);
   t.equal(told.length, 1);
   await rm(dir);
   log.add(request("c"));
   await log.flushed();
-  t.same(told.at(-1), ["requests are logged again", { missing: 2 }]);
+  t.same(told.at(-1), ["the audit log is written again", { missing: 2 }]);
   t.same(await objects(), ["c"]);
   await rm(dir, { recursive: true });
   log.add(request("d"));

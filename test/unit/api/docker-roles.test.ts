@@ -64,7 +64,7 @@ t.test("a stack with each role", { skip }, async t => {
   t.match(await docker("operate", "service update --env-add A=1 shop_web"), /the role deploy/);
   t.equal(await docker("view", "service ls --format {{.Name}}:{{.Replicas}}"), "shop_web:0/2");
   t.match(await docker("view", "inspect shop_web"), /KEY=\(hidden\)/);
-  t.match(await docker("deploy", "run app:1"), /is for admins of the cluster only/);
+  t.match(await docker("deploy", "run app:1"), /is only allowed for cluster admins/);
   t.match(await docker("deploy", "stack rm shop"), /Removing network shop_default/);
   t.equal(await docker("deploy", "service ls -q"), "");
 });

@@ -90,7 +90,7 @@ t.test("a person uses the API until the access is removed", async t => {
   events.on("error", () => undefined).resume();
   await remove("ada");
   await eventually(() => shell.destroyed && events.destroyed, { what: "the end of both" });
-  await t.rejects(ada.ping(), { status: 401, message: /does not know this certificate/ });
+  await t.rejects(ada.ping(), { status: 401, message: /is unknown or was revoked/ });
   await bob.ping();
   await remove("bob");
   await eventually(
@@ -147,12 +147,12 @@ t.test("certificates that give no access are refused with the reason", async t =
   );
   const refused = (tls: ClientTls, message: RegExp) =>
     t.rejects(client(tls).ping(), { status: 401, message });
-  await refused({ ...tls, cert: "", key: "" }, /needs a certificate of the cluster/);
-  const renewal = /certificate of ada ended on .*`swarmd access add ada --role admin > ada\.tar`/;
+  await refused({ ...tls, cert: "", key: "" }, /requires a client certificate/);
+  const renewal = /certificate of ada expired on .*`swarmd access add ada --role admin > ada\.tar`/;
   await refused(signed(root(), tls, Date.now() - 1_000), renewal);
   const unknown = { ...tls, key: newKey().key };
   const foreign = await newAccessRoot({ nowMs: Date.now(), rng });
-  await refused(signed(foreign, unknown, Date.now() + DAY_MS), /not of this cluster/);
-  await refused(signed(root(), unknown, Date.now() + DAY_MS), /does not know this certificate/);
-  await t.rejects(new ApiClient(client(tls).host).ping(), { message: /needs a certificate/ });
+  await refused(signed(foreign, unknown, Date.now() + DAY_MS), /not issued by this cluster/);
+  await refused(signed(root(), unknown, Date.now() + DAY_MS), /is unknown or was revoked/);
+  await t.rejects(new ApiClient(client(tls).host).ping(), { message: /requires a certificate/ });
 });

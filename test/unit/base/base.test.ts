@@ -104,11 +104,11 @@ t.test("deadline", async t => {
   await t.test("ends the work late, and names it", async t => {
     const late = withDeadline(clock, "the pull", 1_500, none, forever);
     clock.advance(1_500);
-    const message = "the pull was not done within 1.5 s";
+    const message = "the pull did not finish within 1.5 s";
     await t.rejects(late, { code: "deadline_exceeded", message });
     const limit = timeoutSignal(clock, "the start", 2_000);
     clock.advance(2_000);
-    t.match(limit.reason, { message: "the start was not done within 2 s" });
+    t.match(limit.reason, { message: "the start did not finish within 2 s" });
   });
   await t.test("starts again when the work makes progress", async t => {
     const done = newDeferred<string>();

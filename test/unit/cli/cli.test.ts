@@ -538,7 +538,7 @@ t.test("errors name the wrong flag", async t => {
     [["create", "--update-order", "random", "a"], /must be one of start-first, stop-first/],
     [["create", "--no-healthcheck", "--health-cmd", "x", "a"], /--no-healthcheck conflicts/],
     [["scale", "web"], /use SERVICE=REPLICAS/],
-    [["scale", "web=-1"], /"web=-1": .* a whole number, 0 or more/],
+    [["scale", "web=-1"], /"web=-1": .* a non-negative integer/],
     [["update", "--rollback", "--image", "a:2", "web"], /may not be combined with --rollback/],
     [["update", "--rollback", "--read-only", "web"], /may not be combined with --rollback/],
     [["rm", "one", "two"], /no such thing[\s\S]*no such thing/],

@@ -61,7 +61,7 @@ t.test("flags of docker run for services", async t => {
   t.match((await run("service", "inspect", "--pretty", "web")).out, / Options:\tdevice=\/dev\/tty/);
 
   const off = await run("update", "--allow-privileged=false");
-  t.match(off, { out: "Swarm updated.\n", err: /until you change them: web \(privileged\)\n$/ });
+  t.match(off, { out: "Swarm updated.\n", err: /until you update them: web \(privileged\)\n$/ });
   t.match(daemon.seen.at(-1), { url: "/swarmd/v1/privileged", body: { Allowed: false } });
   t.equal((await run("update", "--allow-privileged")).err, "");
 });

@@ -54,7 +54,7 @@ t.test("cp keeps hard links in a folder that gets another name", async t => {
 
 t.test("cp reports a broken connection", async t => {
   const error = Object.assign(new Error("aborted"), { code: "ECONNRESET" });
-  t.match(faultText(error), /^the connection broke off \(aborted\)/);
+  t.match(faultText(error), /^the connection was lost \(aborted\)/);
   t.equal(faultText(new Error("no room")), "no room");
 });
 

@@ -164,7 +164,7 @@ t.test("a new folder, the content of a folder, and things that are no files", as
   symlinkSync("site", join(own, "now"));
   const { error, err } = await cp(join(own, "site"), "web.1:/www/");
   t.equal(error, null);
-  t.match(err, /site\/pipe is left out: it is a device, a pipe or a socket/);
+  t.match(err, /site\/pipe is skipped: it is a device, a pipe or a socket/);
   t.equal(readFileSync(join(root, "www/css/a"), "utf8"), "a");
   t.equal((await cp(`${join(own, "now")}/.`, "web.1:/usr")).error, null);
   t.equal(

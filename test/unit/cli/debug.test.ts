@@ -118,8 +118,8 @@ t.test("an archive contains the faults and no secrets", async t => {
 t.test("an archive names refused requests and contains the others", async t => {
   const { ran, read } = await collect(t, { "GET /version": { Version: "28" } });
   t.equal(ran.error, null);
-  t.match(ran.err, /^left out: nodes\.json: .*no such thing/m);
-  t.match(ran.err, /^left out: \S+\.json, \S+\.json: /m, "a common reason is printed once");
+  t.match(ran.err, /^skipped: nodes\.json: .*no such thing/m);
+  t.match(ran.err, /^skipped: \S+\.json, \S+\.json: /m, "a common reason is printed once");
   t.match(read("missing.txt"), /^nodes\.json: /m);
   t.match(JSON.parse(read("version.json")), { Version: "28" });
 });

@@ -60,7 +60,7 @@ t.test("drain --wait ends when the node is empty and its replicas run elsewhere"
   t.match(ran.sent, { Availability: "drain", Role: "worker" });
   t.match(
     ran.out,
-    /^n1\nw1 runs no tasks any more\. .*swarmd node update --availability active w1/,
+    /^n1\nw1 no longer runs any tasks\. .*swarmd node update --availability active w1/,
   );
   t.equal(ran.err, "");
 });
@@ -83,7 +83,7 @@ t.test("drain --wait does not wait for a replica whose volume is on the node", a
 
 t.test("drain --wait ends with an error if it takes too long, or the node is down", async t => {
   const slow = await drain(t, [here]);
-  t.match(slow.error?.message, /^w1 is not empty within 1m:\nweb\.1 has not ended on w1\nweb\.2/);
+  t.match(slow.error?.message, /^w1 is not empty within 1m:\nweb\.1 has not stopped on w1\nweb\.2/);
   const down = await drain(t, [here], "down");
   t.match(down.error?.message, /^w1 is down: /);
 });

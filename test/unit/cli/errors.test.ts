@@ -17,7 +17,10 @@ t.test("a daemon that cannot be reached: the remedy fits the machine", async t =
   const user = { isRoot: false, hasUnit: false, expectsDaemon: true, group: "docker" };
   t.match(socketRemedy("ECONNREFUSED", user), /^Start it: sudo swarmd daemon/);
   const laptop = { ...user, expectsDaemon: false };
-  t.match(socketRemedy("ENOENT", laptop), /^This machine knows no cluster. `swarmd up USER@HOST`/);
+  t.match(
+    socketRemedy("ENOENT", laptop),
+    /^This machine is not connected to a cluster. `swarmd up USER@HOST`/,
+  );
   const denied = socketRemedy("EACCES", user);
   t.match(denied, /^Use sudo, or join its group .*: sudo usermod -aG docker \$USER$/);
   t.notMatch(
@@ -73,7 +76,7 @@ t.test("a manager that knows no such task says how to list them", async t => {
     rmSync(folder, { recursive: true, force: true });
   });
   const { error } = await run(socket, "exec", "web.9", "sh");
-  t.equal(error?.message, "no such task or container: web.9. This lists the tasks: swarmd ps");
+  t.equal(error?.message, "no such task or container: web.9. To list tasks: swarmd ps");
 });
 
 t.test("errors have the daemon's words without those of its protocol", async t => {

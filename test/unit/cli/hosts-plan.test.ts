@@ -167,8 +167,8 @@ t.test("workers that are not listed are promoted, unless they cannot or should n
   t.equal(plans(third, single, { managers: 3 })[1], "become a manager");
 });
 
-t.test("all managers get the port for colleagues, also later ones", async t => {
-  const [apiAddr, open] = ["0.0.0.0:2376", "open 0.0.0.0:2376 for colleagues"];
+t.test("all managers get the port for remote users, also later ones", async t => {
+  const [apiAddr, open] = ["0.0.0.0:2376", "open 0.0.0.0:2376 for remote users"];
   const seen = [member(1, true, apiAddr), member(2, true, "10.0.0.2:9"), member(4, false)];
   const cluster = clusterOf(...seen, member(3, true));
   t.same(plans(seen, cluster, { apiAddr }), ["nothing to do", open, "nothing to do", open]);
@@ -217,7 +217,7 @@ t.test("a host that cannot be used is named with cause and cure, and others go o
     [{ hasSystemd: false }, /without systemd/, /by hand/],
     [{ freeBytes: 300e6 }, /300 MB left/, /free/],
     [{ clockAheadMs: -7_200_000 }, /120 minutes behind/, /set-ntp/],
-    [{ engine: { ...engine, isInSwarm: true } }, /swarm of its own/, /docker swarm leave/],
+    [{ engine: { ...engine, isInSwarm: true } }, /is in swarm mode/, /docker swarm leave/],
     [{ engine: { ...engine, isRootless: true } }, /rootless/, /as root/],
     [{ engine: { ...engine, version: "19.03.1" } }, /is 19\.03\.1/, /20\.10/],
     [{ swarmd: { ...swarmd, state: "locked" } }, /locked/, /swarmd unlock/],

@@ -25,7 +25,7 @@ t.test("a list is text, or what Terraform prints", async t => {
   t.same(readHosts('{"web1": "a", "web2": "b"}'), ["a", "b"]);
   const outputs = { hosts: { sensitive: false, type: ["list", "string"], value: ["a", "b"] } };
   t.same(readHosts(JSON.stringify(outputs)), ["a", "b"]);
-  t.throws(() => readHosts('["a"'), /no JSON/);
+  t.throws(() => readHosts('["a"'), /not valid JSON/);
   t.throws(() => readHosts("[1]"), /has 1, not a name/);
 });
 

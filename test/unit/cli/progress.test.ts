@@ -91,8 +91,8 @@ t.test("a wait ends when the update is paused, with the cause and the next comma
   t.equal(exitCodeOf(ran), 1);
   t.equal(
     ran.error?.message,
-    "web: update paused: web.2 on w1: no\nSee what it printed: swarmd logs web\n" +
-      "Return to the version before: swarmd service rollback web",
+    "web: update paused: web.2 on w1: no\nSee its logs: swarmd logs web\n" +
+      "Return to the previous version: swarmd service rollback web",
   );
 });
 
@@ -154,7 +154,7 @@ t.test("stack deploy ends when one service has failed, and names it", async t =>
   const ran = await runProgram(daemon.socket, ["wait"], wait);
   t.match(ran.out, "shop_web: overall progress: 0 out of 1 tasks\n");
   t.match(ran.error?.message, /^shop_migrate has failed: shop_migrate on w1: exit/);
-  t.match(ran.error?.message, /\nNot waited for any more: shop_web$/);
+  t.match(ran.error?.message, /\nNo longer waiting for: shop_web$/);
 });
 
 t.test("after scaling down, any of the slots may remain", async t => {

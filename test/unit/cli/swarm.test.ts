@@ -286,7 +286,7 @@ t.test("advice in Docker's errors also names the commands of swarmd", t => {
   t.equal(
     new ApiError(503, docker).message,
     `Error response from daemon: ${docker}\n("swarmd init" or "swarmd join", that is: docker ` +
-      "itself speaks to the Engine unless DOCKER_HOST is this socket)",
+      "itself connects to the Engine unless DOCKER_HOST is this socket)",
   );
   t.equal(new ApiError(404, "no such thing").message, "Error response from daemon: no such thing");
   t.end();

@@ -57,7 +57,7 @@ t.test("a service that changes its mode says what to do", async t => {
   await deploy(`services: {step: {image: a}, web: {image: a, ${waits}}}`);
   const { error, err } = await deploy("services: {step: {image: a}, web: {image: a}}");
   t.match(error?.message, /service mode change is not allowed/);
-  t.match(err, /st_step keeps its mode.*mode: replicated-job.*swarmd service rm st_step/);
+  t.match(err, /st_step cannot change.*mode: replicated-job.*swarmd service rm st_step/);
 });
 
 t.test("a port that was open to everybody and is limited now is named", async t => {
@@ -66,7 +66,10 @@ t.test("a port that was open to everybody and is limited now is named", async t 
   await deploy(file("5432"));
   const limited = await deploy(file("127.0.0.1:5432"));
   t.equal(limited.error, null);
-  t.match(limited.err, /^service st_db: port 5432 will answer only at 127\.0\.0\.1\. Until now/m);
+  t.match(
+    limited.err,
+    /^service st_db: port 5432 will be published only on 127\.0\.0\.1\. Until now/m,
+  );
   t.equal((await deploy(file("127.0.0.1:5432"))).err, "", "the warning is printed once");
 });
 
@@ -74,7 +77,7 @@ t.test("a service that is no longer restarted is named", async t => {
   const deploy = await stack(t);
   t.equal((await deploy("services: {a: {image: a}}")).err, "");
   const no = "services: {a: {image: a, restart: 'no'}}";
-  t.match((await deploy(no)).err, /^service st_a: its tasks will not be started again/);
+  t.match((await deploy(no)).err, /^service st_a: its tasks will no longer be restarted/);
   t.equal((await deploy(no)).err, "");
 });
 
@@ -100,7 +103,7 @@ t.test("Ctrl-C ends a deployment after the present step, and names what is done"
   );
   t.match(error, { name: "AbortError" });
   t.notMatch(out, /st_b/);
-  t.match(err, /^The stack is deployed in part\. Done: network st_default, service st_a\./m);
+  t.match(err, /^The stack is partly deployed\. Done: network st_default, service st_a\./m);
 });
 
 t.test("--prune removes nothing if the file cannot be deployed", async t => {

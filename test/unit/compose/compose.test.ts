@@ -64,7 +64,7 @@ t.test("after a failure, the finished steps are reported", async t => {
   const refused = { "POST /services/create": "no room" };
   const { ran } = await deploy(t, "services: {a: {image: a}}", { refused });
   t.equal(ran.error?.message, "failed to create service st_a: Error response from daemon: no room");
-  t.match(ran.err, /^The stack is deployed in part\. Done: network st_default\. .*stack rm st$/m);
+  t.match(ran.err, /^The stack is partly deployed\. Done: network st_default\. .*stack rm st$/m);
 });
 
 t.test("an empty variable is named before the error that it causes", async t => {
@@ -436,7 +436,7 @@ t.test("an impossible order is refused before any change", async t => {
     [`a: ${on("{db: }")}, db: {image: b}`, "services.a.depends_on.db must be a mapping"],
     [
       `a: {image: a, depends_on: [db], deploy: {labels: {swarmd.after: db}}}, db: {image: b}`,
-      "service a: depends_on and the label swarmd.after say the same: use one of them",
+      "service a: depends_on and the label swarmd.after conflict: use one of them",
     ],
   ];
   for (const [services, expected] of cases) {
@@ -739,7 +739,7 @@ t.test("without -c, the compose file of the folder is used", async t => {
     );
   const none = await show();
   t.match(none.error, { message: "Specify a Compose file (with --compose-file)" });
-  t.match(none.err, /^This folder has no compose\.yaml, compose\.yml, /);
+  t.match(none.err, /^This directory has no compose\.yaml, compose\.yml, /);
   for (const name of ["docker-compose.yml", "compose.yaml", "compose.override.yaml"]) {
     writeFileSync(join(dir, name), `services: {web: {image: "${name}"}}`);
   }

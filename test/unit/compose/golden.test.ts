@@ -26,7 +26,7 @@ const goldens = fileURLToPath(new URL("../../golden/stack/goldens", import.meta.
  * silently, and the compose files that it looks for.
  */
 const OWN_LINES =
-  /^(The stack is deployed in part\.|The variable \S+ is not set|The content of (?:secret|config) |This folder has no |Ignoring options that have no effect in a stack:|service \S+: ignoring |docker compose fills in |empty variables get |a network, volume, secret or config in a later file |\S+: quotes, outer spaces and comments )/;
+  /^(The stack is partly deployed\.|The variable \S+ is not set|The content of (?:secret|config) |This directory has no |Ignoring options that have no effect in a stack:|service \S+: ignoring |docker compose fills in |empty variables get |a network, volume, secret or config in a later file |\S+: quotes, outer spaces and comments )/;
 /** Keys that docker reports as unsupported and swarmd supports. */
 const SUPPORTED = /\b(?:cgroup_parent|devices|ipc|pid|privileged|restart|shm_size)\b(?:, )?/g;
 
@@ -115,7 +115,7 @@ t.test("without an answer of the registry, services keep their images", async t 
   await deploy();
   delete images["compat/app:1"];
   const { err } = await deploy();
-  t.match(err, /compat\/app:1 could not be accessed.* Service st_web keeps the version/);
+  t.match(err, /compat\/app:1 could not be accessed.* Service st_web keeps its current version/);
   const written = swarm.requests.filter(({ path }) => /^\/services\/.*(create|update)$/.test(path));
   t.equal(written.length, 4, "deploying twice writes each of the two services once");
   for (const { body } of written) t.match(JSON.stringify(body), `"compat/app:1@${DIGEST}"`);

@@ -112,7 +112,7 @@ t.test("operate takes another version of the image, scales, restarts and rolls b
   const kept = (await service(rig, "shop_web")).TaskTemplate?.ContainerSpec?.Env;
   t.same(kept, ["KEY=secret", "A=1"], "somebody with a new role sends what she read before");
 
-  const needs = /^403 .* needs the role deploy for shop_web: an admin can give it/;
+  const needs = /^403 .* needs the role deploy for shop_web: an admin can grant it/;
   const others: readonly ServiceSpec[] = [
     withImage("other.io/app:2"),
     withImage("reg.io/app2:1"),
@@ -139,7 +139,8 @@ t.test("services with power over their hosts belong to admins", async t => {
     row: { ...task, status: { ...task.status, state: "running", containerId: "c0ffee" } },
   });
   const colleague = as(rig, "deploy shop");
-  const power = /^403 service shop_\w+ (has|would get) power over its hosts \(.+\): only an admin/;
+  const power =
+    /^403 service shop_\w+ (has|would get) host privileges \(.+\): only a cluster admin/;
   const shown = await service(colleague, "shop_agent");
   t.same(shown.TaskTemplate?.ContainerSpec?.Env, ["KEY=(hidden)"]);
   await update(colleague, "shop_agent", { ...shown, Mode: { Replicated: { Replicas: 3 } } });
@@ -172,7 +173,7 @@ t.test("a rollback brings back nothing that the person could not set", async t =
     const shown = await service(colleague, "shop_web");
     t.match(
       await refused(update(colleague, "shop_web", shown, { rollback: "previous" })),
-      /^403 service shop_web would get power over its hosts \(mount of \/srv\)/,
+      /^403 service shop_web would get host privileges \(mount of \/srv\)/,
     );
   }
 });
@@ -248,7 +249,7 @@ t.test("the files of a service with power are not mounted elsewhere", async t =>
     const spec = withMount("shop_spy", name, "volume");
     t.match(
       await refused(create(colleague, spec)),
-      /^403 volume shop_.* is mounted by a service with power/,
+      /^403 volume shop_.* is mounted by a service with host privileges/,
     );
   }
   t.equal(await refused(create(colleague, withMount("shop_db", "shop_data", "volume"))), "done");
@@ -387,7 +388,7 @@ t.test("a tool's image takes nothing over without Docker's socket", async t => {
   const Labels = { "swarm.cronjob.enable": "true", "swarm.cronjob.schedule": "* * * * *" };
   await create(rig, aSpec("blog_job", { Labels }));
   const jobs = await as(rig, "view blog").client.call("cron.list", { ref: "" }, never);
-  t.match(jobs, [{ note: /left to service \(hidden\)/ }]);
+  t.match(jobs, [{ note: /handled by service \(hidden\)/ }]);
 });
 
 t.test("operate can send back what it reads, and set the trial of updates", async t => {

@@ -95,7 +95,7 @@ async function outcome(clock: VirtualClock, call: Promise<unknown>): Promise<str
 const NO_LEADER =
   "500 rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 const UNKNOWN =
-  "The leader was lost before it answered, so whether the change was made is not known. Look before repeating it.";
+  "The leader was lost before it answered, so it is not known whether the change was made. Check before you retry.";
 
 /** One operation of each kind. */
 const KINDS = {
@@ -284,8 +284,8 @@ t.test("a canceled request does not complain about the leader", async t => {
   const rig = follower("not_leader");
   const controller = new AbortController();
   const call = rig.client.call("service.remove", REMOVE, controller.signal);
-  controller.abort(new SwarmError("canceled", "the client went away"));
-  t.equal(await outcome(rig.clock, call), "499 the client went away");
+  controller.abort(new SwarmError("canceled", "the client disconnected"));
+  t.equal(await outcome(rig.clock, call), "499 the client disconnected");
 });
 
 t.test("the leader executes only the operations of leaders for others", async t => {

@@ -51,7 +51,7 @@ t.test("a service on a schedule starts when it is due, or by hand", async t => {
   t.match(await cronJob(rig, "backup"), {
     last: { dueMs: null, endedMs: null, result: "running" },
   });
-  t.match(await refusal(rig, "cron.run", { ref: "backup" }), /^400 .*a run .* is under way/);
+  t.match(await refusal(rig, "cron.run", { ref: "backup" }), /^400 .*a run .* is in progress/);
   await update(rig, "backup", job("backup", { ...DAILY, other: "label" }));
   t.equal(serviceOf(rig, id)?.jobIteration, 1, "an update of a scheduled service starts no run");
 });
@@ -136,13 +136,13 @@ t.test("a run that fails again and again is shown, and another one can be starte
   put(aTask({ id: "t1", ...run, desiredState: "shutdown", status }));
   put(aTask({ id: "t2", ...run, desiredState: "complete", status: aStatus("running") }));
   t.match(await cronJob(rig, "backup"), { last: { result: "running" }, note: "" });
-  t.match(await refused(rig.client.call("cron.run", { ref: "backup" }, never)), /is under way/);
+  t.match(await refused(rig.client.call("cron.run", { ref: "backup" }, never)), /is in progress/);
   rig.store.put({ op: "delete", table: "tasks", id: "t2" });
   // It waits for the restart delay.
   put(aTask({ id: "t3", ...run, desiredState: "ready" }));
   const failing = await cronJob(rig, "backup");
   t.match(failing, { last: { result: "running", failing: true } });
-  t.equal(failing?.note, "fails and is tried again: backup: task: non-zero exit (1)");
+  t.equal(failing?.note, "failed and is being retried: backup: task: non-zero exit (1)");
   await rig.client.call("cron.run", { ref: "backup" }, never);
   t.match(serviceOf(rig, id)?.schedule, { failed: 1, runs: [{ failed: false }, { failed: true }] });
 });
@@ -197,7 +197,7 @@ t.test("labels of swarm-cronjob work if the cluster allows them", async t => {
   const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
   const tool = { TaskTemplate: { ContainerSpec: { Image: "crazymax/swarm-cronjob:1", Mounts } } };
   await create(rig, aSpec("tool", tool));
-  t.match(await understand("cronjob"), { note: /left to service tool/ });
+  t.match(await understand("cronjob"), { note: /handled by service tool/ });
   t.match(await cronJob(rig, "new"), { nextMs: null });
 });
 

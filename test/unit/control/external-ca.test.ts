@@ -82,7 +82,7 @@ t.test("wrong answers of an external CA are refused", async t => {
   server.answer = { status: 503, body: "busy" };
   await t.rejects(sign(), { code: "unavailable", message: /status 503: busy/ });
   server.answer = { status: 200, body: "<html>" };
-  await t.rejects(sign(), { code: "unavailable", message: /no JSON/ });
+  await t.rejects(sign(), { code: "unavailable", message: /not valid JSON/ });
   server.answer = { status: 200, body: '{"success":false,"errors":[{"message":"policy"}]}' };
   await t.rejects(sign(), { code: "failed_precondition", message: /refused: .*policy/ });
   const foreign = await TestCa.create();
@@ -94,7 +94,7 @@ t.test("wrong answers of an external CA are refused", async t => {
   server.answer = { status: 200, body: JSON.stringify({ success: true, result }) };
   await t.rejects(sign(), { message: /is for another key/ });
   server.answer = { status: 200, body: "x".repeat(300 * 1024) };
-  await t.rejects(sign(), { code: "unavailable", message: /too long/ });
+  await t.rejects(sign(), { code: "unavailable", message: /too large/ });
   const outside = await standIn(t, foreign.root);
   const at = { urls: [outside.url], caPem: ca.root.certPem };
   await t.rejects(external.signNode(await request(ca, "worker"), ca.root.certPem, at, signal), {
@@ -217,7 +217,7 @@ t.test("nodes join only through the external CA if there is one", async t => {
     t.match(cluster.nodes, [{ rootGeneration: 0 }], "the node has the generation of its root");
     t.equal(cluster.nodes.length, 1);
     server.answer = { status: 200, body: '{"success":false,"errors":["no"]}' };
-    await t.rejects(join(), { message: /external CA at .* gave no certificate: it refused/ });
+    await t.rejects(join(), { message: /external CA at .* issued no certificate: it refused/ });
     t.equal(cluster.nodes.length, 1, "without the external CA, no node joins");
   }
 });

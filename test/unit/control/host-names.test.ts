@@ -97,7 +97,7 @@ t.test("a certificate of the user is used until one is ordered in its place", as
   t.match(await refusal(rig, "edge.import", early), /the certificate is not valid before/);
   const own = certificateAt(nowMs);
   const { keyPem } = certificateAt(nowMs);
-  t.match(await refusal(rig, "edge.import", { ...own, keyPem }), /the key does not belong to/);
+  t.match(await refusal(rig, "edge.import", { ...own, keyPem }), /the key does not match/);
   await rig.client.call("edge.import", own, never);
   const row = () => rig.store.view.table("certificates").get("shop.example.com");
   t.equal(row()?.imported, true);

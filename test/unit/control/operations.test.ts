@@ -612,8 +612,8 @@ t.test("an unreachable node is named", async t => {
     code: "unavailable",
     message: text,
   });
-  error = new SwarmError("failed_precondition", "the container does not run");
+  error = new SwarmError("failed_precondition", "the container is not running");
   await t.rejects(rig.service.run("node.connect", args, user), {
-    message: `node ${SELF_ID}: the container does not run`,
+    message: `node ${SELF_ID}: the container is not running`,
   });
 });

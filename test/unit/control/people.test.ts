@@ -148,11 +148,11 @@ t.test("a person gets a certificate for a key, and may have several", async t =>
 t.test("access is refused with the reason", async t => {
   const { add } = listening();
   const wrong: readonly [string, Partial<OperationArgs<"access.add">>, RegExp][] = [
-    ["a b", {}, /cannot be a person's name/],
-    ["ada", { project: "shop_eu" }, /cannot be a project's name/],
-    ["ada", { role: "admin", project: "shop" }, /leave the project out/],
-    ["ada", { address: "a/b" }, /no address/],
-    ["ada", { address: "shop.example.com:70000" }, /no address/],
+    ["a b", {}, /is not a valid user name/],
+    ["ada", { project: "shop_eu" }, /is not a valid project name/],
+    ["ada", { role: "admin", project: "shop" }, /omit the project/],
+    ["ada", { address: "a/b" }, /not an address/],
+    ["ada", { address: "shop.example.com:70000" }, /not an address/],
     ["ada", { publicKeyPem: "x" }, /public key is not valid/],
   ];
   for (const [name, more, message] of wrong) {

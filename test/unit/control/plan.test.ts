@@ -127,7 +127,7 @@ t.test("a plan names the reason for tasks without a node", async t => {
   t.match(result.waiting, [{ tasks: 2, nodes: [] }]);
   t.match(
     result.waiting[0]?.reason,
-    /^no suitable node \(insufficient resources on 3 nodes.*5 GiB memory asked, at most 3 GiB free/,
+    /^no suitable node \(insufficient resources on 3 nodes.*5 GiB memory requested, at most 3 GiB free/,
   );
   const text = planText(result);
   t.match(text, /^NODE +KEPT +NEW +REMOVED\nw1 +0 +1 +0\n/);
@@ -175,7 +175,7 @@ t.test("a plan says if an update cannot finish", async t => {
   const result = await plan(rig, replicas(3, reserving(64 * GIB, "2")), "web");
   t.same(counts(result), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
   t.match(result, { unfinished: true, waiting: [{ tasks: 1 }] });
-  t.match(planText(result), /the update would not go on until these tasks have a node\n$/);
+  t.match(planText(result), /the update would not continue until these tasks have a node\n$/);
 });
 
 t.test("a plan is refused like the write", async t => {
@@ -192,7 +192,7 @@ t.test("a plan lets other work run, can be canceled and has a limit", async t =>
   const rig = rigWithWorkers();
   t.match(
     await refused(plan(rig, replicas(REHEARSED_TASKS_MAX + 1))),
-    /20001 tasks are too many to plan ahead: at most 20000/,
+    /20001 tasks are too many to plan: the limit is 20000/,
   );
   const { view } = rig.store;
   const changes = createServiceChanges("web", replicas(3), { view, nowMs: 0 });

@@ -74,13 +74,13 @@ t.test("each reason is said with what to do", async t => {
       /^the certificate is not renewed: limit reached/,
     ],
     [{ certificate: { imported: true, expiresAtMs: 1 } }, /expired: swarmd edge import shop/],
-    [{ certificate: { imported: true } }, /ends soon: swarmd edge import shop/],
+    [{ certificate: { imported: true } }, /expires soon: swarmd edge import shop/],
     [{ siteFaults: { [HOST]: "certificate" } }, /HAProxy refuses the certificate: swarmd edge im/],
     [{ replicas: 0 }, /^the service has no replicas$/],
     [{ status: { health: "notReady", err: "HTTP 500 from /healthz" } }, /HTTP 500 from \/healthz$/],
     [
       { siteFaults: { [HOST]: "port" } },
-      /^nothing answers at port 8080 .*swarmd.host=shop\.ex.*:PORT/,
+      /^nothing listens on port 8080 .*swarmd.host=shop\.ex.*:PORT/,
     ],
     [
       { certificate: { certificatePem: "", problem: lost }, status: { state: "starting" } },
@@ -139,5 +139,5 @@ t.test("labels of Traefik give names when the cluster understands them", async t
   const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
   const TaskTemplate = { ContainerSpec: { Image: "traefik:3", Mounts } };
   await create(rig, aSpec("proxy", { TaskTemplate }));
-  t.same(await shown(), ["left to service proxy, which runs Traefik"]);
+  t.same(await shown(), ["handled by service proxy, which runs Traefik"]);
 });

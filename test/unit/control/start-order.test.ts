@@ -27,7 +27,7 @@ t.test("impossible orders are refused, missing services are not", async t => {
   await create(rig, aSpec("early", after("late")));
   const cases: Readonly<Record<string, RegExp>> = {
     "plain:healthy": /service plain has no check .* swarmd\.ready/,
-    "plain:completed": /service plain never completes: it is no job/,
+    "plain:completed": /service plain never completes: it is not a job/,
     "job:healthy": /service job is a job: wait until it has started or completed/,
     "plain:soon": /invalid value 'plain:soon' of label swarmd\.after/,
     early: /services late, early would wait for each other/,

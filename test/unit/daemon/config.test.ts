@@ -59,7 +59,7 @@ t.test("configuration: addresses are checked at the start of the daemon", async 
   for (const addr of bad) {
     t.throws(
       () => load(addr),
-      /--listen-addr takes an IP .*\n.*--advertise-addr takes an IP/,
+      /--listen-addr must be an IP .*\n.*--advertise-addr must be an IP/,
       addr,
     );
   }
@@ -81,7 +81,7 @@ t.test("configuration: all errors are reported together", async t => {
       "data-dri",
       "log-level",
       "raft-tick-ms",
-      "--socket takes an absolute path",
+      "--socket must be an absolute path",
     ]) {
       t.match(text, part);
     }
@@ -107,7 +107,7 @@ t.test("further sources of overlay packets are addresses or networks", async t =
   ]);
   t.throws(
     () => load("router"),
-    /--data-path-sources takes IP addresses or networks .* not 'router'/,
+    /--data-path-sources must be IP addresses or networks .* not 'router'/,
   );
 });
 
@@ -121,8 +121,11 @@ t.test("the resources of the setting join those of the Engine", async t => {
   const disk = { DiscreteResourceSpec: { Kind: "disk", Value: 2 } };
   const gpus = ["a", "b"].map(Value => ({ NamedResourceSpec: { Kind: "gpu", Value } }));
   t.same(load("disk=2, gpu=a,gpu=b"), [disk, ...gpus]);
-  t.throws(() => load("disk"), /--node-generic-resource takes KIND=NUMBER or KIND=ID, not 'disk'/);
-  t.throws(() => load("disk=1,disk=2"), /takes one number for disk, or its ids/);
+  t.throws(
+    () => load("disk"),
+    /--node-generic-resource must be KIND=NUMBER or KIND=ID, not 'disk'/,
+  );
+  t.throws(() => load("disk=1,disk=2"), /must have one number for disk, or its ids/);
   const described = (generic: readonly GenericResourceSpec[]): NodeDescription => ({
     hostname: "h",
     architecture: "x86_64",

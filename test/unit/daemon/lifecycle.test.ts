@@ -59,7 +59,7 @@ interface Host {
 }
 
 /** Limits that would keep the process running after the tests. Here they have none. */
-const LIMITS = ["forming the cluster", "leaving the cluster", "the start", "ending the tasks"];
+const LIMITS = ["forming the cluster", "leaving the cluster", "the start", "stopping the tasks"];
 
 function clockWith(delays: Readonly<Record<string, number>>): Clock {
   const setTimer: Clock["setTimer"] = (name, delayMs, fn) => {

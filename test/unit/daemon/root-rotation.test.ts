@@ -102,10 +102,10 @@ t.test("a rotation to a root of the user", async t => {
   const mixed = { certPem: other.root.certPem, keyPem: ca.root.keyPem };
   await t.rejects(nextRoot(ca.root, mixed, deps), {
     code: "invalid_argument",
-    message: /its key is not that of its certificate/,
+    message: /its key does not match its certificate/,
   });
   const leaf = await issue(ca.root, ca.clusterId);
-  await t.rejects(nextRoot(ca.root, leaf, deps), { message: /no root certificate/ });
+  await t.rejects(nextRoot(ca.root, leaf, deps), { message: /not a CA certificate/ });
   await t.rejects(nextRoot(ca.root, { certPem: "x", keyPem: "y" }, deps), {
     code: "invalid_argument",
   });

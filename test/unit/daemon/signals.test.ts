@@ -24,7 +24,7 @@ t.test("SIGHUP reads the settings again", async t => {
   writeFileSync(join(daemon.dir, "swarmd.yaml"), "log-level: loud\n");
   daemon.signal("SIGHUP");
   const refused = await daemon.logged("no setting was changed");
-  t.match(refused["error"], `${daemon.dir}/swarmd.yaml: log-level takes one of debug,`);
+  t.match(refused["error"], `${daemon.dir}/swarmd.yaml: log-level must be one of debug,`);
 
   daemon.writeSettings({ "log-level": "warn", "raft-tick-ms": 200 });
   daemon.signal("SIGHUP");
@@ -33,7 +33,7 @@ t.test("SIGHUP reads the settings again", async t => {
   });
   daemon.writeSettings({ "log-level": "debug", "node-generic-resource": ["gpu=1"] });
   daemon.signal("SIGHUP");
-  const first = await daemon.logged("read the settings again");
+  const first = await daemon.logged("reloaded the settings");
   const changed = ["log-level", "node-generic-resource"];
   t.same(first["changed"], changed, "a setting that was read before is not among the changed ones");
 });

@@ -127,14 +127,14 @@ t.test("the size of a node's reports is limited", async t => {
   const update = { taskId: "t1", status: { state: "failed", err: long.slice(0, 300_000) } };
   t.ok(bytes(decodeStatusUpdates([JSON.stringify(update)])) < 5_000);
   t.throws(() => decodeDescription(JSON.stringify({ hostname: long })), {
-    message: /description has \d+ bytes, at most 262144 are taken/,
+    message: /description has \d+ bytes, at most 262144 are allowed/,
   });
   t.throws(() => decodeDescription("7"), { code: "invalid_argument" });
   t.throws(() => decodeDescription("{"), { code: "invalid_argument" });
   t.throws(() => decodeStatusUpdates(new Array<string>(2_000).fill("{}")), /at most 1000/);
   t.throws(() => decodeStatusUpdates([`{"status":{"state":"x"}}`]), /unknown state "x"/);
   t.ok(bytes(decodeAddr(long)) < 600);
-  t.throws(() => decodeAnswer({ answerJson: JSON.stringify(long), error: "" }), /too long/);
+  t.throws(() => decodeAnswer({ answerJson: JSON.stringify(long), error: "" }), /too large/);
   const refusal = (): string => {
     try {
       return String(decodeAnswer({ answerJson: "", error: long }));

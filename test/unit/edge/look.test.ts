@@ -36,8 +36,8 @@ t.test("every address of the name is asked", async t => {
     });
   t.equal(await look(EDGE), "");
   t.equal(await look(SILENT, EDGE), "", "the authority tries another address");
-  t.match(await look(EDGE, OTHER), `leads to ${OTHER}, where another program answers`);
-  t.match(await look(SILENT), `leads to ${SILENT}, where no host of this cluster answers`);
+  t.match(await look(EDGE, OTHER), `points to ${OTHER}, where another program answers`);
+  t.match(await look(SILENT), `points to ${SILENT}, where no host of this cluster answers`);
   t.match(await look(), "the name has no address");
 });
 

@@ -25,7 +25,7 @@ t.test("the newest requests to one name", async t => {
       durationMs: 15_003,
       problem: "no task accepted the connection",
     },
-    { atMs: 4000, status: 0, durationMs: 7, problem: "the visitor left" },
+    { atMs: 4000, status: 0, durationMs: 7, problem: "the client disconnected" },
   ]);
   t.match(readRequests(LOG, { ...question, count: 9 }), [{ path: "/a", problem: "" }, {}, {}]);
   t.match(readRequests(LOG, { ...question, afterMs: 3000 }), [{ path: "/c" }]);

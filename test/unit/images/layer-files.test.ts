@@ -139,7 +139,7 @@ async function withLink(test: Test, link: string, target: string): Promise<Image
 }
 
 t.test("links in an image do not lead to other files of the host", async t => {
-  await t.rejects(written(await withLink(t, "a", "."), 0), { message: /leads out of its layer/ });
+  await t.rejects(written(await withLink(t, "a", "."), 0), { message: /points outside its layer/ });
   await t.rejects(written(await withLink(t, "a/secret", "secret"), 0), { code: "ELOOP" });
 });
 

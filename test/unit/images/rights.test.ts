@@ -116,10 +116,10 @@ t.test("`deploy` pushes only images that are of its project, and of nobody else"
     "blog_web:2": /such as shop_web:2/,
     "nginx:latest": /such as shop_web:2/,
     "shopping:1": /such as shop_web:2/,
-    "registry.example.com/shop/web:2": /that of a registry/,
+    "registry.example.com/shop/web:2": /refers to a registry/,
     "shop_web:1.swarmd-0123456789ab": /a tag of your own/,
     "shop/lent:2": /another project/,
-    "shop_agent:2": /power over hosts/,
+    "shop_agent:2": /host privileges/,
   })) {
     t.match(refusal(image), reason, image);
   }

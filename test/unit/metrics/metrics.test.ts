@@ -314,8 +314,11 @@ t.test("an unhealthy node names the reasons", async t => {
   t.same(readinessOf(healthOf(well)), healthOf(well));
   const reasons = (facts: object): string => healthOf({ ...well, ...facts }).reasons.join("|");
   t.match(reasons({ hasLeader: false }), /^no leader is known/);
-  t.match(reasons({ isServed: false }), /^no manager serves this node/);
-  t.match(reasons({ state: "inactive", isServed: false }), /^this node is in no swarm[^|]*$/);
+  t.match(reasons({ isServed: false }), /^this node is not connected to a manager/);
+  t.match(
+    reasons({ state: "inactive", isServed: false }),
+    /^this node is not part of a swarm[^|]*$/,
+  );
   t.match(reasons({ state: "locked", isServed: false }), /^this manager is locked[^|]*$/);
   t.equal(reasons({ problem: "broken" }), "broken");
 });
@@ -337,12 +340,12 @@ t.test("an address that others can reach needs mutual TLS", async t => {
   t.equal(load({ "http-addr": "127.0.0.1:9323" }), "127.0.0.1:9323");
   t.equal(load({ "http-addr": "0.0.0.0:9323", ...tls }), "0.0.0.0:9323");
   t.throws(() => load({ "http-addr": "0.0.0.0:9323" }), {
-    message: /--http-addr 0\.0\.0\.0:9323 can be reached from other hosts: that needs mutual TLS/,
+    message: /--http-addr 0\.0\.0\.0:9323 can be reached from other hosts: set up mutual TLS/,
   });
   t.throws(() => load({ "http-addr": "127.0.0.1:1", "http-cert": "/c" }), {
-    message: /go together/,
+    message: /must be used together/,
   });
-  t.throws(() => load({ "http-addr": "eth0:9323" }), { message: /takes ADDRESS:PORT/ });
+  t.throws(() => load({ "http-addr": "eth0:9323" }), { message: /must be ADDRESS:PORT/ });
 });
 
 interface Answer {
@@ -506,7 +509,7 @@ t.test("replaced certificates are used if they match", async t => {
   await eventually(() => said.length > 0, { what: "the fault" });
   t.match(
     said,
-    [/cannot be used; the old one stays/],
+    [/cannot be used; keeping the old one/],
     "a key that does not fit is reported, and the old certificate stays",
   );
   t.match(await ask(port, "/livez", trusting(old)), { status: 200 });
@@ -514,7 +517,7 @@ t.test("replaced certificates are used if they match", async t => {
   copyFileSync(next.key, own.key);
   clock.advance(10_000);
   await eventually(() => said.length > 1, { what: "the new certificate" });
-  t.match(said.slice(1), [/was read again/]);
+  t.match(said.slice(1), [/reloaded/]);
   t.match(await ask(port, "/livez", trusting(next)), { status: 200 });
   await t.rejects(ask(port, "/livez", trusting(old)));
 });
@@ -542,14 +545,14 @@ t.test("invalid certificates are refused at the start", async t => {
   for (const clientCa of [empty, half, one.key]) {
     t.throws(() => open({ ...one, clientCa }), {
       code: "invalid_argument",
-      message: /^--http-client-ca holds no (readable )?certificate/,
+      message: /^--http-client-ca contains no (valid )?certificate/,
     });
   }
   t.throws(() => open({ ...one, cert: empty, clientCa: one.cert }), {
-    message: /^--http-cert hol/,
+    message: /^--http-cert contains/,
   });
   t.throws(() => open({ ...one, key: empty, clientCa: one.cert }), {
-    message: /^--http-key holds/,
+    message: /^--http-key contains/,
   });
 });
 
@@ -566,7 +569,7 @@ t.test("an empty file does not replace the authorities", async t => {
   writeFileSync(clientCa, "");
   clock.advance(10_000);
   await eventually(() => said.length > 0, { what: "the fault" });
-  t.match(said, [/--http-client-ca holds no certificate/]);
+  t.match(said, [/--http-client-ca contains no certificate/]);
   const ca = readFileSync(own.cert);
   const as = { ca, cert: readFileSync(client.cert), key: readFileSync(client.key) };
   t.match(await ask(port, "/livez", as), { status: 200 });

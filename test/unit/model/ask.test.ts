@@ -29,5 +29,5 @@ t.test("pages are joined, and endless ones are refused", async t => {
   };
   const { answers, silent } = await askAll(carrier, ["up", "endless"], { kind: "images" }, never);
   t.same([...answers], [["up", { images: ["a", "b"] }]]);
-  t.same([...silent], [["endless", "the node's answer is too long"]]);
+  t.same([...silent], [["endless", "the node's response is too large"]]);
 });

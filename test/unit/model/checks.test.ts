@@ -69,11 +69,11 @@ t.test("invalid labels of checks are refused", async t => {
     [{ "swarmd.ready": "http://:80/a b" }, /invalid value/],
     [{ ...READY, "swarmd.ready.interval": "10" }, /a duration from 1000ms to 1h/],
     [{ ...READY, "swarmd.ready.interval": "0s" }, /a duration/],
-    [{ ...READY, "swarmd.ready.failures": "0" }, /a whole number from 1 to 1000/],
+    [{ ...READY, "swarmd.ready.failures": "0" }, /an integer from 1 to 1000/],
     [{ ...READY, "swarmd.ready.headers.A": "b\r\nC: d" }, /printable/],
     [{ ...READY, "swarmd.ready.tries": "3" }, /unknown label swarmd.ready.tries: .*\.failures/],
     [{ "swarmd.live.interval": "5s" }, /swarmd.live.interval has no effect without swarmd.live/],
-    [{ "swarmd.live": "tcp://:1", "swarmd.live.headers.A": "b" }, /no effect on a check by tcp/],
+    [{ "swarmd.live": "tcp://:1", "swarmd.live.headers.A": "b" }, /no effect on a TCP check/],
     [{ "swarmd.redy": "tcp://:1" }, /unknown label swarmd.redy: did you mean swarmd.ready\?/],
   ];
   for (const [labels, expected] of cases) {

@@ -20,17 +20,11 @@ t.test("some settings give a service power over its hosts", async t => {
   const powers: readonly (readonly [ServiceSpec, string])[] = [
     [withMount({ Type: "bind", Source: "/etc", Target: "/x" }), "mount of /etc"],
     [withMount({ Type: "npipe", Source: "p" }), "mount of p"],
-    [
-      withOptions({ type: "none", o: "bind", device: "/etc" }),
-      "volume v with options of its driver",
-    ],
-    [
-      withOptions({ type: "nfs", o: "addr=h,rbind", device: "/" }),
-      "volume v with options of its driver",
-    ],
-    [withOptions({ type: "nfs", o: "{{.Service.Name}}" }), "volume v with options of its driver"],
-    [withOptions({ type: "ext4", device: "/dev/sda1" }), "volume v with options of its driver"],
-    [withOptions({ mountpoint: "/etc" }, "other"), "volume v with options of its driver"],
+    [withOptions({ type: "none", o: "bind", device: "/etc" }), "volume v with driver options"],
+    [withOptions({ type: "nfs", o: "addr=h,rbind", device: "/" }), "volume v with driver options"],
+    [withOptions({ type: "nfs", o: "{{.Service.Name}}" }), "volume v with driver options"],
+    [withOptions({ type: "ext4", device: "/dev/sda1" }), "volume v with driver options"],
+    [withOptions({ mountpoint: "/etc" }, "other"), "volume v with driver options"],
     [{ TaskTemplate: { Networks: [{ Target: "host" }] } }, "network host"],
     [{ Networks: [{ Target: "bridge" }] }, "network bridge"],
     [withContainer({ CapabilityAdd: ["cap_sys_admin"] }), "capability SYS_ADMIN"],

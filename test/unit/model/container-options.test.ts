@@ -355,7 +355,7 @@ t.test("privileged options need a cluster that allows them", async t => {
   const rig = controlRig();
   const allow = (allowed: boolean) => rig.client.call("privileged.allow", { allowed }, never);
   const spec = privileged("agent", { "swarmd.pid": "host", "swarmd.privileged": "true" });
-  const told = /this cluster does not allow services with privileged.*: swarmd update --allow-pr/;
+  const told = /this cluster does not allow services with privileged.* swarmd update --allow-pr/;
   t.match(await refused(create(rig, spec)), told);
   await create(rig, privileged("a", { "swarmd.privileged": "false", "swarmd.ipc": "private" }));
   t.match(await refused(update(rig, "a", privileged("a", { "swarmd.ipc": "host" }))), /with ipc=h/);
@@ -449,11 +449,11 @@ t.test("keys of compose files become labels", async t => {
   ];
   for (const [service, expected] of cases) t.same(labelsOf(service), expected);
   const refusals: readonly (readonly [Record<string, unknown>, RegExp])[] = [
-    [{ devices: ["ttyUSB0"] }, /service a: invalid devices "ttyUSB0": it must be a device/],
+    [{ devices: ["ttyUSB0"] }, /service a: invalid devices "ttyUSB0": it must be a host device/],
     [reserved({ count: 1 }), /reservations.devices: capabilities must include gpu/],
     [
       reserved({ capabilities: ["gpu"], count: 1, device_ids: ["0"] }),
-      /count and device_ids exclude each other/,
+      /count and device_ids are mutually exclusive/,
     ],
     [{ gpus: [{ count: 0 }] }, /gpus: count must be all, or 1 or more/],
     [{ shm_size: "much" }, /invalid shm_size "much"/],

@@ -102,7 +102,7 @@ t.test("a service can name addresses only for its own ports", async t => {
   t.throws(check("nowhere", [port]), /invalid value 'nowhere' of label swarmd\.publish\.address/);
   t.throws(check("8443=::1", [port]), /publishes no port 8443/);
   const own = { ...port, PublishMode: "host" };
-  t.throws(check("10.0.0.0/8", [own]), /mode=host\), which takes addresses, not the network/);
+  t.throws(check("10.0.0.0/8", [own]), /mode=host\), which needs addresses, not the network/);
   t.doesNotThrow(check("10.0.0.1", [own]));
 });
 
@@ -121,7 +121,7 @@ t.test("what the label cannot say about ports is refused", async t => {
     [[53, []]],
     "the addresses 0.0.0.0 and :: mean everywhere",
   );
-  const different = /published port 53 is asked for at different addresses/;
+  const different = /published port 53 is given with different addresses/;
   t.throws(() => byPort(at("127.0.0.1", 53), at("", 53, "udp")), different);
   t.throws(() => byPort(at("127.0.0.1", 53), at("10.0.0.1", 53, "udp")), different);
   t.throws(() => byPort(at("127.0.0.1", 53), at("", 53)), different);

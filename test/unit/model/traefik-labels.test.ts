@@ -53,18 +53,18 @@ t.test("names, paths, ports, TLS and redirects are understood", async t => {
 t.test("a service with something unknown is not served, because that may protect it", async t => {
   const labels = { ...ON, ...RULE, ...PORT };
   for (const [more, reason] of [
-    [{ [`${HTTPS}.middlewares`]: "auth@file" }, "swarmd does not know the middleware auth@file"],
+    [{ [`${HTTPS}.middlewares`]: "auth@file" }, "swarmd does not support the middleware auth@file"],
     [
       {
         [`${HTTPS}.middlewares`]: "auth",
         "traefik.http.middlewares.auth.basicauth.users": "ann:hash",
       },
-      "swarmd does not know the middleware auth",
+      "swarmd does not support the middleware auth",
     ],
-    [{ [`${HTTPS}.entrypoints`]: "internal" }, "swarmd does not know the entry point internal"],
+    [{ [`${HTTPS}.entrypoints`]: "internal" }, "swarmd does not support the entry point internal"],
     [
       { [`${HTTPS}.tls.options`]: "clients@file" },
-      "swarmd does not know traefik.http.routers.shop-https.tls.options",
+      "swarmd does not support traefik.http.routers.shop-https.tls.options",
     ],
     [{ [`${HTTPS}.service`]: "api@internal" }, "its service is not in the labels"],
   ] as const) {
@@ -74,7 +74,7 @@ t.test("a service with something unknown is not served, because that may protect
     "traefik.http.routers.admin.rule": "Host(`shop.example.com`) && PathPrefix(`/admin`)",
     "traefik.http.routers.admin.middlewares": "auth",
   };
-  const reason = "swarmd does not know the middleware auth";
+  const reason = "swarmd does not support the middleware auth";
   t.same(
     routesOf({ ...labels, ...admin }),
     [`shop.example.com: ${reason}`, `shop.example.com/admin: ${reason}`],
@@ -97,13 +97,13 @@ t.test("rules", async t => {
       "a.example/x a.example/y b.example/x b.example/y",
     ],
     ["PathPrefix(`/x`)", "its rule has no Host"],
-    ["Host(`a.example`) && !PathPrefix(`/x`)", "swarmd does not know '!' in its rule"],
-    ["HostRegexp(`.+`)", "swarmd does not know HostRegexp in its rule"],
+    ["Host(`a.example`) && !PathPrefix(`/x`)", "swarmd does not support '!' in its rule"],
+    ["HostRegexp(`.+`)", "swarmd does not support HostRegexp in its rule"],
     ["Host(`a.example`) && Host(`b.example`)", "its rule asks for two names or two paths at once"],
-    ["Host(`a.example`", "its rule cannot be read"],
-    ["Host(`a b`)", "'a b' is no host name"],
+    ["Host(`a.example`", "its rule cannot be parsed"],
+    ["Host(`a b`)", "'a b' is not a valid host name"],
     ["", "it has no rule"],
-    ["(".repeat(1_999), "its rule cannot be read"],
+    ["(".repeat(1_999), "its rule cannot be parsed"],
     ["(".repeat(9_999), "its rule is too long"],
   ] as const) {
     t.equal(shown(rule), answer, rule.slice(0, 60));

@@ -25,7 +25,7 @@ t.test("each program has its own arguments, input, output and error", async t =>
   t.equal(await commands.run(["cat"], longer), longer, "a longer input arrives whole");
   const fails = ["sh", "-c", "echo out; echo why >&2; exit 3"];
   await t.rejects(commands.run(fails), { message: /^sh -c .*: why$/s });
-  await t.rejects(commands.run(["sh", "-c", "exit 3"]), { message: /ended with 3$/ });
+  await t.rejects(commands.run(["sh", "-c", "exit 3"]), { message: /exited with 3$/ });
   t.equal(await commands.run(["echo", "goes on"]), "goes on\n");
   const missing = commands.run(["no-such-program"]);
   await t.rejects(missing, { code: "failed_precondition", message: /no-such-program/ });
@@ -71,5 +71,5 @@ t.test("a program that hangs is ended, and the next one gets a shell", async t =
 
 t.test("a program with too much output is ended", async t => {
   const shells = new Shells({ ...LIMITS, maxOutputBytes: 10_000 }, { clock: new VirtualClock() });
-  await t.rejects(Promise.resolve(shells.run(["yes"], "")), { message: "it said too much" });
+  await t.rejects(Promise.resolve(shells.run(["yes"], "")), { message: "its output is too large" });
 });

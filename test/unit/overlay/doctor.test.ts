@@ -133,7 +133,7 @@ t.test("open connections are counted, without findings", async t => {
       ["wireguard", 6, 6],
     ],
   );
-  t.match(doctorText(report), /3 of 3 hosts.*\nok {3}control port: 2 of 2 ways\n/);
+  t.match(doctorText(report), /3 of 3 hosts.*\nok {3}control port: 2 of 2 paths\n/);
   t.match(doctorText(report), /nothing is blocked\n$/);
 });
 
@@ -159,7 +159,7 @@ t.test(
     t.match(elastic.findings[0]?.advice, /h2 itself does not have 10\.77\.0\.2: the network must/);
     const onlyAnswers = diagnose(SETUP, answersOf(lost), []);
     t.same(onlyAnswers.findings, [], "if only the answers are lost, the other host reports it");
-    t.match(doctorText(oneWay), /FAIL VXLAN: 5 of 6 ways[\s\S]*h1 -> h2 \(VXLAN\)/);
+    t.match(doctorText(oneWay), /FAIL VXLAN: 5 of 6 paths[\s\S]*h1 -> h2 \(VXLAN\)/);
   },
 );
 
@@ -242,7 +242,7 @@ t.test("the state of a node is compared with the wanted one", async t => {
   const behind = { ...REPORT, programmed: { ...PROGRAM, backends: 2 } };
   t.match(problemsOf(even, TOLD, behind), ["2 backends are programmed instead of 3"]);
   t.match(problemsOf(even, TOLD, { ...REPORT, programmed: null }), [/not programmed/]);
-  t.match(problemsOf(even, TOLD, { ...REPORT, told: null }), [/was not told/]);
+  t.match(problemsOf(even, TOLD, { ...REPORT, told: null }), [/has not received/]);
 });
 
 t.test("summaries depend on the rows, not on their order", async t => {
@@ -406,7 +406,7 @@ t.test("questions without an answer make way for others", async t => {
   await settle();
   clock.advance(20_000);
   t.match(await next, { answerJson: "{}" });
-  t.match(await Promise.all(hung), Array(16).fill({ error: /not done within 20 s/ }));
+  t.match(await Promise.all(hung), Array(16).fill({ error: /did not finish within 20 s/ }));
 });
 
 t.test("a probe that cannot be opened leaves nothing on the host", async t => {

@@ -89,7 +89,7 @@ t.test("missing support for SCTP is named", { skip }, async t => {
   const host = new Host();
   host.lacks.add("test");
   const probe = new HostProbe({ commands: host });
-  t.match(await probe.facts(), { sctp: /tracks no SCTP connections/ });
+  t.match(await probe.facts(), { sctp: /cannot track SCTP connections/ });
   host.lacks.add("sh");
   t.match(await new HostProbe({ commands: host }).facts(), { sctp: /the kernel has no SCTP/ });
 });

@@ -117,9 +117,7 @@ t.test("an unknown lease of this node is released", async t => {
   w.clock.advance(1);
   await w.leases.audit();
   t.same(w.released, ["lost"]);
-  t.match(w.found, [
-    /^net: 10\.4\.0\.9 was held for a container that is not here: it is given back/,
-  ]);
+  t.match(w.found, [/^net: 10\.4\.0\.9 was held for a container that is not here: it is released/]);
 });
 
 t.test("a lease stays with its container if the node lost its list of leases", async t => {
@@ -142,11 +140,11 @@ t.test("a container whose lease is gone gets another, or is reported", async t =
   await audits(w);
   t.same(w.rows, [{ taskId: "row-ipv4-again", networkId: "net", addr: "10.4.0.7" }]);
   t.same([...w.state.leases.values()], ["row-ipv4-again"]);
-  t.match(w.found, [/no row held 10\.4\.0\.7 for its container: one does now/]);
+  t.match(w.found, [/10\.4\.0\.7 was not leased for its container: it is now/]);
   w.rows.length = 0;
   w.taken.add("10.4.0.7");
   await audits(w);
-  t.match(w.found.at(-1), /no row holds 10\.4\.0\.7 for its container: is somebody's/);
+  t.match(w.found.at(-1), /10\.4\.0\.7 is not leased for its container: is somebody's/);
   t.same(w.released, [], "an address that somebody else has is not released");
 });
 

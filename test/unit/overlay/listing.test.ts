@@ -104,10 +104,10 @@ t.test("damage is named, also in the first audit", async t => {
   t.match(judge(text.replace("10.0.1.4,", "10.0.9.9,")), /be lacks 10\.0\.1\.2 \. 0 : 10\.0\.1\.4/);
   t.match(judge(text, vipRules({ self: new Set() })), /self has 10\.0\.1\.3 \. 10\.0\.1\.3/);
   t.match(judge(text.replace("10.0.1.2 : jump n2", "10.0.1.2 : jump n1")), /svc lacks/);
-  t.match(judge(text.replace("mod 2", "mod 1")), /chain n2 is another/);
+  t.match(judge(text.replace("mod 2", "mod 1")), /chain n2 was changed/);
   t.match(judge(text.replace(/chain n2 [^}]*\}/, "")), /chain n2 is gone/);
-  t.match(judge(text.replace("ip daddr vmap @svc", "")), /chains are not as loaded/);
-  t.match(judge("", vipRules()), /chains are not as loaded/);
+  t.match(judge(text.replace("ip daddr vmap @svc", "")), /chains were changed/);
+  t.match(judge("", vipRules()), /chains were changed/);
 });
 
 t.test("numbers and addresses may have other formats", async t => {

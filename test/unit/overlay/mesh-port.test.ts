@@ -55,7 +55,7 @@ t.test("a tunnel of the host on the port of encrypted networks is named", async 
     },
     { what: "the task's end" },
   );
-  t.match(said, /^network db cannot be made on this node: /);
+  t.match(said, /^network db cannot be created on this node: /);
   t.match(said, why);
   await endOverlay(overlay);
 });

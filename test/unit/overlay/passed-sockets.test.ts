@@ -118,7 +118,7 @@ t.test("a daemon that ends for good answers the requests that wait", async t => 
   await Promise.all([once(waiting, "connect"), once(silent, "connect")]);
   waiting.write("GET /_ping HTTP/1.1\r\nHost: d\r\n\r\n");
   daemon.go();
-  t.match(await text(waiting), /^HTTP\/1.1 503 .*"swarmd has ended: .*node\.json/s);
+  t.match(await text(waiting), /^HTTP\/1.1 503 .*"swarmd has exited: .*node\.json/s);
   t.equal(await text(silent), "", "a connection that has asked nothing is closed");
   t.equal(await daemon.printed(), 4);
 });

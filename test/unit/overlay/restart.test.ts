@@ -235,7 +235,7 @@ t.test("the Engine gets an answer although a container's network does not work",
     return refusal !== null;
   };
   await eventually(isRefused, { what: "the reason" });
-  t.match(refusal, { Err: /^network in cannot be made on this node: .*no space left/ });
+  t.match(refusal, { Err: /^network in cannot be created on this node: .*no space left/ });
   await endOverlay(overlay);
 });
 

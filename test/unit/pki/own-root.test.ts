@@ -88,7 +88,10 @@ t.test("an unsuitable root is refused with the reason", async t => {
   const sealing = ["pkcs8", "-topk8", "-v2", "aes-256-cbc", "-passout", "pass:secret"];
   const cases: readonly (readonly [RootCa, RegExp])[] = [
     [await opensslRoot(t, EC, { days: 30 }), /expires too soon: on /],
-    [await opensslRoot(t, EC, { extensions: ["basicConstraints=CA:FALSE"] }), /not that of a CA/],
+    [
+      await opensslRoot(t, EC, { extensions: ["basicConstraints=CA:FALSE"] }),
+      /not a CA certificate/,
+    ],
     [await opensslRoot(t, EC, { extensions: [IS_CA, key] }), /key usage/],
     [await opensslRoot(t, ["rsa:2048"], { digest: "sha1" }), /signed with SHA-1/],
     [await opensslRoot(t, ["rsa:2048"], { digest: "md5" }), /signed with MD5/],
@@ -98,9 +101,9 @@ t.test("an unsuitable root is refused with the reason", async t => {
       /path length of 0 and no/,
     ],
     [await opensslRoot(t, EC, { extensions: [IS_CA, NAMES] }), /permitted subtree violation/],
-    [{ ...ec, keyPem: (await opensslRoot(t, EC)).keyPem }, /key is not that of its certificate/],
+    [{ ...ec, keyPem: (await opensslRoot(t, EC)).keyPem }, /key does not match its certificate/],
     [{ ...ec, keyPem: await reformat(t, ec.keyPem, sealing) }, /is encrypted: decrypt it first/],
-    [{ ...ec, keyPem: "bogus" }, /no readable private key/],
+    [{ ...ec, keyPem: "bogus" }, /no valid private key/],
     [{ ...ec, certPem: ec.certPem + ec.certPem }, /multiple certificates/],
   ];
   for (const [root, why] of cases) {

@@ -509,7 +509,7 @@ t.test("a member without its log cannot return with its old id", async t => {
   });
   await group.startVoters(1);
   await group.stopAll();
-  await t.rejects(group.start(1, "bootstrap"), { message: /holds a cluster already/ });
+  await t.rejects(group.start(1, "bootstrap"), { message: /already contains a cluster/ });
 });
 
 t.test("a jump of the wall clock has no effect", async t => {

@@ -263,16 +263,16 @@ t.test("strangers, wrong recipients and damaged snapshots are refused", async t 
   });
   const good = trailer(crc32c(value));
   t.match(await install(node, [header(snap), data, trailer(1)]), /checksum is wrong/);
-  t.match(await install(node, [header(snap), data]), /cut short/);
+  t.match(await install(node, [header(snap), data]), /truncated/);
   t.match(await install(node, [data, good]), /not a snapshot stream/);
   t.match(await install(node, [header(snap, "other"), data, good]), /another cluster/);
-  t.match(await install(node, [header({ ...snap, to: 3 }), data, good]), /3 does not live here/);
+  t.match(await install(node, [header({ ...snap, to: 3 }), data, good]), /3 does not run here/);
   t.equal(await partAt(node, 900), value.length, "the part that has arrived is kept");
   t.equal(await partAt(node, 901), 0);
   const at4 = header(snap, GRPC_CLUSTER_ID, 4);
   t.match(
     await install(node, [at4, data, good]),
-    /has brought is gone/,
+    /earlier call is gone/,
     "a transfer cannot continue at another place than it ended",
   );
   t.equal(await partAt(node, 900), 0);
@@ -301,7 +301,7 @@ t.test("strangers, wrong recipients and damaged snapshots are refused", async t 
       stream.write({ hello: { clusterId, to, from }, messages: [] });
     });
   t.match(await hello("other", 1), /another cluster/);
-  t.match(await hello(GRPC_CLUSTER_ID, 5), /member 1 lives here/);
+  t.match(await hello(GRPC_CLUSTER_ID, 5), /member 1 runs here/);
   t.equal(await hello(GRPC_CLUSTER_ID, 1), "welcome");
 
   const spoofed = client.stream();

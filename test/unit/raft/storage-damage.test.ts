@@ -115,7 +115,7 @@ t.test("entries and snapshots are encrypted on disk", async t => {
   }
   t.equal((await load(dir, sealer))?.entries.length, 6);
   const wrong = new AesGcmSealer({ dek: Buffer.alloc(32, 4) });
-  await t.rejects(load(dir, wrong), { code: "data_loss", message: /does not open/ });
+  await t.rejects(load(dir, wrong), { code: "data_loss", message: /cannot be decrypted/ });
 });
 
 /**

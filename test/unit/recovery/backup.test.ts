@@ -113,7 +113,7 @@ t.test("a passphrase encrypts the backup", async t => {
   await t.rejects(load(bytes), { code: "invalid_argument", message: /--passphrase-file/ });
   await t.rejects(load(bytes, "battery staple"), {
     code: "invalid_argument",
-    message: "the backup's passphrase is another one",
+    message: "wrong passphrase for this backup",
   });
 });
 
@@ -129,7 +129,7 @@ t.test("every damaged byte is noticed", async t => {
   }
   t.same([...codes].sort(), ["data_loss", "invalid_argument"]);
   for (const length of [0, 7, 15, 40, bytes.length - 21, bytes.length - 1]) {
-    await t.rejects(load(bytes.subarray(0, length)), { code: "data_loss", message: /cut short/ });
+    await t.rejects(load(bytes.subarray(0, length)), { code: "data_loss", message: /truncated/ });
   }
   await t.rejects(load(Buffer.concat([bytes, Buffer.from("x")])), { message: /after the end/ });
 });
@@ -210,7 +210,7 @@ t.test("backups are sent and received through the API", async t => {
   const bad = await rig.ask("GET", "/swarmd/v1/backup", {
     headers: { "X-Swarmd-Passphrase": "" },
   });
-  t.match(message(bad), /^400 x-swarmd-passphrase: base64/);
+  t.match(message(bad), /^400 x-swarmd-passphrase must be a base64/);
   rig.lifecycle.ready = false;
   t.match(message(await rig.ask("GET", "/swarmd/v1/backup")), /^503 /);
 });

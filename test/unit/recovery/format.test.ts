@@ -66,5 +66,5 @@ t.test("an older data directory is converted step by step, also after an interru
   t.equal(readFileSync(path, "utf8"), "one two three three");
   t.same(recordIn(dataDir), { format: 3, by: "3.0.0" });
   const gap = { ...options, format: 5 };
-  await t.rejects(ensureDataFormat(gap, deps), { message: /a version in between first/ });
+  await t.rejects(ensureDataFormat(gap, deps), { message: /an intermediate version first/ });
 });

@@ -511,7 +511,9 @@ t.test("the server must be the expected node", async t => {
     clients.unary(EchoService.unary, addr, "-", { signal, ...expected });
   const { nodeId } = serverIdentity.current();
   t.equal(await call({ nodeId }), "-");
-  await t.rejects(call({ nodeId: "x" }), { message: `${addr} answers, but not as the manager` });
+  await t.rejects(call({ nodeId: "x" }), {
+    message: `${addr} answers, but not as the expected manager`,
+  });
   await t.rejects(call({ role: "worker" }), { message: /it is node \w+, a manager/ });
   serverIdentity.replace(await ca.identity("worker"));
   const fresh = new RpcClients(
@@ -560,7 +562,7 @@ t.test("the error says what answers at the address if it is no manager", async t
     message: `${ssh} answers, but not as a swarm manager (it does not speak TLS)`,
   });
   await t.rejects(call(await listening(t, createTcpServer())), {
-    message: /answers, but not as a swarm manager \(it takes connections and says nothing\)/,
+    message: /answers, but not as a swarm manager \(it accepts connections but sends nothing\)/,
   });
   const hangUp = await listening(
     t,

@@ -84,7 +84,7 @@ t.test("a task goes only to a node with room for its companion", async t => {
   world.plan();
   t.same(world.show("app"), [
     "1 no suitable node (insufficient resources on 1 node): " +
-      "2 GiB memory asked with companions, at most 1 GiB free on n1",
+      "2 GiB memory requested with companions, at most 1 GiB free on n1",
   ]);
   t.same(world.show("log"), ["1 waits for app.1 to run"]);
   world.addNode("n2");

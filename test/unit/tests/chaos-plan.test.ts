@@ -236,7 +236,7 @@ t.test("the meaning of answers", async t => {
   const outOfSequence = "rpc error: code = Unknown desc = update out of sequence";
   const leaderless = "rpc error: code = Unknown desc = The swarm does not have a leader. It's …";
   const unknown =
-    "The leader was lost before it answered, so whether the change was made is not known.";
+    "The leader was lost before it answered, so it is not known whether the change was made.";
   t.match(answer(201, "{}"), { outcome: "acknowledged", odd: null });
   t.match(answer(404, "no such service"), { outcome: "refused", odd: null });
   t.match(answer(500, outOfSequence), { outcome: "refused", odd: null });

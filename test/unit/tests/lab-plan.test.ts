@@ -57,7 +57,7 @@ t.test("arguments", async t => {
     ["exec m1 --", /needs a command/],
     ["exec m1 ls", /2 given/],
     ["up --managers", /--managers needs a value/],
-    ["up --managers 0", /whole number from 1 to 9, not "0"/],
+    ["up --managers 0", /integer from 1 to 9, not "0"/],
     ["up --managers -3", /not "-3"/],
     ["up --workers 2.5", /not "2.5"/],
     ["up --workers NaN", /not "NaN"/],

@@ -94,7 +94,7 @@ t.test("the error for an invalid token names the fault", async t => {
     [`${good}-x`, /four parts/],
     [good.slice(0, -1), /last part is not 25/],
     [good.toUpperCase(), /third part is not 50/],
-    [`SWMTKN-1-${"z".repeat(50)}-${"x".repeat(25)}`, /is no digest/],
+    [`SWMTKN-1-${"z".repeat(50)}-${"x".repeat(25)}`, /is not a digest/],
   ];
   for (const [text, why] of cases) {
     const expected = { code: "invalid_argument", message: "invalid join token", details: { why } };

@@ -152,8 +152,8 @@ t.test("an inconsistent bundle changes nothing", async t => {
     [{ keyPem }, /is not the key of/],
     [{ caPem: other.root.certPem }, /is not signed by a root of/],
     [{ certPem: ca.root.certPem, keyPem: ca.root.keyPem }, /not the certificate of a node/],
-    [{ certPem: "x" }, /no readable certificate/],
-    [{ keyPem: "x" }, /no readable private key/],
+    [{ certPem: "x" }, /no valid certificate/],
+    [{ keyPem: "x" }, /no valid private key/],
   ];
   for (const [change, message] of bad) {
     await t.rejects(store.replace({ ...good, ...change }), { code: "data_loss", message });
@@ -259,7 +259,7 @@ t.test("files that other users could have changed are refused", async t => {
       "certificate cut short",
       dir => fs.truncate(join(dir, "generation-1", "node.crt"), 100),
       "data_loss",
-      /node.crt holds no readable certificate/,
+      /node.crt contains no valid certificate/,
     ],
     [
       "a file in place of the directory",

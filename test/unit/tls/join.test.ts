@@ -243,7 +243,7 @@ t.test("invalid requests are refused also with a valid token", async t => {
   });
   await t.rejects(join({ addr, token: ca.tokens.worker, advertiseAddr: "a b" }), {
     code: "invalid_argument",
-    message: /"a b" is no address/,
+    message: /"a b" is not an address/,
   });
   await t.rejects(join({ addr, token: ca.tokens.worker, hostname: "x".repeat(300) }), {
     code: "invalid_argument",

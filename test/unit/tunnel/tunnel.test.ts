@@ -116,10 +116,10 @@ t.test("a tunnel transports bytes in both directions, and each side can end alon
 
 t.test("the reason of the node explains a missing connection", async t => {
   const { switchboard, nodeId } = await world(t, async () => {
-    throw new Error("the container does not run");
+    throw new Error("the container is not running");
   });
   await t.rejects(switchboard.open(nodeId, ENGINE, signal), {
-    message: "the container does not run",
+    message: "the container is not running",
   });
 });
 
@@ -128,10 +128,10 @@ t.test("unrequested connections are refused", async t => {
     t,
     endingIn(socket => socket.pipe(socket)),
   );
-  t.match(await dial("0".repeat(25)), /waits for this connection no more/);
+  t.match(await dial("0".repeat(25)), /no longer waits for this connection/);
   const controller = new AbortController();
   const opening = switchboard.open("another-node", ENGINE, controller.signal);
-  await t.rejects(opening, { message: /waits for this connection no more/ });
+  await t.rejects(opening, { message: /no longer waits for this connection/ });
 });
 
 t.test("a connection without a ticket is closed", async t => {
@@ -235,7 +235,7 @@ t.test(
     t.equal(await asked("GET", "/containers/aaaa/top"), '200 {"Titles":["PID"]}');
     t.match(
       await asked("GET", "/containers/web/top"),
-      /^400 .*web may be any of these: web.1.t1, web/,
+      /^400 .*web is ambiguous, it matches: web.1.t1, web/,
     );
     t.match(await asked("GET", "/containers/nowhere/top"), /^404 /);
     t.match(
@@ -275,7 +275,7 @@ t.test(
     there.json("GET /exec/e1/json", { ID: "e1", ContainerID: "d".repeat(64) });
     const foreign = { ...inspected, Config: { Labels: {} } };
     there.json(`GET /containers/${"d".repeat(64)}/json`, foreign);
-    t.match(await asked("GET", `/exec/${execId}/json`), /^403 .*is no task of this cluster/);
+    t.match(await asked("GET", `/exec/${execId}/json`), /^403 .*is not a task of this cluster/);
     there.on(`GET /containers/${CONTAINER}/json`, request => void request.destroy());
     t.match(
       await asked("GET", "/containers/web.1/top"),

@@ -350,7 +350,7 @@ t.test("a rollout names its next conditions and their time", async t => {
   };
   const old = ["running", 1_000, 2_000] as const;
   t.same(stepsAt(["starting", 101_000, 102_000], old, old), [
-    "0/3 web.1 is starting and has to run 161000",
+    "0/3 web.1 is starting and not yet running 161000",
     "0/3 2 tasks to go, the next one after that null",
   ]);
   t.same(stepsAt(["running", 101_000, 104_000], old, old), [
@@ -358,7 +358,7 @@ t.test("a rollout names its next conditions and their time", async t => {
   ]);
   const last = stepsAt(["running", 101_000, 104_000], ["running", 115_000, 118_000]);
   // The monitor period is longer than the delay.
-  t.same(last, ["2/2 All tasks are new, and the last one is watched 129000"]);
+  t.same(last, ["2/2 All tasks are updated, and the last one is being monitored 129000"]);
 });
 
 t.test("a rollout does not count a host on which the service has ended", async t => {
@@ -379,7 +379,7 @@ t.test("a rollout does not count a host on which the service has ended", async t
   t.match(service && rolloutOf(service, spec, tasks), {
     done: 1,
     all: 1,
-    steps: [{ text: "All tasks are new, and the last one is watched" }],
+    steps: [{ text: "All tasks are updated, and the last one is being monitored" }],
   });
 });
 

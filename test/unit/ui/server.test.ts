@@ -270,11 +270,11 @@ t.test("a stack's file from the page gets no files and variables of this machine
     const file = JSON.stringify({ services: { web: { image: "web:1", ...service } }, ...more });
     return answerStack(client, { stack: "shop", action: "plan", file, prune: false });
   };
-  const refusal = /the page reads no files/;
+  const refusal = /the page cannot read files/;
   await t.rejects(ask({ env_file: "/etc/hostname" }), { message: refusal });
   const secrets = { key: { file: "/etc/hostname" } };
   await t.rejects(ask({ secrets: ["key"] }, { secrets }), { message: refusal });
-  await t.rejects(ask({ volumes: ["./data:/data"] }), { message: /^\.\/data: .* whole path/ });
+  await t.rejects(ask({ volumes: ["./data:/data"] }), { message: /^\.\/data: .* absolute path/ });
   const { services } = await ask({ environment: ["HOME"], command: "echo $PATH." });
   t.notMatch(JSON.stringify(services), process.env["PATH"]);
   t.notMatch(JSON.stringify(services), /HOME=\//);

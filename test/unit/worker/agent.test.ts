@@ -74,9 +74,14 @@ t.test("tasks end and fail as in swarm mode", async t => {
   t.match(await node.reaches("bad", "failed"), { err: "task: non-zero exit (2)", exitCode: 2 });
   t.match(await node.reaches("nope", "rejected"), { err: "No such image: nope (no registry)" });
   const own = `own:1@sha384:${"a".repeat(96)}`;
-  node.behaviours[own] = { imageIsLocal: false, pullError: "no room for the image own:1" };
+  node.behaviours[own] = {
+    imageIsLocal: false,
+    pullError: "not enough disk space for the image own:1",
+  };
   await node.run("own", { Image: own });
-  t.match(await node.reaches("own", "rejected"), { err: /^no room for the image own:1$/ });
+  t.match(await node.reaches("own", "rejected"), {
+    err: /^not enough disk space for the image own:1$/,
+  });
   t.match(await node.reaches("sick", "failed"), {
     err: "task: non-zero exit (143): dockerexec: unhealthy container",
   });
@@ -108,7 +113,7 @@ t.test("a task that returns during its removal is reported as lost", async t => 
   await elapse(node.clock, 100);
   const status = { ...(node.statuses.get("a") as TaskStatus) };
   await node.want({ id: "a", container: { Image: "slow" }, task: { status } });
-  t.match((await node.reaches("a", "failed")).err, /container has gone/);
+  t.match((await node.reaches("a", "failed")).err, /container is gone/);
   t.strictSame(node.running(), []);
   await node.stop();
 });
@@ -124,7 +129,7 @@ t.test("a restarted swarmd continues with running containers without disturbing 
   node.statuses.clear();
   await node.start();
   t.match(await node.reaches("b", "failed"), { err: "task: non-zero exit (3)" });
-  t.match((await node.reaches("c", "failed")).err, /container has gone/);
+  t.match((await node.reaches("c", "failed")).err, /container is gone/);
   await elapse(node.clock, 5 * 60_000);
   t.equal(
     node.statuses.get("a")?.state,

@@ -273,7 +273,8 @@ t.test("files of a task without root", async t => {
   t.equal(await readFile(mount?.hostPath ?? "", "utf8"), "one", "the Engine can read the file");
   await t.rejects(store.write("t2", [{ ...file, uid: 4000, gid: 0, data }]), {
     code: "failed_precondition",
-    message: /^cannot give \/run\/secrets\/k to user 4000 and group 0: swarmd does not run as root/,
+    message:
+      /^cannot change the owner of \/run\/secrets\/k to user 4000 and group 0: swarmd does not run as root/,
   });
 });
 
@@ -460,7 +461,7 @@ t.test("the API version follows the Engine", async t => {
   version = { ApiVersion: "1.40", MinAPIVersion: "1.12" };
   await t.rejects(old.docker(signal).info(), {
     code: "failed_precondition",
-    message: /speaks API 1.40, swarmd needs 1.41/,
+    message: /supports API 1.40, swarmd needs 1.41/,
   });
   const nowhere = new DockerEngine({ socketPath: join(fake.path, "no") }, { clock });
   await t.rejects(nowhere.docker(signal).info(), { code: "unavailable" });

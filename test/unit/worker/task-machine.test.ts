@@ -217,7 +217,7 @@ t.test("each situation has a step", async t => {
     [
       "held, and lost",
       { state: "ready", goal: "ready" },
-      "-> rejected:  | the task's container has gone: it was removed without swarmd",
+      "-> rejected:  | the task's container is gone: it was removed without swarmd",
     ],
     ["released", { state: "ready", container: CREATED }, "-> starting: starting"],
     ["starting", { state: "starting", container: CREATED }, "start"],
@@ -326,7 +326,7 @@ t.test("each situation has a step", async t => {
     [
       "container removed by hand",
       { state: "running" },
-      "-> failed:  | the task's container has gone: it was removed without swarmd",
+      "-> failed:  | the task's container is gone: it was removed without swarmd",
     ],
     ["shut down", { state: "running", goal: "shutdown", container: RUNNING }, "stop (shutdown)"],
     [

@@ -81,7 +81,7 @@ function count(usual: number, effect: string): OptionRule {
   return {
     usual,
     effect,
-    allowed: `a whole number from 1 to ${COUNT_MAX}`,
+    allowed: `an integer from 1 to ${COUNT_MAX}`,
     read: text => (/^[1-9][0-9]{0,3}$/.test(text) && Number(text) <= COUNT_MAX ? +text : null),
   };
 }
@@ -89,7 +89,7 @@ function count(usual: number, effect: string): OptionRule {
 /** Kubernetes' defaults. */
 const OPTIONS = {
   interval: duration(10_000, 1_000, "Time between two requests. Default: 10s."),
-  timeout: duration(1_000, 1, "A later answer is a failure. Default: 1s."),
+  timeout: duration(1_000, 1, "Time after which a request counts as failed. Default: 1s."),
   failures: count(3, "Failures in a row until the check fails. Default: 3."),
   successes: count(1, "Successes in a row until the check succeeds. Default: 1."),
   delay: duration(0, 0, "Time from the container's start to the first request. Default: 0s."),
@@ -139,7 +139,7 @@ function validateCheckLabel(key: string, value: string, labels: Labels): void {
   } else if (!HEADER_VALUE.test(value)) throw invalid("printable ASCII characters");
   if (labels[base] === undefined) throw refusal(`label ${key} has no effect without ${base}`);
   if (!isOption(option) && labels[base].startsWith("tcp:")) {
-    throw refusal(`label ${key} has no effect on a check by tcp`);
+    throw refusal(`label ${key} has no effect on a TCP check`);
   }
 }
 

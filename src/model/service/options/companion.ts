@@ -50,7 +50,7 @@ function refuse(service: CheckedService): void {
   if (main === null) return;
   if (schedule?.isForeign === false || isJob) {
     throw refusal(
-      `service ${name} runs as a job, and label ${WITH_LABEL} needs a service that runs all the time`,
+      `service ${name} runs as a job, and label ${WITH_LABEL} needs a long-running service`,
     );
   }
   const shared = SHARED.find(({ isIn }) => isIn(service));
@@ -70,8 +70,8 @@ export const COMPANION: ServiceOption<string | null> = {
       key: WITH_LABEL,
       allowed: "the name of a service",
       effect:
-        "Each task of that service has one task of this service beside it: on its node, and in its " +
-        "network namespace.",
+        "Runs one task of this service beside each task of that service, on the same node and in " +
+        "the same network namespace (a sidecar).",
       accepts: isDnsName,
     },
   ],

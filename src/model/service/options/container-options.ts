@@ -84,8 +84,8 @@ const OPTIONS: readonly ContainerOption[] = [
   {
     name: "device",
     allowed:
-      "a device of the host such as /dev/ttyUSB0, /dev/ttyUSB0:/dev/modem or " +
-      "/dev/ttyUSB0:/dev/modem:rw, or vendor/class=name; several with commas between them",
+      "a host device such as /dev/ttyUSB0, /dev/ttyUSB0:/dev/modem or /dev/ttyUSB0:/dev/modem:rw, " +
+      "or vendor/class=name; separate several with commas",
     effect: "Gives the container devices of its host. Tasks go only to hosts that have them.",
     isPower: ALWAYS,
     read: parseDevices,
@@ -94,7 +94,7 @@ const OPTIONS: readonly ContainerOption[] = [
     name: "gpus",
     allowed:
       'all, a number, "device=ID,ID", or these with driver=, capabilities= and options=, as in ' +
-      "docker run --gpus; several requests with ; between them",
+      "docker run --gpus; separate several requests with ;",
     effect: "Gives the container GPUs of its host.",
     isPower: ALWAYS,
     read: parseGpus,
@@ -102,7 +102,7 @@ const OPTIONS: readonly ContainerOption[] = [
   {
     name: "privileged",
     allowed: "true or false",
-    effect: "Gives the container all rights on its host. The cluster must allow it.",
+    effect: "Gives the container extended privileges. The cluster must allow it.",
     isPower: text => text === "true",
     read: text => (["true", "false"].includes(text) ? { Privileged: text === "true" } : null),
   },
@@ -130,7 +130,7 @@ const OPTIONS: readonly ContainerOption[] = [
   {
     name: "cgroup-parent",
     allowed: "the name or path of a cgroup",
-    effect: "The cgroup in which the container's own is made.",
+    effect: "The parent cgroup of the container.",
     isPower: ALWAYS,
     read: text => (WORD.test(text) ? { CgroupParent: text } : null),
   },
@@ -146,16 +146,16 @@ const OPTIONS: readonly ContainerOption[] = [
     name: "tmpfs",
     allowed:
       "a path in the container, alone or with mount options, such as /run or " +
-      "/tmp:size=64m,mode=1777; several with ; between them",
-    effect: "Mounts a file system in memory.",
+      "/tmp:size=64m,mode=1777; separate several with ;",
+    effect: "Mounts a tmpfs.",
     isPower: NEVER,
     read: tmpfs,
   },
   {
     name: "security-opt",
     allowed:
-      "no-new-privileges, seccomp=unconfined, apparmor=PROFILE, label=disable or " +
-      "label=type:TYPE (also user, role, level); several with ; between them",
+      "no-new-privileges, seccomp=unconfined, apparmor=PROFILE, label=disable or label=type:TYPE " +
+      "(also user, role, level); separate several with ;",
     effect: "Security options of the container. AppArmor profiles must be loaded on the hosts.",
     isPower: text => !text.split(";").every(word => CONFINES.test(word)),
     read: securityOptions,

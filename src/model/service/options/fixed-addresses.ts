@@ -101,15 +101,16 @@ function refuse(service: CheckedService): void {
       throw refusal(`label ${key}: a service with endpoint mode dnsrr has no virtual address`);
     }
     const why = manyTasks(service);
-    if (why !== "") throw refusal(`label ${key} fixes what one task alone can have, ${why}`);
+    if (why !== "")
+      throw refusal(`label ${key} sets an address that only one task can have, ${why}`);
   }
 }
 
 function manyTasks({ isGlobal, isJob, replicas, concurrent, startsFirst }: CheckedService): string {
   if (isGlobal) return "and a global service has one on every node";
   const count = isJob ? concurrent : replicas;
-  if (count > 1) return `and the service wants ${count} at once`;
-  return startsFirst ? "and order start-first has two for a while" : "";
+  if (count > 1) return `and the service runs ${count} at once`;
+  return startsFirst ? "and order start-first runs two during an update" : "";
 }
 
 /** Whether the address is one of the service, and not of its task. */

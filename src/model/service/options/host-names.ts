@@ -82,11 +82,11 @@ export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
     {
       key: HOST_LABEL,
       allowed:
-        `up to ${ROUTES_MAX} host names with commas between them, each as NAME, NAME:PORT or ` +
+        `up to ${ROUTES_MAX} comma-separated host names, each as NAME, NAME:PORT or ` +
         "NAME:PORT/PATH, where PORT is the containers' port (default 80)",
       effect:
-        "The service answers at https://NAME on the cluster's hosts, with a certificate. " +
-        "`swarmd edge on` must have run.",
+        "The reverse proxy on the cluster's hosts serves the service at https://NAME, with a " +
+        "certificate. Requires `swarmd edge on`.",
       accepts: value => parseHostRoutes(value) !== null,
     },
   ],
@@ -112,7 +112,7 @@ export const HOST_PROTOCOL: ServiceOption<HostProtocol> = {
       key: HOST_PROTOCOL_LABEL,
       ...oneOf(...HOST_PROTOCOLS),
       effect:
-        "How the program in the containers speaks behind swarmd.host: http (the default), https, or " +
+        "The protocol between the reverse proxy and the containers: http (the default), https, or " +
         "h2c for gRPC.",
     },
   ],

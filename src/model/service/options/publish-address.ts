@@ -150,8 +150,8 @@ function sharedAddresses(number: number, same: readonly AddressedPort[]): readon
   const isOpen = addresses.includes("");
   if ((isOpen && addresses.length > 1) || others.some(one => one.join() !== addresses.join())) {
     throw refusal(
-      `published port ${number} is asked for at different addresses: they hold for tcp and udp, ` +
-        "and a port without an address answers at all of them",
+      `published port ${number} is given with different addresses: they apply to both tcp and udp, ` +
+        "and a port without an address is published on all of them",
     );
   }
   return isOpen ? [] : addresses;
@@ -211,7 +211,7 @@ function refuse({ labels, ports }: CheckedService): void {
     if (network === undefined) continue;
     throw refusal(
       `label ${PUBLISH_ADDRESS_LABEL}: port ${PublishedPort} is published by its host alone ` +
-        `(mode=host), which takes addresses, not the network ${network}`,
+        `(mode=host), which needs addresses, not the network ${network}`,
     );
   }
 }
@@ -223,10 +223,9 @@ export const PUBLISH_ADDRESSES: ServiceOption<PublishAddresses> = {
   labels: [
     {
       key: PUBLISH_ADDRESS_LABEL,
-      allowed:
-        "IP addresses or networks with commas between them, for one published port as PORT=ADDRESS",
+      allowed: "comma-separated IP addresses or networks, for one published port as PORT=ADDRESS",
       effect:
-        "Published ports answer only at these addresses of the hosts. With mode=host only addresses " +
+        "Ports are published only on these addresses of the hosts. With mode=host only addresses " +
         "without a port are possible, and they apply to new tasks.",
       accepts: value => parsePublishAddresses(value) !== null,
     },

@@ -139,8 +139,8 @@ export const SCHEDULE: ServiceOption<Schedule | null> = {
       key: CRON_OVERLAP_LABEL,
       ...oneOf("forbid", "replace"),
       effect:
-        "What happens if a run is still going at the next time: nothing starts (forbid, the " +
-        "default), or that run ends first (replace).",
+        "What happens if a run is still in progress when the next is due: nothing starts (forbid, " +
+        "the default), or that run is stopped first (replace).",
     },
     {
       key: CRON_DEADLINE_LABEL,
@@ -150,8 +150,9 @@ export const SCHEDULE: ServiceOption<Schedule | null> = {
     },
     {
       key: CRON_HISTORY_LABEL,
-      allowed: "how many good and how many failed runs to keep, such as 3,1, and at most 100,100",
-      effect: "How many ended runs keep their tasks and logs. Default: 3,1.",
+      allowed:
+        "how many successful and how many failed runs to keep, such as 3,1, and at most 100,100",
+      effect: "How many finished runs keep their tasks and logs. Default: 3,1.",
       accepts: value => parseKept(value) !== null,
     },
   ],

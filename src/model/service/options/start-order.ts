@@ -59,7 +59,7 @@ export const START_ORDER: ServiceOption<readonly Dependency[]> = {
     {
       key: AFTER_LABEL,
       allowed:
-        "services with commas between them, each as NAME or NAME:CONDITION, where CONDITION is " +
+        "comma-separated services, each as NAME or NAME:CONDITION, where CONDITION is " +
         `${START_CONDITIONS.slice(0, -1).join(", ")} or ${START_CONDITIONS.at(-1)}`,
       effect:
         "The tasks of the service start when these services have started (the default), are healthy or " +

@@ -87,8 +87,8 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
     unknownMiddleware(options, parts) ||
     (service === undefined ? "its service is not in the labels" : "") ||
     unknownOption("services", name, service ?? new Map(), SERVICE_OPTIONS) ||
-    (protocol === undefined ? `swarmd does not know the scheme ${scheme}` : "") ||
-    (target > 0 && target <= PORT_MAX ? "" : "its port is no port number");
+    (protocol === undefined ? `swarmd does not support the scheme ${scheme}` : "") ||
+    (target > 0 && target <= PORT_MAX ? "" : "its port is not a valid port number");
   // A rule that swarmd cannot read has no name, so users see the router's.
   const found = typeof targets === "string" ? [{ host: name, path: "" }] : targets;
   return {
@@ -108,12 +108,14 @@ function serviceOf(router: string, options: Options, { services }: Parts): Optio
 function unknownEntry(entries: readonly string[]): string {
   const known = [...PLAIN_ENTRIES, ...TLS_ENTRIES];
   const entry = entries.find(one => !known.includes(one));
-  return entry === undefined ? "" : `swarmd does not know the entry point ${entry}`;
+  return entry === undefined ? "" : `swarmd does not support the entry point ${entry}`;
 }
 
 function unknownOption(kind: string, name: string, options: Options, known: RegExp): string {
   const option = [...options.keys()].find(key => !known.test(key));
-  return option === undefined ? "" : `swarmd does not know traefik.http.${kind}.${name}.${option}`;
+  return option === undefined
+    ? ""
+    : `swarmd does not support traefik.http.${kind}.${name}.${option}`;
 }
 
 function unknownMiddleware(options: Options, { middlewares }: Parts): string {
@@ -122,7 +124,7 @@ function unknownMiddleware(options: Options, { middlewares }: Parts): string {
     const keys = [...(middleware?.keys() ?? [])];
     return keys.length === 0 || !keys.every(key => MIDDLEWARE_OPTIONS.test(key));
   });
-  return name === undefined ? "" : `swarmd does not know the middleware ${name}`;
+  return name === undefined ? "" : `swarmd does not support the middleware ${name}`;
 }
 
 function listOf(text = ""): readonly string[] {

@@ -13,8 +13,8 @@ export const UPDATE_CANARY: ServiceOption<number> = {
       key: CANARY_LABEL,
       allowed: "a duration such as 90s, 10m or 1h30m",
       effect:
-        "An update replaces one task, and the others when it has run for this time and is ready. Its " +
-        "failure within this time is one of the update. Without the label, the update goes on.",
+        "An update replaces one task first, and the others after it has run this long and is " +
+        "ready. If it fails in that time, the update fails. Default: no canary.",
       accepts: value => parseDurationMs(value) !== null,
     },
   ],
