@@ -210,6 +210,41 @@ t.test("comments name only files that exist", async t => {
   t.same(found, [], "name the file where it is now");
 });
 
+/** Words that Docker's manual does not use, each with the word that it uses. */
+const ODD_WORDS: readonly (readonly [RegExp, string])[] = [
+  [/(?<![Tt]here )\b(is|are) no (?!longer)\w/, "is not a"],
+  [/\b(certificates?|keys?) end(s|ed)?\b/, "expires"],
+  [/\bno longer(\.|$)/, "stop"],
+  [/\ba text\b/, "a string"],
+  [/\bwhole numbers?\b/, "integer"],
+  [/\b(a|the|this) person\b|\bpeople\b/i, "user"],
+  [/\bmend(s|ed)?\b/i, "fix"],
+  [/\bplain containers?\b/, "standalone container"],
+  [/\bfolders?\b/, "directory"],
+  [/\bunder way\b/, "in progress"],
+  [/\bgo(es)? on\b/, "continue"],
+  [/\bfor good\b/, "permanently"],
+];
+/** Clusters have stored this name of a feature. */
+const STORED_NAME = "access for people";
+
+t.test("messages use the words of Docker's manual", async t => {
+  const found: string[] = [];
+  for (const file of product) {
+    visit(file.tree, node => {
+      const isText =
+        ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node) || ts.isJsxText(node);
+      if (!isText || !node.text.includes(" ") || node.text === STORED_NAME) return;
+      for (const [pattern, better] of ODD_WORDS) {
+        const [odd] = pattern.exec(node.text) ?? [];
+        if (odd !== undefined)
+          found.push(`${file.path}:${lineOf(file, node)}: "${odd}": write "${better}"`);
+      }
+    });
+  }
+  t.same(found, []);
+});
+
 t.test("no notes and no dead code", async t => {
   const found: string[] = [];
   for (const file of [...product, ...tests]) {
