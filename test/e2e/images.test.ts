@@ -256,7 +256,7 @@ t.test("an image that one manager has built", { skip }, async t => {
         stderr: /ann may not push blog_web:1: use a name in your project/,
       });
       t.equal(await manager.docker(["images", "-q", "blog_web"]), "");
-      // As people.md sets it up, docker's current context is the cluster.
+      // As users.md sets it up, docker's current context is the cluster.
       const own = { ...laptop.loginEnv(), DOCKER_HOST: "", DOCKER_CONFIG: home };
       await laptop.exec(
         ["docker", "context", "create", laptop.name, "--docker", `host=${env.DOCKER_HOST}`],
