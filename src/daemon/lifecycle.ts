@@ -57,6 +57,8 @@ const JOIN_SLOW =
   'background. Use the "docker info" command to see the current swarm status of your node.';
 const INIT_WAIT_MS = 20_000;
 const LEAVE_WAIT_MS = 60_000;
+/** A manager needs longer only if something is wrong. Then the API must be there to say what. */
+const RESUME_WAIT_MS = 5_000;
 
 type MembershipChange = "init" | "join" | "leave" | "move" | "unlock" | "restore";
 
@@ -120,6 +122,14 @@ export class Lifecycle implements NodeLifecycle {
     else if (state !== null) await lifecycle.#resume(state);
     lifecycle.#addresses.start();
     return lifecycle;
+  }
+
+  /** Waits until a manager that starts again can answer, so that it refuses no request that has waited. */
+  async resumed(): Promise<void> {
+    if (!this.state().isManager) return;
+    const limit = timeoutSignal(this.#deps.clock, "the start", RESUME_WAIT_MS);
+    // `failed` and `state` report why it has not become a manager.
+    await Promise.allSettled([this.node?.whenManager(limit)]);
   }
 
   /** Continues as the same member, at the present address. */

@@ -201,6 +201,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
     const trimmer = new MemoryTrimmer(shared);
     try {
       loop.start();
+      await lifecycle.resumed();
       await api.start();
       await metrics?.start();
       logger.info("ready", { socket: config.socket });

@@ -306,6 +306,8 @@ t.test("a cluster of one manager goes on after its certificate has ended", async
     await node.close();
     await reissue(host.dataDir, root, when);
     node = await host.open();
+    await node.resumed();
+    t.ok(node.node?.manager, "it can answer the requests that have waited for it");
     await eventually(() => (node.node?.worker?.manager ?? "") !== "", { what });
     t.equal(node.node?.problem, "", what);
   }
