@@ -43,6 +43,9 @@ curl curl
 openssl openssl
 cfssl golang-cfssl
 haproxy haproxy
+rsync rsync
+getfattr attr
+getfacl acl
 pebble pebble
 pebble-challtestsrv pebble
 caddy caddy

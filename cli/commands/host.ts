@@ -34,8 +34,10 @@ export function addHostCommands(program: Command, context: CliContext): void {
     .command("rm")
     .description("Move all tasks away, and remove the host from the cluster")
     .argument("<node>")
-    .option("--force", "remove a node that is down, without its host")
     .option("--promote", "if it is a manager, promote a worker in its place")
+    .option("--move-data", "first move its volumes to the nodes that the scheduler chooses")
+    .option("-f, --force", "also if it is down, or has kept volumes: their data stays there")
+    .option("-y, --yes", "do not ask before other volumes are left behind")
     .addOption(timeoutFlag())
     .action(async (ref: string, flags: RemovalFlags) =>
       removeHost(context, await findNode(context, ref), flags),

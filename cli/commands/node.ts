@@ -13,7 +13,8 @@ import { resolveSelf, setRole, updateNode } from "../node/update.ts";
 import { timeoutFlag } from "../service/progress.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiInfo, ApiNode, ApiTask } from "../types.ts";
-import { replicaOf, volumesOn } from "../volumes.ts";
+import { moveAllVolumes } from "../volume/moves.ts";
+import { confirmDrain, deleteNode, tellDrain } from "../volume/node-volumes.ts";
 import { addListFlags, parseLabels } from "./shared.ts";
 
 interface UpdateFlags {
@@ -70,14 +71,6 @@ async function ps(
   await printTasks(context, tasks, flags);
 }
 
-/** Names the replicas that will wait for the node, because it has their volumes. */
-async function tellWaiting(context: CliContext, ref: string): Promise<void> {
-  for (const volume of await volumesOn(context.client(), ref)) {
-    if (volume.state !== "in use") continue;
-    context.warn(`${replicaOf(volume)} will wait for this node, which has volume ${volume.name}`);
-  }
-}
-
 /**
  * The daemon refuses other words without naming these. As its refusal, this one ends with exit code 1.
  */
@@ -91,7 +84,7 @@ async function update(context: CliContext, ref: string, flags: UpdateFlags): Pro
   checkWord("role", flags.role, ["worker", "manager"]);
   const added = parseLabels(flags.labelAdd);
   if (flags.availability === "drain") {
-    await tellWaiting(context, await resolveSelf(context.client(), ref));
+    await tellDrain(context, await resolveSelf(context.client(), ref));
   }
   await updateNode(context.client(), ref, spec => {
     const labels = { ...spec.Labels, ...added };
@@ -110,6 +103,8 @@ async function update(context: CliContext, ref: string, flags: UpdateFlags): Pro
 }
 
 interface DrainFlags {
+  readonly moveData?: boolean;
+  readonly yes?: boolean;
   readonly wait?: boolean;
   readonly timeout?: string;
 }
@@ -119,7 +114,8 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   const path = `/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`;
   const node = await client.get<ApiNode>(path);
   const replicas = await replicasOn(context, node);
-  await tellWaiting(context, node.ID);
+  if (flags.moveData === true && !(await moveAllVolumes(context, node.ID))) return;
+  await confirmDrain(context, node.ID, flags.yes === true);
   await updateNode(client, node.ID, spec => ({ ...spec, Availability: "drain" }));
   context.out(`${ref}\n`);
   if (flags.wait !== true && flags.timeout === undefined) return;
@@ -134,14 +130,7 @@ async function remove(
   flags: { readonly force?: boolean },
 ): Promise<void> {
   await eachOf(context, refs, async ref => {
-    const client = context.client();
-    const volumes = await volumesOn(client, ref);
-    await client.call("DELETE", `/nodes/${encodeURIComponent(ref)}`, {
-      query: { force: flags.force === true },
-    });
-    for (const volume of volumes) {
-      context.warn(`volume ${volume.name} of ${replicaOf(volume)} stays on the host`);
-    }
+    await deleteNode(context, ref, flags.force === true);
     context.out(`${ref}\n`);
   });
 }
@@ -178,6 +167,8 @@ export function addNodeCommands(program: Command, context: CliContext): void {
     .description("Move all tasks of a node to other nodes, and start no more there")
     .argument("<node>")
     .option("--wait", "wait until the node is empty, and name the replicas that cannot move")
+    .option("--move-data", "first move its volumes to the nodes that the scheduler chooses")
+    .option("-y, --yes", "do not ask before volumes are left behind")
     .addOption(timeoutFlag())
     .action((ref: string, flags: DrainFlags) => drain(context, ref, flags));
   node

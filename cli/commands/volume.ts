@@ -1,51 +1,102 @@
 import type { Command } from "commander";
-import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import { dataText, type MoveView } from "../../src/model/answers/slot-views.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
 import { eachOf } from "../changes.ts";
-import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { capitalize } from "../format/human.ts";
+import { capitalize, humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { replicaOf } from "../volumes.ts";
+import { exportVolume, importVolume } from "../volume/archives.ts";
+import { matches, noSuchVolume, onlyOne, placeIn, refOf, type Volume } from "../volume/lookup.ts";
+import { type MoveFlags, moveVolume, progressText, useVolume } from "../volume/moves.ts";
 
-const COLUMNS: readonly Column<VolumeView>[] = [
-  { name: "Name", title: "VOLUME", of: volume => volume.name },
-  { name: "Node", title: "NODE", of: volume => volume.hostname },
-  { name: "Service", title: "SERVICE", of: volume => volume.service },
-  { name: "Slot", title: "SLOT", of: volume => String(volume.slot) },
-  { name: "State", title: "STATE", of: volume => capitalize(volume.state) },
+const NAME: Column<Volume> = { name: "Name", title: "VOLUME", of: volume => volume.name };
+const NODE: Column<Volume> = { name: "Node", title: "NODE", of: volume => volume.hostname };
+const SERVICE: Column<Volume> = { name: "Service", of: volume => volume.service };
+const SLOT: Column<Volume> = { name: "Slot", of: volume => String(volume.slot) };
+const STATE: Column<Volume> = {
+  name: "State",
+  title: "STATE",
+  of: volume => capitalize(volume.state),
+};
+
+const KEPT_COLUMNS = [
+  NAME,
+  NODE,
+  { ...SERVICE, title: "SERVICE" },
+  { ...SLOT, title: "SLOT" },
+  STATE,
 ];
 
-const refOf = ({ hostname, name }: VolumeView): string => `${hostname}/${name}`;
-
-async function list(context: CliContext, flags: ListFlags): Promise<void> {
-  const volumes = await context.client().own("GET /swarmd/v1/volumes");
-  const inOrder = [...volumes].sort((a, b) => {
-    const [left, right] = [a, b].map(one => `${replicaOf(one)} ${refOf(one)}`);
-    return (left ?? "").localeCompare(right ?? "", "en", { numeric: true });
-  });
-  printList(context, inOrder, COLUMNS, flags, refOf);
+function allColumns(nowMs: number): readonly Column<Volume>[] {
+  const lastWrite = ({ size }: Volume): string =>
+    size ? `${humanDuration(Math.max(0, nowMs - size.changedAtMs))} ago` : "";
+  return [
+    NAME,
+    NODE,
+    SERVICE,
+    SLOT,
+    { name: "Size", title: "SIZE", of: ({ size }) => (size ? formatBytes(size.bytes) : "") },
+    { name: "LastWrite", title: "LAST WRITE", of: lastWrite },
+    { name: "Users", title: "USERS", of: ({ users = [] }) => users.join(",") },
+    {
+      name: "Data",
+      title: "DATA",
+      of: ({ data = "stateful" }) => dataText(data),
+    },
+    STATE,
+  ];
 }
 
-/** Finds a volume by its name, or as `NODE/NAME` if several nodes have one of that name. */
-async function findVolume(client: ApiClient, ref: string): Promise<VolumeView> {
-  const volumes = await client.own("GET /swarmd/v1/volumes");
-  const found = volumes.filter(one => {
-    return [one.name, refOf(one), `${one.nodeId}/${one.name}`].includes(ref);
-  });
-  const [volume] = found;
-  if (volume === undefined) throw new CliError(`no such volume of a stateful service: ${ref}`);
-  if (found.length === 1) return volume;
-  throw new CliError(`several nodes have volume ${ref}: name ${found.map(refOf).join(" or ")}`);
+async function list(
+  context: CliContext,
+  flags: ListFlags & { readonly all?: boolean },
+): Promise<void> {
+  const volumes = await context
+    .client()
+    .own("GET /swarmd/v1/volumes", { query: { all: flags.all } });
+  const keyOf = (one: Volume): string =>
+    flags.all ? `${one.name} ${one.hostname}` : `${one.service}.${one.slot} ${refOf(one)}`;
+  const inOrder = volumes.toSorted((a, b) =>
+    keyOf(a).localeCompare(keyOf(b), "en", { numeric: true }),
+  );
+  printList(context, inOrder, flags.all ? allColumns(context.nowMs()) : KEPT_COLUMNS, flags, refOf);
 }
 
+/** A volume that only `ls --all` shows must be named with its node: a script may have meant another. */
 async function remove(context: CliContext, refs: readonly string[]): Promise<void> {
   const client = context.client();
   await eachOf(context, refs, async ref => {
-    const { nodeId, name } = await findVolume(client, ref);
-    await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node: nodeId, name } });
+    const listed = (await client.own("GET /swarmd/v1/volumes")).filter(one => matches(one, ref));
+    const params = onlyOne(listed, ref) ?? placeIn(ref);
+    if (params === null) {
+      const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, name: ref } });
+      const copies = all.filter(one => matches(one, ref)).map(refOf);
+      if (copies.length === 0) noSuchVolume(ref);
+      throw new CliError(`name volume ${ref} with its node: ${copies.join(" or ")}`);
+    }
+    await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params });
     context.out(`${ref}\n`);
   });
+}
+
+const MOVE_COLUMNS: readonly Column<MoveView>[] = [
+  { name: "Volumes", title: "VOLUMES", of: move => move.volumes.join(",") },
+  { name: "Kind", title: "KIND", of: move => move.kind },
+  { name: "From", title: "FROM", of: move => move.from },
+  { name: "To", title: "TO", of: move => move.to },
+  { name: "Phase", of: move => move.phase },
+  { name: "State", title: "STATE", of: move => capitalize(progressText(move)), isLong: true },
+];
+
+async function listMoves(context: CliContext, flags: ListFlags): Promise<void> {
+  const moves = await context.client().own("GET /swarmd/v1/moves");
+  printList(context, moves, MOVE_COLUMNS, flags, ({ id }) => id);
+}
+
+async function cancel(context: CliContext, name: string): Promise<void> {
+  await context.client().own("DELETE /swarmd/v1/moves/{name}", { params: { name } });
+  context.out(`${name}\n`);
 }
 
 async function release(
@@ -70,25 +121,67 @@ async function release(
   });
 }
 
-/** `volume ls|rm`: volumes of stateful services on all nodes. */
+const FORCE_HELP =
+  "also if a node that is down may still use another copy: make sure first that it is off";
+
+/** `swarmd volume …`: the local volumes of services on all nodes. */
 export function addVolumeCommands(program: Command, context: CliContext): void {
   const volume = program
     .command("volume")
-    .description("Volumes of stateful services (label swarmd.stateful)");
+    .description("Find, move, export and import the volumes of services");
   volume
     .command("ls")
     .alias("list")
-    .description("List them with node, service and slot")
+    .description("List kept volumes and those of stateful services")
+    .option("-a, --all", "the volumes of all services, with size, last write and users")
     .option("--format <template>", "'table', 'json' or a Go template")
     .option("--json", "one JSON object a line")
     .option("-q, --quiet", "only display NODE/NAME")
-    .action((flags: ListFlags) => list(context, flags));
+    .action(flags => list(context, flags));
   volume
     .command("rm")
     .alias("remove")
-    .description("Remove volumes that no replica uses, with their data")
-    .argument("<volume...>")
+    .description("Remove volumes that are not in use, with their data")
+    .argument("<volume...>", "NAME or NODE/NAME")
     .action((refs: string[]) => remove(context, refs));
+  volume
+    .command("move")
+    .description("Move a volume and its services to another node")
+    .argument("<volume>")
+    .argument("[node]", "by default, the scheduler chooses one", "")
+    .option("-y, --yes", "do not ask")
+    .option("-d, --detach", "do not wait for the end")
+    .action((ref: string, node: string, flags: MoveFlags) => moveVolume(context, ref, node, flags));
+  volume
+    .command("moves")
+    .description("List the moves of the last hour")
+    .option("--format <template>", "'table', 'json' or a Go template")
+    .option("--json", "one JSON object a line")
+    .action((flags: ListFlags) => listMoves(context, flags));
+  volume
+    .command("cancel")
+    .description("Cancel the move of a volume")
+    .argument("<volume>")
+    .action((name: string) => cancel(context, name));
+  volume
+    .command("use")
+    .description("Choose one of several copies of a volume, and restart its services there")
+    .argument("<node/volume>")
+    .option("-f, --force", FORCE_HELP)
+    .action((ref: string, flags) => useVolume(context, ref, flags));
+  volume
+    .command("export")
+    .description("Write the data of a volume to standard output, as a tar archive")
+    .argument("<volume>", "NAME or NODE/NAME")
+    .action((ref: string) => exportVolume(context, ref));
+  volume
+    .command("import")
+    .description(
+      "Replace the data of an empty or stopped volume with a tar archive from standard input",
+    )
+    .argument("<volume>", "NAME or NODE/NAME")
+    .option("-f, --force", FORCE_HELP)
+    .action((ref: string, flags) => importVolume(context, ref, flags));
 }
 
 /** `service release`. */

@@ -2,6 +2,7 @@ import { deepEqual } from "../../src/base/deep-equal.ts";
 import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { DATA_LABEL } from "../../src/model/service/options/data.ts";
 import { addressesAt, portsByReach } from "../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../src/model/service/options/schedule.ts";
 import { readService } from "../../src/model/service/read-service.ts";
@@ -300,7 +301,10 @@ class Deployment {
       const known = byName.get(name);
       return { name, spec, known, before: known?.Spec, after: spec as ServiceSpec };
     });
-    return inOrderOfPorts(changes);
+    // The other users of a kept volume must find it kept, or they would make it on any node.
+    const isFirst = ({ known, after }: PlannedChange): boolean =>
+      known === undefined && after.Labels?.[DATA_LABEL] === "keep";
+    return inOrderOfPorts(changes.sort((a, b) => Number(isFirst(b)) - Number(isFirst(a))));
   }
 
   #tellClosedPorts(changes: readonly PlannedChange[]): void {

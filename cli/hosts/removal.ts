@@ -5,6 +5,8 @@ import { CliError } from "../errors.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import { setRole, updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
+import { moveAllVolumes } from "../volume/moves.ts";
+import { confirmDrain, deleteNode, refuseKeptData } from "../volume/node-volumes.ts";
 import { openApiPort } from "./api-port.ts";
 import { untilManager } from "./check.ts";
 import type { SeenCluster, SeenNode } from "./core/facts.ts";
@@ -16,8 +18,10 @@ import type { RemoteHost } from "./remote-host.ts";
 import { withHost } from "./routes.ts";
 
 export interface RemovalFlags {
-  readonly force?: boolean;
   readonly promote?: boolean;
+  readonly moveData?: boolean;
+  readonly force?: boolean;
+  readonly yes?: boolean;
   readonly timeout?: string;
 }
 
@@ -29,14 +33,13 @@ export async function removeHost(
 ): Promise<void> {
   const name = nameOf(node);
   const isDown = node.Status.State === "down";
-  if (flags.force === true && !isDown) {
-    throw new CliError(`${name} is not down: without --force, its tasks move first`);
-  }
   const cluster = await seeCluster(context.client());
   const successor = successorOf(node, cluster, flags.promote === true);
+  if (flags.moveData !== true && flags.force !== true) await refuseKeptData(context, node.ID);
   const remove = async (host: RemoteHost | null): Promise<void> => {
     // A successor is only restarted while all managers work, so a dead one goes first.
     if (host === null) await removeLostNode(context, node);
+    else if (!(await settleVolumes(context, node, flags))) return;
     if (successor !== null) await replaceBy(context, successor, cluster);
     await withOtherManager(context, node, async asked => {
       if (host !== null) await removeNode(asked, node, await host.client(), flags.timeout);
@@ -48,15 +51,31 @@ export async function removeHost(
       if (warning !== null) context.warn(warning);
     });
   };
-  if (flags.force === true) return remove(null);
+  if (flags.force === true && isDown) return remove(null);
   const advice = `\nIf the host is permanently off, use: swarmd host rm --force ${name}`;
   await withHost(context, node, remove, isDown ? advice : "");
 }
 
 async function removeLostNode(context: CliContext, node: ApiNode): Promise<void> {
   if (node.Spec.Role === "manager") await setRole(context, [node.ID], "worker");
-  await context.client().call("DELETE", `/nodes/${node.ID}`, { query: { force: true } });
+  await deleteNode(context, node.ID, true);
   context.out(`${nameOf(node)} is removed. If its host returns, run there: swarmd leave --force\n`);
+}
+
+/** Moves the volumes, or makes sure that they may stay. Returns false if the user ended the wait. */
+async function settleVolumes(
+  context: CliContext,
+  node: ApiNode,
+  flags: RemovalFlags,
+): Promise<boolean> {
+  const isForced = flags.force === true;
+  if (flags.moveData === true) {
+    if (!(await moveAllVolumes(context, node.ID))) return false;
+    // Some volumes cannot move.
+    if (!isForced) await refuseKeptData(context, node.ID);
+  }
+  await confirmDrain(context, node.ID, isForced || flags.yes === true);
+  return true;
 }
 
 /**
@@ -155,7 +174,10 @@ export async function removeNode(
   }
   if (node.Spec.Role === "manager") await setRole(context, [node.ID], "worker");
   if (!hasLeft) await host.post("/swarm/leave", undefined, { force: true });
-  await context.client().call("DELETE", `/nodes/${node.ID}`, { query: { force: true } });
+  // If the host has joined again, its new node has the volumes.
+  if (isOther)
+    await context.client().call("DELETE", `/nodes/${node.ID}`, { query: { force: true } });
+  else await deleteNode(context, node.ID, true);
   const rest = isOther
     ? `Its host has joined again as node ${Swarm.NodeID}, which stays.`
     : "Its Docker Engine and volumes stay.";

@@ -63,6 +63,7 @@ export function installPackage(path: string): string {
   return `set -e
 ${APT}
 if available wireguard-tools; then install wireguard-tools; fi
+if available rsync; then install rsync; fi
 # swarmd starts the proxy itself when host names are served.
 if available haproxy && ! command -v haproxy >/dev/null; then
   install haproxy

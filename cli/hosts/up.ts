@@ -1,4 +1,5 @@
 import { hostname, userInfo } from "node:os";
+import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { findContext } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
@@ -8,7 +9,6 @@ import type { ApiNode } from "../types.ts";
 import { openApiPort } from "./api-port.ts";
 import { checkNetwork, untilActive, untilHealthy, untilReady } from "./check.ts";
 import { type Cluster, findCluster } from "./cluster.ts";
-import { confirm } from "./confirm.ts";
 import { privateAlternatives } from "./core/addresses.ts";
 import type { SeenCluster, SeenHost } from "./core/facts.ts";
 import {

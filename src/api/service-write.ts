@@ -1,3 +1,4 @@
+import type { Written } from "../control/views.ts";
 import { SERVICE_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { rawImage } from "../model/api/raw-spec.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
@@ -29,15 +30,16 @@ export async function writeService(
   exchange: Exchange,
   sent: object,
   present: ServiceSpec | null,
-  write: (args: WriteArgs) => Promise<unknown>,
+  write: (args: WriteArgs) => Promise<Written>,
 ): Promise<readonly string[]> {
   const { spec, warnings } = await pinImage(exchange, sent, readService(present ?? {}).image);
   await checkImages(exchange, spec, present ?? {});
   const unused = warningsOf(sent);
   const fallbackName = randomName(exchange.deps.rng);
-  await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
+  const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
   const newTasks = present === null ? [] : ingressNote(present, spec);
-  return [...warnings, ...unused, ...newTasks, ...(await copiesOf(exchange, spec))];
+  const copies = await copiesOf(exchange, spec);
+  return [...warnings, ...unused, ...newTasks, ...copies, ...(written.warnings ?? [])];
 }
 
 /** Docker's X-Registry-Auth: credentials for the image in base64. They are stored unchanged. */

@@ -94,3 +94,13 @@ export function errnoOf(error: unknown): string {
   const code = error instanceof Error && "code" in error ? error.code : "";
   return typeof code === "string" ? code : "";
 }
+
+/** Null if the container does not exist. */
+export async function orNull<T>(promise: Promise<T>): Promise<T | null> {
+  try {
+    return await promise;
+  } catch (error) {
+    if (isSwarmError(error, "not_found")) return null;
+    throw error;
+  }
+}

@@ -53,3 +53,13 @@ function lineOfFault(bytes: Uint8Array): number {
   }
   return lines.length;
 }
+
+/** Items in a text for users, whatever the size of the cluster. */
+const LISTED_MAX = 3;
+
+/** The first items, and how many more there are. */
+export function listed(items: readonly string[]): string {
+  const more = items.length - LISTED_MAX;
+  const shown = items.slice(0, LISTED_MAX).join("; ");
+  return more > 0 ? `${shown}; and ${more} more` : shown;
+}

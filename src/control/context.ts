@@ -3,7 +3,7 @@ import type { Person } from "../model/access/person.ts";
 import { type AllAnswers, askAll } from "../model/node/ask.ts";
 import type { Question, QuestionName } from "../model/node/questions.ts";
 import type { Change } from "../model/state/change.ts";
-import type { Node } from "../model/state/rows.ts";
+import type { Node, TableName } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { Lock } from "./core/locks.ts";
 import { hostOf } from "./core/lookup.ts";
@@ -27,6 +27,8 @@ export interface OperationContext {
   readonly asker: NodeAsker | null;
   /** Lets other work run if this operation had its turn. Rejects if the signal has aborted. */
   pause(): Promise<void>;
+  /** Waits for a condition on these tables, but no longer than `limitMs`. */
+  waitFor(tables: readonly TableName[], isSo: () => boolean, limitMs: number): Promise<void>;
   status(): RaftView;
   /** Commits one transaction. Rejects as StateStore.submit does. */
   submit(changes: readonly Change[]): Promise<void>;
@@ -51,9 +53,14 @@ export async function askNodes<K extends QuestionName>(
 ): Promise<AllAnswers<K>["answers"]> {
   const ids = [...nodes].map(({ id }) => id);
   const { answers, silent } = await askAll<K>(askerOf(ctx), ids, question, ctx.signal);
+  warnOfSilence(ctx, silent);
+  return answers;
+}
+
+/** `silent` has the reasons, by node id. */
+export function warnOfSilence(ctx: OperationContext, silent: ReadonlyMap<string, string>): void {
   for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
     ctx.warn(`no answer from node ${hostOf(ctx.view, id)}: ${why}`);
   }
   if (silent.size > NAMED_MAX) ctx.warn(`no answer from ${silent.size - NAMED_MAX} more nodes`);
-  return answers;
 }

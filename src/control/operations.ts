@@ -21,6 +21,8 @@ import { SERVICE_OPERATIONS } from "./ops/services.ts";
 import { SWARM_OPERATIONS } from "./ops/swarm.ts";
 import { TASK_OPERATIONS } from "./ops/tasks.ts";
 import { USAGE_OPERATIONS } from "./ops/usage.ts";
+import { VOLUME_DATA_OPERATIONS } from "./ops/volume-data.ts";
+import { MOVE_OPERATIONS } from "./ops/volume-moves.ts";
 import { VOLUME_OPERATIONS } from "./ops/volumes.ts";
 import type { LogRequest, Warn } from "./ports.ts";
 
@@ -47,6 +49,8 @@ const DECLARED = {
   ...TASK_OPERATIONS,
   ...USAGE_OPERATIONS,
   ...VOLUME_OPERATIONS,
+  ...VOLUME_DATA_OPERATIONS,
+  ...MOVE_OPERATIONS,
 };
 
 type Declared = typeof DECLARED;

@@ -1,4 +1,5 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import { startDeadline } from "../base/deadline.ts";
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Person } from "../model/access/person.ts";
 import type { LogMessage } from "../model/node/assignment.ts";
@@ -7,6 +8,7 @@ import type { Change } from "../model/state/change.ts";
 import type { StateView } from "../model/state/view.ts";
 import { ACCESS_FEATURE, knowsFeature } from "../model/validation/state-features.ts";
 import type { RaftNode } from "../raft/ports.ts";
+import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
 import { checkLogs, checkOperation, showError, showResult } from "./access/rules.ts";
 import type { OperationContext } from "./context.ts";
@@ -146,6 +148,16 @@ export class ControlService {
       warn: text => warn?.(text),
       asker: this.#deps.asker(),
       pause: pauseOf(clock, signal),
+      waitFor: async (tables, isSo, limitMs) => {
+        const deadline = startDeadline(clock, "a change", limitMs, signal);
+        try {
+          await untilState(store, tables, isSo, deadline.signal);
+        } catch (error) {
+          if (!deadline.expired) throw error;
+        } finally {
+          deadline.done();
+        }
+      },
       status: () => this.status(),
       submit: changes => this.#submit(changes, by, signal),
       exclusive: (keys, work) => this.#locks.run(keys, work),

@@ -125,3 +125,9 @@ export interface Create {
 }
 
 export type None = Readonly<Record<never, never>>;
+
+/** The result of writing a service. */
+export interface Written {
+  /** For the user. Absent: none. */
+  readonly warnings?: readonly string[];
+}

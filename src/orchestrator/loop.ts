@@ -4,7 +4,7 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Change, Commit } from "../model/state/change.ts";
+import { type Change, type Commit, STALE_CODES } from "../model/state/change.ts";
 import { type Plan, type PlanNote, type Planner, PlannerCaches } from "../model/state/planner.ts";
 import type { StateStore } from "../state/ports.ts";
 import { Agenda } from "./agenda.ts";
@@ -280,7 +280,7 @@ export class PlannerLoop {
   }
 
   #onRefused(i: number, batch: Batch, error: unknown): void {
-    const stale = isSwarmError(error, "out_of_sequence") || isSwarmError(error, "not_found");
+    const stale = STALE_CODES.some(code => isSwarmError(error, code));
     const fields = { planner: this.#deps.planners[i]?.name, error: errorMessage(error) };
     if (stale) this.#deps.logger.debug("a plan is stale and is computed again", fields);
     else this.#deps.logger.warn("a plan was not committed", fields);

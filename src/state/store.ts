@@ -7,13 +7,13 @@ import type {
   Node,
   Service,
   ServiceSpecVersion,
-  SlotVolume,
   TableName,
   Tables,
   Task,
 } from "../model/state/rows.ts";
 import type { StateFeature } from "../model/state/state-feature.ts";
 import type { StateView, TableView } from "../model/state/view.ts";
+import type { SlotVolume } from "../model/state/volume-rows.ts";
 import { featuresIn, STATE_FEATURES } from "../model/validation/state-features.ts";
 import type { PeerInfo, RaftNode, StateMachine } from "../raft/ports.ts";
 import { applyTransaction } from "./core/apply.ts";
@@ -123,6 +123,14 @@ class LiveView implements StateView {
 
   volumesOfSlot(serviceName: string, slot: number): readonly SlotVolume[] {
     return this.tables.volumesOfSlot(serviceName, slot);
+  }
+
+  volumesNamed(name: string): readonly SlotVolume[] {
+    return this.tables.volumesNamed(name);
+  }
+
+  servicesMounting(name: string): readonly Service[] {
+    return this.tables.servicesMounting(name);
   }
 }
 

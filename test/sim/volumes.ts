@@ -1,5 +1,5 @@
-import type { FoundVolume } from "../../src/model/node/questions.ts";
-import { volumesOfSlot } from "../../src/model/service/slot-volumes.ts";
+import type { FoundVolume } from "../../src/model/node/volume-work.ts";
+import { volumesOfSlot } from "../../src/model/volumes/slot-volumes.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";
 
 /** The volumes on the workers' Engines. They outlive containers and services. */

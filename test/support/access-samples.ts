@@ -67,6 +67,21 @@ function objectsOf(project: string): readonly Change[] {
         releasedTask: null,
       },
     },
+    {
+      op: "create",
+      table: "moves",
+      row: {
+        id: `${project}-move`,
+        kind: "move",
+        names: [`${project}_moving`],
+        fromId: SELF_ID,
+        toId: "old-node",
+        phase: "copying",
+        bytes: 0,
+        copiedBytes: 0,
+        message: "",
+      },
+    },
   ];
 }
 
@@ -90,6 +105,7 @@ function same(view: Rows, id: string): unknown {
 }
 
 const service = (p: string): Sample => ({ params: [`${p}_web`] });
+const volume = (p: string): Sample => ({ params: [SELF_ID, `${p}_old`] });
 const node: Sample = { params: [SELF_ID] };
 const container = (p: string): Sample => ({ params: [`${p}${CONTAINER}`.slice(0, 64)] });
 
@@ -160,7 +176,14 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
     json: { Name: `${p}_conf`, Labels: { a: "1" } },
   }),
   "DELETE /configs/{ref}": p => ({ params: [`${p}_conf`] }),
-  "DELETE /swarmd/v1/volumes/{node}/{name}": p => ({ params: [SELF_ID, `${p}_old`] }),
+  "DELETE /swarmd/v1/volumes/{node}/{name}": volume,
+  "POST /swarmd/v1/volumes/{node}/{name}/move": volume,
+  "POST /swarmd/v1/volumes/{node}/{name}/use": volume,
+  "GET /swarmd/v1/volumes/{node}/{name}/archive": volume,
+  "PUT /swarmd/v1/volumes/{node}/{name}/archive": volume,
+  "GET /swarmd/v1/volumes/{node}/{name}/exports/{id}": volume,
+  "DELETE /swarmd/v1/moves/{name}": p => ({ params: [`${p}_moving`] }),
+  "POST /swarmd/v1/nodes/{ref}/move-data": () => node,
   "GET /swarmd/v1/replicas/{ref}/tie": p => ({ params: [`${p}_db.1`] }),
   "POST /swarmd/v1/replicas/{ref}/release": p => ({ params: [`${p}_db.1`] }),
   "POST /networks/create": p => ({ json: { Name: `${p}_new`, Driver: "overlay" } }),

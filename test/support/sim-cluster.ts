@@ -4,7 +4,6 @@ import { type Rng, randomInt, SeededRng } from "../../src/base/rng.ts";
 import { nodeRemoval } from "../../src/control/ops/nodes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import { volumesOn } from "../../src/model/service/slot-volumes.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { nextStartWait, servicesAfter } from "../../src/model/service/start-order.ts";
 import type { RowEvent } from "../../src/model/state/change.ts";
@@ -12,6 +11,7 @@ import { type Planner, PlannerCaches } from "../../src/model/state/planner.ts";
 import { type Node, specRowId, type Task } from "../../src/model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../src/model/state/task-state.ts";
 import { specOfTask } from "../../src/model/state/view.ts";
+import { volumesOn } from "../../src/model/volumes/slot-volumes.ts";
 import { Agenda } from "../../src/orchestrator/agenda.ts";
 import { companionPlanner } from "../../src/orchestrator/core/companions.ts";
 import { constraintEnforcer } from "../../src/orchestrator/core/constraint-enforcer.ts";
@@ -21,11 +21,7 @@ import { reaperPlanner } from "../../src/orchestrator/core/reaper.ts";
 import { RemovalOrderPlanner } from "../../src/orchestrator/core/removal-order-planner.ts";
 import { servicePlanner } from "../../src/orchestrator/core/service-planner.ts";
 import { StartOrderPlanner } from "../../src/orchestrator/core/start-order-planner.ts";
-import {
-  isSeeking,
-  volumeChanges,
-  volumeQuestions,
-} from "../../src/orchestrator/core/volume-search.ts";
+import { volumeRecorder } from "../../src/orchestrator/core/volume-records.ts";
 import { type Demand, demandOf } from "../../src/scheduler/core/demand.ts";
 import { filtersFor, refusedBy } from "../../src/scheduler/core/filters.ts";
 import { claimGeneric } from "../../src/scheduler/core/generic.ts";
@@ -38,6 +34,7 @@ import {
 } from "../../src/scheduler/core/node-info.ts";
 import { PairDemands } from "../../src/scheduler/core/pair-demand.ts";
 import { awaitsScheduler } from "../../src/scheduler/core/service-queue.ts";
+import { isSeeking, volumeChanges, volumeQuestions } from "../../src/volumes/core/search.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { aNode, aService, aStatus, createService } from "./rows.ts";
 import { VirtualClock } from "./virtual-clock.ts";
@@ -48,6 +45,7 @@ const ALLOCATORS = newAllocators();
 const SIM_PLANNERS: readonly Planner[] = [
   new StartOrderPlanner(),
   new RemovalOrderPlanner(),
+  volumeRecorder,
   servicePlanner,
   companionPlanner,
   ALLOCATORS.services,

@@ -19,6 +19,7 @@ import { SWARM_ROUTES } from "./swarm.ts";
 import { SYSTEM_ROUTES } from "./system.ts";
 import { TASK_ROUTES } from "./tasks.ts";
 import { USAGE_ROUTES } from "./usage.ts";
+import { VOLUME_ARCHIVE_ROUTES } from "./volume-archives.ts";
 import { VOLUME_ROUTES } from "./volumes.ts";
 import { WATCH_ROUTES } from "./watch.ts";
 
@@ -32,6 +33,7 @@ export const API_ROUTES = [
   ...CRON_ROUTES,
   ...EDGE_ROUTES,
   ...VOLUME_ROUTES,
+  ...VOLUME_ARCHIVE_ROUTES,
   ...PRIVILEGED_ROUTES,
   ...TASK_ROUTES,
   ...SECRET_ROUTES,

@@ -6,6 +6,7 @@ import { findPortConflict, portConflictMessage } from "../../model/service/publi
 import { readService } from "../../model/service/read-service.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { checkNewPorts } from "./cluster-ports.ts";
 import { rpcError } from "./errors.ts";
 import { checkFixedAddresses } from "./fixed-addresses.ts";
@@ -16,7 +17,7 @@ import type { Lock } from "./locks.ts";
 import { visibleServices } from "./lookup.ts";
 import { checkPayloads } from "./payloads.ts";
 import { checkReferences } from "./references.ts";
-import { checkSlotVolumes } from "./slot-volumes.ts";
+import { checkSharedVolumes, checkSlotVolumes } from "./slot-volumes.ts";
 import { checkStartOrder } from "./start-order.ts";
 
 /** A spec that is about to be written. */
@@ -41,7 +42,10 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
     checkNewPorts(view, spec, present);
   },
   addresses: (view, { id, spec }) => checkFixedAddresses(view, spec, id),
-  volumes: (view, { id, spec }) => checkSlotVolumes(view, spec, id),
+  volumes: (view, { id, spec, present }) => {
+    checkSlotVolumes(view, spec, id);
+    checkSharedVolumes(view, { id, spec }, present);
+  },
   "start order": (view, { id, spec, isRollback }) => {
     // A rollback does not wait for other services.
     if (!isRollback) checkStartOrder(view, spec, id);
@@ -51,7 +55,10 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
 function conflictKindsOf(spec: ServiceSpec): readonly ConflictKind[] {
   const service = readService(spec);
   const hasPorts = service.ports.length > 0 || service.usesIngress;
-  return [...(hasPorts ? (["ports"] as const) : []), ...conflictsOfOptions(service)];
+  const kinds = new Set(conflictsOfOptions(service));
+  if (hasPorts) kinds.add("ports");
+  if (mayHaveLocalVolumes(spec)) kinds.add("volumes");
+  return [...kinds];
 }
 
 /** The locks that a write of this spec holds while it is checked and committed. */

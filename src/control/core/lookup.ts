@@ -1,17 +1,8 @@
 import { SwarmError } from "../../base/errors.ts";
 import { taskName } from "../../model/service/task-context.ts";
-import type {
-  Config,
-  Network,
-  Node,
-  Secret,
-  Service,
-  SlotVolume,
-  Task,
-} from "../../model/state/rows.ts";
+import type { Config, Network, Node, Secret, Service, Task } from "../../model/state/rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView, TableView } from "../../model/state/view.ts";
-import { rpcError } from "./errors.ts";
 
 interface Kind<Row> {
   readonly noun: string;
@@ -115,21 +106,6 @@ export const findTask = (view: StateView, ref: string): Task => find(view, TASKS
 export const findSecret = (view: StateView, ref: string): Secret => find(view, SECRETS, ref);
 export const findConfig = (view: StateView, ref: string): Config => find(view, CONFIGS, ref);
 export const findNetwork = (view: StateView, ref: string): Network => find(view, NETWORKS, ref);
-
-/** Finds a volume of a stateful service on a node. */
-export function findVolume(
-  view: StateView,
-  { node: nodeRef, name }: { readonly node: string; readonly name: string },
-  isSeen: (volume: SlotVolume) => boolean = () => true,
-): SlotVolume {
-  const node = findNode(view, nodeRef);
-  const found = [...view.table("volumes").all()].find(
-    volume => volume.nodeId === node.id && volume.name === name && isSeen(volume),
-  );
-  if (found !== undefined) return found;
-  const host = hostnameOf(node) || node.id;
-  throw rpcError("not_found", `no stateful service has or had volume ${name} on node ${host}`);
-}
 
 /** Services that the API shows. */
 export function* visibleServices(view: StateView): Iterable<Service> {

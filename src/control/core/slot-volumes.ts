@@ -1,8 +1,18 @@
 import { replicaName } from "../../model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { hasSlotVolumes } from "../../model/service/local-volumes.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { tiesOf, volumesOfSlot } from "../../model/service/slot-volumes.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
+import {
+  groupOf,
+  isKept,
+  keepsData,
+  type Mounting,
+  mountedNames,
+  namesOfSlot,
+} from "../../model/volumes/users.ts";
 import { rpcError } from "./errors.ts";
 import { visibleServices } from "./lookup.ts";
 
@@ -38,8 +48,8 @@ export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: str
     }
   }
   // Volumes of slots that were scaled down.
-  for (const { name, serviceName, slot } of view.table("volumes").all()) {
-    if (serviceName === spec.Name || !wanted.has(name)) continue;
+  for (const { name, serviceName, slot, kind } of view.table("volumes").all()) {
+    if (serviceName === spec.Name || kind !== undefined || !wanted.has(name)) continue;
     if (view.serviceByName(serviceName) !== undefined) {
       refuse(name, replicaName(serviceName, slot), spec);
     }
@@ -48,10 +58,59 @@ export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: str
 }
 
 function checkOneNode(view: StateView, spec: ServiceSpec, id: string, slot: number): void {
-  const [first, ...others] = tiesOf(view, { id, spec }, slot);
-  const other = others.find(({ nodeId }) => nodeId !== first?.nodeId);
+  // Copies that the service had without the label are sorted out when its task has started.
+  const ties = tiesOf(view, { id, spec }, slot).filter(({ kind }) => kind !== "plain");
+  const [first, ...others] = ties;
+  const other = others.find(({ nodeId, name }) => nodeId !== first?.nodeId && name !== first?.name);
   if (first === undefined || other === undefined) return;
   const replica = replicaName(spec.Name ?? "", slot);
   const text = `${replica} would need volumes ${first.name} and ${other.name}, which are on two nodes`;
   throw rpcError("failed_precondition", text);
+}
+
+/**
+ * Refuses a service that begins to share kept volumes which no one node can serve. What it mounts
+ * already is accepted: clients change the services of a stack one after another.
+ */
+export function checkSharedVolumes(
+  view: StateView,
+  service: Mounting,
+  present: ServiceSpec = {},
+): void {
+  const { name, isGlobal, placement } = readService(service.spec);
+  const slots = hasSlotVolumes(readService(service.spec)) ? slotsOf(service.spec) : [1];
+  const had = mountedNames({ id: service.id, spec: present });
+  const isTying = (volume: string): boolean => keepsData(service) || isKept(view, volume);
+  for (const slot of isGlobal ? [] : slots) {
+    const kept = namesOfSlot(service, slot).filter(isTying);
+    if (kept.every(volume => had.has(volume))) continue;
+    const group = groupOf(view, kept, volume => isKept(view, volume));
+    // Of several copies the user still has to choose one.
+    const homes = group.names
+      .map(volume => homesOf(view, volume))
+      .filter(all => all.length === 1)
+      .flat();
+    const [first, other] = [homes[0], homes.find(({ nodeId }) => nodeId !== homes[0]?.nodeId)];
+    if (first !== undefined && other !== undefined) {
+      const [here, there] = [hostOfVolume(view, first), hostOfVolume(view, other)];
+      throw rpcError(
+        "failed_precondition",
+        `${name} would need volume ${first.name} of node ${here} and volume ${other.name} of node ` +
+          `${there}. ` +
+          `Bring them together first: swarmd volume move ${other.name} ${here}`,
+      );
+    }
+    const nodes = view.table("nodes").unordered();
+    const fitting = nodes.filter(placement.meets);
+    const rival = group.users.find(({ service: { id, spec } }) => {
+      const { meets } = readService(spec).placement;
+      return id !== service.id && fitting.length > 0 && nodes.some(meets) && !fitting.some(meets);
+    });
+    if (rival === undefined) continue;
+    throw rpcError(
+      "invalid_argument",
+      `${name} and ${rival.service.spec.Name} share the kept volume ${kept[0]} and must run on one node, ` +
+        "but their constraints exclude each other",
+    );
+  }
 }

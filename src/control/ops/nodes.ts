@@ -1,5 +1,6 @@
 import { SwarmError, toSwarmError } from "../../base/errors.ts";
-import type { TasksPlan } from "../../model/answers/service-plan.ts";
+import type { NodePlan } from "../../model/answers/service-plan.ts";
+import { canBeLeftBehind } from "../../model/answers/slot-views.ts";
 import { askNode } from "../../model/node/ask.ts";
 import { QUESTIONS } from "../../model/node/questions.ts";
 import type { ConnectQuestion } from "../../model/node/tunnel.ts";
@@ -8,6 +9,8 @@ import { hostnameOf, type Node, type NodeSpec, type Task } from "../../model/sta
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { validateNodeSpec } from "../../model/validation/cluster.ts";
+import { allVolumes } from "../../volumes/core/listing.ts";
+import { recordsAfterRemoval } from "../../volumes/core/rejoin.ts";
 import { shownManagers, shownNode } from "../access/sight.ts";
 import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
@@ -21,6 +24,9 @@ import { clusterOf, rootsOf } from "./swarm.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
 const PLAN_TIMEOUT_MS = 60_000;
+
+/** A manager leaves the Raft group a moment after its demotion, and a script removes it at once. */
+const DEMOTION_WAIT_MS = 5_000;
 
 /** Changes in one transaction while the tasks of a removed node are given up. */
 const MAX_ORPHANS_PER_SUBMIT = 200;
@@ -83,10 +89,14 @@ async function updateNode(ctx: OperationContext, args: Versioned): Promise<None>
 async function planNode(
   ctx: OperationContext,
   args: Ref & { readonly availability: string },
-): Promise<TasksPlan> {
+): Promise<NodePlan> {
   const node = findNode(ctx.view, args.ref);
   const spec = validateNodeSpec({ ...node.spec, Availability: args.availability });
-  return ctx.exclusive(["plan"], () => rehearseNode(ctx, node, spec.Availability));
+  const leftBehind = allVolumes(ctx.view, new Map()).filter(volume => {
+    return spec.Availability === "drain" && volume.nodeId === node.id && canBeLeftBehind(volume);
+  });
+  const plan = await ctx.exclusive(["plan"], () => rehearseNode(ctx, node, spec.Availability));
+  return { ...plan, ...(leftBehind.length > 0 && { leftBehind }) };
 }
 
 /** A manager may be demoted only if the others keep a quorum (SwarmKit controlapi UpdateNode). */
@@ -114,6 +124,10 @@ async function removeNode(
   ctx: OperationContext,
   args: Ref & { readonly force: boolean },
 ): Promise<None> {
+  const { id, spec } = findNode(ctx.view, args.ref);
+  if (spec.Role === "worker") {
+    await ctx.waitFor(["members"], () => managerOf(ctx, id) === null, DEMOTION_WAIT_MS);
+  }
   await ctx.exclusive(["roles"], async () => {
     const node = findNode(ctx.view, args.ref);
     checkRemoval(ctx, node, args.force);
@@ -129,9 +143,7 @@ async function removeNode(
 /** The changes that remove a node from the state. */
 export function nodeRemoval(view: StateView, nodeId: string, nowMs: number): Change[] {
   const changes: Change[] = view.tasksOfNode(nodeId).flatMap(task => forgetTask(task, nowMs));
-  for (const { id } of [...view.table("volumes").all()].filter(row => row.nodeId === nodeId)) {
-    changes.push({ op: "delete", table: "volumes", id });
-  }
+  changes.push(...recordsAfterRemoval(view, nodeId));
   changes.push({ op: "delete", table: "nodes", id: nodeId });
   return changes;
 }

@@ -34,9 +34,10 @@ import {
 import { serviceStatus } from "../core/status.ts";
 import { operation } from "../operation.ts";
 import { readSpec } from "../read-spec.ts";
-import type { Create, Filters, None, Ref, ServiceView, Versioned } from "../views.ts";
+import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../views.ts";
 import { createOnce } from "./creation.ts";
 import { lookForRequirements } from "./host-requirements.ts";
+import { dataWarnings } from "./volume-reports.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
 const PLAN_TIMEOUT_MS = 60_000;
@@ -76,7 +77,7 @@ interface CreateServiceArgs extends Create {
 async function createService(
   ctx: OperationContext,
   args: CreateServiceArgs,
-): Promise<{ readonly id: string }> {
+): Promise<Written & { readonly id: string }> {
   const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
   const name = spec.Name ?? "";
   await lookForRequirements(ctx, spec);
@@ -87,7 +88,7 @@ async function createService(
       return createServiceChanges(id, spec, ctx);
     }),
   );
-  return { id };
+  return { id, ...(await dataWarnings(ctx, id)) };
 }
 
 interface UpdateServiceArgs extends Versioned {
@@ -98,12 +99,12 @@ interface UpdateServiceArgs extends Versioned {
   readonly rollback: string;
 }
 
-async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<None> {
+async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<Written> {
   const given = readSpec(ctx.view, args, args.ref);
   const isBack = isRollback(args.rollback);
   const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
   await lookForRequirements(ctx, given);
-  await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
+  const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
     const service = findService(ctx.view, args.ref);
     const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);
     const spec = withRegistryAuth(given, auth);
@@ -121,8 +122,9 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
       checkCompanions(ctx.view, service, update.spec);
     }
     await ctx.submit(updateServiceChanges(service, update, ctx));
+    return service;
   });
-  return {};
+  return dataWarnings(ctx, before.id, before.spec);
 }
 
 interface PlanServiceArgs extends Create {

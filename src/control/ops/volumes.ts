@@ -1,37 +1,56 @@
-import { replicaName, type SlotTie, type VolumeView } from "../../model/answers/slot-views.ts";
+import {
+  replicaName,
+  type SlotTie,
+  type VolumeDetails,
+  type VolumeView,
+} from "../../model/answers/slot-views.ts";
 import { askNode } from "../../model/node/ask.ts";
 import { QUESTIONS } from "../../model/node/questions.ts";
-import { readService } from "../../model/service/read-service.ts";
-import { tiesOf } from "../../model/service/slot-volumes.ts";
 import type { Change } from "../../model/state/change.ts";
-import type { Service, SlotVolume } from "../../model/state/rows.ts";
-import { isTerminal } from "../../model/state/task-state.ts";
+import type { Service } from "../../model/state/rows.ts";
+import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { forgetRuns, hostOfVolume, recordOn, tasksMounting } from "../../model/volumes/homes.ts";
+import { moveOf } from "../../model/volumes/moves.ts";
+import { isKept, keepsData, mountedNames } from "../../model/volumes/users.ts";
 import { holdOf, releaseChanges } from "../../orchestrator/core/slot-release.ts";
-import { sees } from "../access/sight.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { allVolumes, isInUse, keptVolumes, namesInCluster } from "../../volumes/core/listing.ts";
 import { ofAnyProject, ofReplica, only } from "../access/subjects.ts";
-import { askerOf, type OperationContext } from "../context.ts";
+import { ofVolume, shownVolumes } from "../access/volumes.ts";
+import { askerOf, type OperationContext, warnOfSilence } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
-import { findService, findVolume, hostOf } from "../core/lookup.ts";
+import { findNode, findService, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 import type { None, Ref } from "../views.ts";
+import { answered, readyNodes, reportsOf } from "./volume-reports.ts";
 
-/** Whether a slot that exists is tied to its node by the volume. */
-function isInUse(view: StateView, volume: SlotVolume): boolean {
-  const service = view.serviceByName(volume.serviceName);
-  if (service === undefined || !readService(service.spec).stateful) return false;
-  if (volume.slot > readService(service.spec).replicas) return false;
-  return tiesOf(view, service, volume.slot).some(({ id }) => id === volume.id);
-}
+/** A list waits no longer for sizes. */
+const SIZE_WAIT_MS = 3_000;
+const SURVEY_TIMEOUT_MS = 15_000;
+/** Changes in one transaction. */
+const CHANGES_MAX = 200;
 
-function volumeView(view: StateView, volume: SlotVolume): VolumeView {
-  const { name, nodeId, serviceName: service, slot } = volume;
-  const state = isInUse(view, volume) ? "in use" : "left";
-  return { name, nodeId, hostname: hostOf(view, nodeId), service, slot, state };
-}
-
-function listVolumes({ view }: OperationContext): readonly VolumeView[] {
-  return [...view.table("volumes").all()].map(volume => volumeView(view, volume));
+/** `name` limits the list to one volume; empty for all. */
+async function surveyVolumes(
+  ctx: OperationContext,
+  { name }: { readonly name: string },
+): Promise<readonly VolumeDetails[]> {
+  const isListed = (other: string): boolean => name === "" || other === name;
+  const names = namesInCluster(ctx.view).filter(isListed);
+  const reports = await reportsOf(
+    ctx,
+    names.length === 0 ? [] : readyNodes(ctx),
+    names,
+    SIZE_WAIT_MS,
+  );
+  warnOfSilence(
+    ctx,
+    new Map(
+      [...reports].flatMap(([id, report]) => (typeof report === "string" ? [[id, report]] : [])),
+    ),
+  );
+  return allVolumes(ctx.view, answered(reports)).filter(volume => isListed(volume.name));
 }
 
 interface Replica {
@@ -41,7 +60,7 @@ interface Replica {
 
 /** Reads `SERVICE.SLOT`. */
 function findReplica(view: StateView, ref: string): Replica {
-  const [, name = "", digits = ""] = /^(.+)\.([1-9]\d{0,6})$/.exec(ref) ?? [];
+  const [, name = "", digits = ""] = /^(.+)\.(\d{1,7})$/.exec(ref) ?? [];
   if (name === "") {
     throw rpcError(
       "invalid_argument",
@@ -49,8 +68,12 @@ function findReplica(view: StateView, ref: string): Replica {
     );
   }
   const service = findService(view, name);
-  if (readService(service.spec).stateful) return { service, slot: Number(digits) };
-  const text = `service ${service.spec.Name} is not stateful: its replicas are tied to no node`;
+  const isTied =
+    keepsData(service) || [...mountedNames(service).keys()].some(one => isKept(view, one));
+  if (isTied) return { service, slot: Number(digits) };
+  const text =
+    `service ${service.spec.Name} is not stateful and keeps no data: ` +
+    "its replicas are tied to no node";
   throw rpcError("failed_precondition", text);
 }
 
@@ -59,10 +82,12 @@ function tieOfReplica(view: StateView, ref: string): SlotTie {
   const { service, slot } = findReplica(view, ref);
   const { nodeId, volumes, silent, running } = holdOf(view, service, slot);
   const replica = replicaName(service.spec.Name ?? "", slot);
-  const hostname = hostOf(view, nodeId);
+  const hostname = volumes[0] === undefined ? hostOf(view, nodeId) : hostOfVolume(view, volumes[0]);
   if (nodeId === "") throw rpcError("failed_precondition", `${replica} is tied to no node`);
   if (running !== null) {
-    const text = `${replica} runs on node ${hostOf(view, running.nodeId)}: drain the node first`;
+    const text =
+      `${replicaName(running.serviceName, running.slot)} runs on node ` +
+      `${hostOf(view, running.nodeId)}: drain the node first`;
     throw rpcError("failed_precondition", text);
   }
   const names = volumes.map(({ name }) => name);
@@ -87,62 +112,92 @@ async function releaseSlot(
     const text = `node ${tie.hostname} is down and may still run ${tie.replica}: make sure that it`;
     throw rpcError("failed_precondition", `${text} does not, then release ${tie.replica} by force`);
   }
+  for (const name of tie.volumes) checkNotMoving(ctx.view, name);
   const { service, slot } = findReplica(ctx.view, ref);
-  await ctx.submit(releaseChanges(ctx.view, service, slot, ctx.nowMs));
+  await submitInParts(ctx, releaseChanges(ctx.view, service, slot, ctx.nowMs));
   return tie;
 }
 
-/** Ended tasks of the slot on this node. Their containers would keep the volume. */
-function endedTasks(view: StateView, { nodeId, serviceName, slot }: SlotVolume): readonly Change[] {
-  return view
-    .tasksOfNode(nodeId)
-    .filter(task => task.serviceName === serviceName && task.slot === slot)
-    .filter(task => isTerminal(task.status.state) && task.desiredState !== "remove")
-    .map(({ id }) => {
-      return { op: "patch", table: "tasks", id, fields: { desiredState: "remove" } } as const;
-    });
+async function submitInParts(ctx: OperationContext, changes: readonly Change[]): Promise<void> {
+  for (let at = 0; at < changes.length; at += CHANGES_MAX) {
+    await ctx.submit(changes.slice(at, at + CHANGES_MAX));
+  }
+}
+
+function checkNotMoving(view: StateView, name: string): void {
+  if (moveOf(view, name) === undefined) return;
+  throw rpcError("failed_precondition", `volume ${name} is being moved: see swarmd volume moves`);
+}
+
+/** COMPAT(0.2): nodes of release 0.2 do not remove the containers of ended tasks with the volume. */
+function endedTasks(view: StateView, nodeId: string, name: string): readonly Change[] {
+  return tasksMounting(view, nodeId, [name])
+    .filter(
+      task =>
+        task.stateful === true && isTerminal(task.status.state) && task.desiredState !== "remove",
+    )
+    .map(({ id }) => ({ op: "patch", table: "tasks", id, fields: { desiredState: "remove" } }));
 }
 
 /** Removes a volume that nothing uses, first on its node and then from the list. */
 async function removeVolume(
   ctx: OperationContext,
-  args: { readonly node: string; readonly name: string },
+  { node, name }: { readonly node: string; readonly name: string },
 ): Promise<None> {
-  const volume = findVolume(ctx.view, args);
-  const { name, nodeId } = volume;
-  const host = hostOf(ctx.view, nodeId);
-  const replica = replicaName(volume.serviceName, volume.slot);
-  if (isInUse(ctx.view, volume)) {
-    const text = `volume ${name} on node ${host} is in use by ${replica}`;
+  const { view } = ctx;
+  // The record of a kept volume outlives its node.
+  const nodeId = recordOn(view, node, name)?.nodeId ?? findNode(view, node).id;
+  const volume = recordOn(view, nodeId, name);
+  const host = volume === undefined ? hostOf(view, nodeId) : hostOfVolume(view, volume);
+  if (!namesInCluster(view).includes(name)) {
+    throw rpcError("not_found", `no service has or had volume ${name} on node ${host}`);
+  }
+  const live = tasksMounting(view, nodeId, [name]).find(
+    task => occupiesNode(task) && isWanted(task.desiredState),
+  );
+  const user = volume !== undefined && isInUse(view, volume) ? volume : live;
+  if (user !== undefined) {
+    const text = `volume ${name} on node ${host} is in use by ${replicaName(user.serviceName, user.slot)}`;
     throw rpcError("failed_precondition", text);
   }
-  const ended = endedTasks(ctx.view, volume);
-  if (ended.length > 0) await ctx.submit(ended);
-  await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name }, ctx.signal);
-  await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }]);
+  checkNotMoving(view, name);
+  await submitInParts(ctx, [
+    ...endedTasks(view, nodeId, name),
+    ...forgetRuns(view, nodeId, [name]),
+  ]);
+  if (view.table("nodes").get(nodeId) !== undefined) {
+    await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name }, ctx.signal);
+  }
+  if (volume !== undefined) await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }]);
   return {};
 }
 
 export const VOLUME_OPERATIONS = {
-  /** Volumes of stateful services on all nodes. */
+  /** The volumes of stateful services and the kept ones, on all nodes. */
   "volume.list": operation({
     kind: "read",
     access: { role: "view", on: ofAnyProject, show: only(volume => volume.service) },
-    run: listVolumes,
+    run: ({ view }: OperationContext): readonly VolumeView[] => keptVolumes(view),
+  }),
+  /** The volumes of all services, as far as the state knows them. */
+  "volume.records": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject, show: shownVolumes },
+    run: ({ view }: OperationContext) => allVolumes(view, new Map()),
+  }),
+  /** The same with their sizes, and with the copies that only the nodes know. */
+  "volume.survey": operation({
+    kind: "leader",
+    timeoutMs: SURVEY_TIMEOUT_MS,
+    access: { role: "view", on: ofAnyProject, show: shownVolumes },
+    run: surveyVolumes,
   }),
   /** Removes a volume that nothing uses from its node. */
   "volume.remove": operation({
     kind: "write",
     repeatable: true,
     timeoutMs: QUESTIONS["remove-volume"].timeoutMs,
-    access: {
-      role: "deploy",
-      on: (asked, args) => {
-        const isSeen = ({ serviceName }: SlotVolume): boolean => sees(asked, serviceName);
-        const { name, serviceName } = findVolume(asked.view, args, isSeen);
-        return [{ noun: "volume", ref: name, name: serviceName }];
-      },
-    },
+    access: { role: "deploy", on: ofVolume },
     run: removeVolume,
   }),
   /** What keeps a replica (`SERVICE.SLOT`) on its node, and what stays there after a release. */

@@ -12,11 +12,13 @@ import type { RaftNode } from "../../raft/ports.ts";
 import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
+import { VolumeFinder } from "../../volumes/finder.ts";
+import { runMoves } from "../../volumes/mover.ts";
+import { followRejoins } from "../../volumes/rejoins.ts";
 import { MeshRotation } from "./mesh-rotation.ts";
 import { logNotes } from "./plan-log.ts";
 import { RoleManager } from "./role-manager.ts";
 import { CertificateAudit, RootRotation } from "./root-rotation.ts";
-import { VolumeFinder } from "./volume-finder.ts";
 
 export interface LeaderDeps {
   readonly store: StateStore;
@@ -60,12 +62,14 @@ export class LeaderDuties {
     const onNotes = (planner: string, notes: readonly PlanNote[]): void =>
       logNotes(logger, planner, notes);
     const loop = new PlannerLoop({}, { planners: planners(), store, clock, ids, logger, onNotes });
-    const volumes = new VolumeFinder({ carrier: dispatcher, store, clock, logger });
+    const volumes = { ...options, carrier: dispatcher, store, clock, ids, logger };
     const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
     const roles = new RoleManager({ store, raft, clock, logger });
     group.start("dispatcher", inner => dispatcher.run(inner));
     group.start("planners", inner => loop.run(inner));
-    group.start("volume search", inner => volumes.run(inner));
+    group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
+    group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
+    group.start("moves", inner => runMoves(volumes, inner));
     group.start("root rotation", inner => rotation.run(inner));
     group.start("mesh rotation", inner => mesh.run(inner));
     group.start("certificates", inner => certificates.run(inner));

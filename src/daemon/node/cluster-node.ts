@@ -270,6 +270,8 @@ export class ClusterNode {
         },
         onRemoved: () => this.#onRemoved(signal),
         images: this.#images,
+        openTunnel: async (...args) =>
+          (await this.#managerSide.whenOpen(args[2])).tunnels.open(...args),
         commands,
         probe,
         engine,

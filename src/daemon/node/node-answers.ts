@@ -2,14 +2,12 @@ import { connect } from "node:net";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
-import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { ImageStore } from "../../images/store.ts";
 import type { Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
+import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
-import { findVolumes } from "../../worker/docker/volume-finder.ts";
-import { removeVolume } from "../../worker/docker/volume-removal.ts";
 import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
 import type { SessionClient } from "../../worker/session/client.ts";
 import { reaches } from "../../worker/session/reach.ts";
@@ -18,9 +16,9 @@ import type { UsageMeter } from "../../worker/usage-meter.ts";
 /** The parts of a node that know the answers. */
 export interface NodeAnswersDeps {
   readonly clock: Clock;
-  readonly engine: DockerEngine;
   readonly executor: Pick<DockerExecutor, "lookFor">;
   readonly dataPath: Pick<DataPath, "answers">;
+  readonly volumes: Pick<HostVolumes, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests">;
@@ -33,9 +31,8 @@ export interface NodeAnswersDeps {
 export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
   return answerBy({
     ...deps.dataPath.answers,
+    ...deps.volumes.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
-    "find-volumes": (question, signal) => findVolumes(question, deps, signal),
-    "remove-volume": (question, signal) => removeVolume(question, deps, signal),
     requirements: question => deps.executor.lookFor(question),
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),

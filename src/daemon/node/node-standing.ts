@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import type { RowEvent } from "../../model/state/change.ts";
-import type { RowMeta } from "../../model/state/rows.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
+
 import { type Validity, validityOf } from "../../pki/certificate.ts";
 import { CERT_BACKDATE_MS } from "../../pki/core/csr-policy.ts";
 import type { StateStore } from "../../state/ports.ts";

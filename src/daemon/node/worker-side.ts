@@ -27,6 +27,7 @@ import { fromGrpcError } from "../../rpc/status.ts";
 import type { HostCommands } from "../../system/host-commands.ts";
 import { maxOpenFiles } from "../../system/open-files.ts";
 import { TunnelDialer } from "../../tunnel/dialer.ts";
+import { HostVolumes, type HostVolumesDeps } from "../../volumes/host/host-volumes.ts";
 import { Agent } from "../../worker/agent.ts";
 import { ContainerReach } from "../../worker/docker/container-reach.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
@@ -68,6 +69,7 @@ export interface WorkerSideDeps extends OwnFacts {
   readonly onManagers: (addrs: readonly string[], role: NodeRole | null, renew: boolean) => void;
   readonly onRemoved: () => void;
   readonly images: NodeImages;
+  readonly openTunnel: HostVolumesDeps["openTunnel"];
   readonly commands: HostCommands;
   readonly probe: HostProbe;
   readonly engine: DockerEngine;
@@ -91,6 +93,7 @@ export class WorkerSide {
   readonly #dataPath: DataPath;
   readonly #edge: EdgeProxy;
   readonly #tunnels: TunnelDialer;
+  readonly #volumes: HostVolumes;
   readonly #makeBridge: (signal: AbortSignal) => Promise<void>;
 
   private constructor(
@@ -146,10 +149,13 @@ export class WorkerSide {
       },
     );
     const containers = new ContainerReach({ clusterId }, { engine, logger });
-    const reach = containers.reach.bind(containers);
+    this.#volumes = new HostVolumes({ nodeId, runDir: join(options.runDir, "volumes") }, deps);
     this.#tunnels = new TunnelDialer({
       dial: ({ addr, nodeId: manager }) => deps.clients.tunnel(addr, { nodeId: manager }),
-      reach,
+      reach: (target, signal) =>
+        target.kind === "volume"
+          ? this.#volumes.reach(target.job, signal)
+          : containers.reach(target, signal),
     });
     this.#session = new SessionClient(
       { nodeId, addr: options.addr, process: new RngIdSource(rng).newId() },
@@ -158,7 +164,7 @@ export class WorkerSide {
         outbox,
         answer: nodeAnswers({
           clock,
-          engine,
+          volumes: this.#volumes,
           executor,
           dataPath,
           usage,
@@ -250,6 +256,10 @@ export class WorkerSide {
       await this.#session.run(inner);
     });
     group.start("gateway bridge", inner => this.#makeBridge(inner));
+    group.start("volumes", async inner => {
+      await this.#session.whenOpen(inner);
+      await this.#volumes.run(inner);
+    });
     group.start("edge", inner => this.#edge.run(inner));
     group.start("overlay", async inner => {
       await networksReady;

@@ -1,3 +1,5 @@
+import type { VolumeDetails } from "./slot-views.ts";
+
 /** The tasks on a node after the planned change. */
 export interface PlannedNode {
   readonly nodeId: string;
@@ -26,6 +28,12 @@ export interface TasksPlan {
   readonly waiting: readonly PlannedWait[];
   /** Whether the update would stop before its end, because of waiting tasks. */
   readonly unfinished: boolean;
+}
+
+/** The result of changing the availability of a node. */
+export interface NodePlan extends TasksPlan {
+  /** The volumes without which tasks would start elsewhere. Absent: none. */
+  readonly leftBehind?: readonly VolumeDetails[];
 }
 
 /** The result of creating or updating a service. */

@@ -1,16 +1,72 @@
-/** Volumes and ties of stateful services as users see them. */
+import type { VolumeSize } from "../node/volume-work.ts";
+import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
+
+/** Volumes, their moves, and the ties of replicas as users see them. */
 
 export interface VolumeView {
   readonly name: string;
   readonly nodeId: string;
   readonly hostname: string;
+  /** One of its users, or the last one. Empty if it never had any. */
   readonly service: string;
   readonly slot: number;
-  /** `in use`: the volume ties an existing slot to the node. `left`: nothing uses it. */
-  readonly state: "in use" | "left";
+  /**
+   * `in use`: tasks go to this volume. `left`: none does. `left behind`: the same, because they have
+   * started elsewhere without it.
+   */
+  readonly state: "in use" | "left" | "left behind";
 }
 
-/** The reason why a slot of a stateful service stays on a node. */
+/** A row of the list of all volumes. */
+export interface VolumeDetails extends VolumeView {
+  /**
+   * If the node is away, the tasks wait for it (`stateful`, `kept`), or start elsewhere with a note
+   * (`plain`) or without (`disposable`). `pinned`: as `plain`, but they can run on no other node.
+   */
+  readonly data: "stateful" | "kept" | "plain" | "pinned" | "disposable";
+  /** The services that mount a volume of this name. */
+  readonly users: readonly string[];
+  /** Null if the node has not measured it in time. */
+  readonly size: VolumeSize | null;
+}
+
+/** Whether tasks would start elsewhere without this volume if its node were drained. */
+export function canBeLeftBehind({ state, data }: VolumeView & Partial<VolumeDetails>): boolean {
+  return state === "in use" && data === "plain";
+}
+
+export function dataText(data: VolumeDetails["data"]): string {
+  return data === "plain" || data === "pinned" ? "not kept" : data;
+}
+
+/** A move that would start. */
+export interface MoveOffer {
+  readonly kind: VolumeMove["kind"];
+  readonly volumes: readonly string[];
+  /** Host names. `from` is empty unless the kind is `move`. */
+  readonly from: string;
+  readonly to: string;
+  readonly bytes: number;
+  /** The services whose tasks stop for it. */
+  readonly services: readonly string[];
+}
+
+export interface PlannedMove extends MoveOffer {
+  /** Empty if it was only planned. */
+  readonly id: string;
+  /** About how long the last copy takes if all files have changed. The tasks are stopped meanwhile. */
+  readonly lastCopyMs: number;
+}
+
+export interface MoveView extends MoveOffer {
+  readonly id: string;
+  readonly phase: MovePhase;
+  readonly copiedBytes: number;
+  /** Why it has failed, or what it waits for. */
+  readonly message: string;
+}
+
+/** The reason why a slot stays on a node. */
 export interface SlotTie {
   /** `SERVICE.SLOT` */
   readonly replica: string;

@@ -2,6 +2,8 @@
 
 /** What is missing in the result. The value is percent-encoded, and the header may be repeated. */
 export const WARNING_HEADER = "swarmd-warning";
+/** The id of an export of a volume, by which the client learns why its archive broke off. */
+export const EXPORT_HEADER = "swarmd-export";
 /** The refusal, for clients that react to it. Servers set it from `details.refusal` of the error. */
 export const REFUSAL_HEADER = "swarmd-refusal";
 

@@ -1,5 +1,5 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
-import { fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
+import { fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
 import type { HeardReport, NetworkReport, ProbePlan, ProbeReport } from "./data-path.ts";
 import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";
 import {
@@ -10,6 +10,16 @@ import {
 } from "./edge-requests.ts";
 import type { ConnectQuestion } from "./tunnel.ts";
 import { decodeNodeUsage, type NodeUsage } from "./usage.ts";
+import {
+  decodeFoundVolume,
+  decodeJobReport,
+  decodeVolumeReport,
+  type FoundVolume,
+  type JobOnNode,
+  type JobReport,
+  type LocalJob,
+  type VolumeReport,
+} from "./volume-work.ts";
 
 /**
  * The questions of the leader to nodes. They travel as JSON over the sessions of the nodes: `ask.ts`
@@ -44,21 +54,6 @@ export const IMAGES_PAGE = 1_000;
 /** More than an Engine has. */
 const IMAGES_MAX = 10_000;
 
-/** A volume on the Engine that was asked. */
-export interface FoundVolume {
-  readonly name: string;
-  /** When its data was last changed, in epoch milliseconds of that host. 0 if it is empty. */
-  readonly changedAtMs: number;
-  /** Whether every node reaches the same data, because its driver has global scope. */
-  readonly isGlobal?: true;
-}
-
-function decodeVolume(value: unknown): FoundVolume {
-  const { name, changedAtMs, isGlobal } = fieldsOf(value);
-  const volume = { name: textOf(name), changedAtMs: timeOf(changedAtMs) };
-  return isGlobal === true ? { ...volume, isGlobal } : volume;
-}
-
 export interface ReachReport {
   readonly reached: boolean;
   /**
@@ -86,10 +81,28 @@ const KINDS = {
   >({
     timeoutMs: 10_000,
     decode: (value, question) => ({
-      volumes: itemsOf(fieldsOf(value)["volumes"], question.names.length, decodeVolume),
+      volumes: itemsOf(fieldsOf(value)["volumes"], question.names.length, decodeFoundVolume),
     }),
   }),
-  /** The node waits until containers of ended tasks are removed. */
+  /** Sizes that take longer than `waitMs` are left out. With 0, nothing is measured. */
+  "measure-volumes": kind<
+    { readonly names: readonly string[]; readonly waitMs: number },
+    VolumeReport
+  >({
+    timeoutMs: 15_000,
+    decode: decodeVolumeReport,
+  }),
+  /** How far a job is, after a second at most. `start` starts it, unless it is known. */
+  "volume-job": kind<{ readonly id: string; readonly start?: LocalJob }, JobReport>({
+    timeoutMs: 10_000,
+    decode: decodeJobReport,
+  }),
+  /** A manager starts two jobs, and connects them. */
+  "relay-volume": kind<{ readonly from: JobOnNode; readonly to: JobOnNode }, Nothing>({
+    timeoutMs: 20_000,
+    decode: nothing,
+  }),
+  /** The node removes the containers of ended tasks that keep the volume. */
   "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),
   /** Which of these devices and runtimes (`hostRequirements`) the host lacks. */
   requirements: kind<

@@ -1,3 +1,5 @@
+import type { StreamJob } from "./volume-work.ts";
+
 /** Asks a node to connect one of its containers with another manager. The leader sends it. */
 export interface ConnectQuestion {
   readonly kind: "connect";
@@ -12,4 +14,6 @@ export type TunnelTarget =
   /** The node's Engine, for one request about the container of a task. */
   | { readonly kind: "engine" }
   /** A port inside the container of a task, published or not. */
-  | { readonly kind: "port"; readonly containerId: string; readonly port: number };
+  | { readonly kind: "port"; readonly containerId: string; readonly port: number }
+  /** A program that reads or writes the data of a volume. */
+  | { readonly kind: "volume"; readonly job: StreamJob };

@@ -9,6 +9,11 @@ type MountSettings = Pick<DockerSettings, "name" | "labels" | "mounts">;
 /** File systems that the driver `local` mounts from another host. */
 export const REMOTE_FILE_SYSTEMS = /^(?:nfs4?|cifs|smb3|ceph|glusterfs|lustre)$/;
 
+/** Whether a volume of the driver `local` with this option `type` keeps data on its own host. */
+export function isLocalFileSystem(type: string): boolean {
+  return !REMOTE_FILE_SYSTEMS.test(type.toLowerCase()) && type !== "tmpfs";
+}
+
 /**
  * Whether the data of the mount exists on one host only. `global` lists the drivers whose volumes
  * are available on every node. Null: unknown, and then only volumes of the driver `local` count.
@@ -17,7 +22,7 @@ function isLocal(mount: Mount, global: readonly string[] | null): boolean {
   const { Type = "volume", Source = "", VolumeOptions } = mount;
   if (Type !== "volume" || Source === "") return false;
   const { Name: driver = "", Options: { type = "" } = {} } = VolumeOptions?.DriverConfig ?? {};
-  if (driver === "" || driver === "local") return !REMOTE_FILE_SYSTEMS.test(type.toLowerCase());
+  if (driver === "" || driver === "local") return isLocalFileSystem(type);
   return global !== null && !global.some(name => name === driver || name === `${driver}:latest`);
 }
 
@@ -29,6 +34,15 @@ export function localMounts(
   return mounts.filter(mount => isLocal(mount, global));
 }
 
+function isTemplate({ Source = "" }: Mount): boolean {
+  return Source.includes("{{");
+}
+
+/** Whether slots may differ in the names of their volumes. */
+export function hasSlotVolumes({ mounts }: MountSettings): boolean {
+  return mounts.some(isTemplate);
+}
+
 export interface VolumePlace {
   readonly slot: string;
   readonly taskId?: string;
@@ -38,14 +52,17 @@ export interface VolumePlace {
 
 const ANY_NODE = { id: "node", hostname: "node", os: "linux", architecture: "x86_64" };
 
-/** The names of the local volumes that a task at this place would mount. */
+/**
+ * The names of the local volumes that a task at this place would mount. Without the id of a task, those
+ * that depend on it are left out.
+ */
 export function volumeNames(
   service: MountSettings,
   serviceId: string,
   place: VolumePlace,
 ): readonly string[] {
   const mounts = localMounts(service, place.globalDrivers ?? null);
-  if (mounts.length === 0) return [];
+  if (!mounts.some(isTemplate)) return mounts.map(({ Source = "" }) => Source);
   const { name, labels } = service;
   const { slot, taskId = "task", node = ANY_NODE } = place;
   const context = placeholderContext({
@@ -54,6 +71,7 @@ export function volumeNames(
     task: { id: taskId, name: `${name}.${slot}.${taskId}`, slot },
   });
   return mounts.flatMap(({ Source = "" }) => {
+    if (place.taskId === undefined && /\.Task\.(?:ID|Name)/.test(Source)) return [];
     try {
       return [expandName(Source, context)];
     } catch {

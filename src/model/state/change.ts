@@ -65,6 +65,9 @@ export type TransactionResult =
       readonly message: string;
     };
 
+/** The errors of a transaction whose rows have changed since it was made. */
+export const STALE_CODES = ["out_of_sequence", "already_exists", "not_found"] as const;
+
 /** A row before and after a transaction. Null: it does not exist then. */
 export type RowEvent = {
   [T in TableName]: {

@@ -14,18 +14,9 @@ import type {
 import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
+import type { RowMeta } from "./row-meta.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
-
-/**
- * The fields of all rows in the replicated state. Rows never change. `version` is the Raft index of
- * the last write. The leader puts the times into the transaction, so all managers store the same.
- */
-export interface RowMeta {
-  readonly id: string;
-  readonly version: number;
-  readonly createdAtMs: number;
-  readonly updatedAtMs: number;
-}
+import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
 
 export type NodeRole = "manager" | "worker";
 export type Availability = "active" | "pause" | "drain";
@@ -381,7 +372,7 @@ export interface Task extends RowMeta {
   /** Time of the first terminal state; 0 before. */
   readonly endedAtMs: number;
   /**
-   * When a task of a stateful service got its node, for which it may have waited. Absent: it still
+   * When a task that is tied to a node got it, for which it may have waited. Absent: it still
    * waits, or is of an earlier release.
    */
   readonly assignedAtMs?: number;
@@ -412,6 +403,10 @@ export interface Task extends RowMeta {
   readonly stateful?: true;
   /** Names of the volumes that the slot already had on this node. Absent: none. */
   readonly knownVolumes?: readonly string[];
+  /** Names of kept volumes on this node. The task is rejected if one is missing. Absent: none. */
+  readonly requiredVolumes?: readonly string[];
+  /** Whether its node has ceased to be the home of a volume since the task got the node. */
+  readonly hasLeftVolumes?: true;
   /**
    * Whether the leader still asks the nodes for the volumes of the slot. Until it knows, the task
    * gets no node. Absent: false.
@@ -432,20 +427,6 @@ export function taskError({
   // COMPAT(0.1): release 0.1 stored what nodes sent, whatever its type.
   const texts = [status.err, volumeNote].filter(text => typeof text === "string" && text !== "");
   return texts.join("; ");
-}
-
-/** A volume with data of one slot of a stateful service, on one node. */
-export interface SlotVolume extends RowMeta {
-  readonly name: string;
-  readonly nodeId: string;
-  /** The name and not the id, because the volume stays when the service is removed. */
-  readonly serviceName: string;
-  readonly slot: number;
-  /**
-   * Null while the volume ties the slot to the node. After a release: the last task of the slot on
-   * this node.
-   */
-  readonly releasedTask: string | null;
 }
 
 /** Every stored spec has a name. */
@@ -627,6 +608,7 @@ export interface Tables {
   readonly configs: Config;
   readonly networks: Network;
   readonly volumes: SlotVolume;
+  readonly moves: VolumeMove;
   readonly edge: Edge;
   readonly certificates: SiteCertificate;
   readonly access: AccessEntry;
@@ -648,4 +630,5 @@ export const TABLE_NAMES: readonly TableName[] = [
   "edge",
   "certificates",
   "access",
+  "moves",
 ];

@@ -1,13 +1,6 @@
-import type {
-  Node,
-  Service,
-  ServiceSpecVersion,
-  SlotVolume,
-  TableName,
-  Tables,
-  Task,
-} from "./rows.ts";
+import type { Node, Service, ServiceSpecVersion, TableName, Tables, Task } from "./rows.ts";
 import { specRowId } from "./rows.ts";
+import type { SlotVolume } from "./volume-rows.ts";
 
 /** Read access to one table; iteration is in order of id. */
 export interface TableView<Row> {
@@ -46,6 +39,10 @@ export interface StateView {
   nodesByHostname(hostname: string): readonly Node[];
   /** The recorded volumes of a slot on all nodes; by index. */
   volumesOfSlot(serviceName: string, slot: number): readonly SlotVolume[];
+  /** The recorded volumes of that name on all nodes; by index. */
+  volumesNamed(name: string): readonly SlotVolume[];
+  /** The services that mount a local volume of that name, without those being deleted; by index. */
+  servicesMounting(name: string): readonly Service[];
 }
 
 /** The spec version from which the task was created. */

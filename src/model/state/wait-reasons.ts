@@ -55,7 +55,24 @@ const WAIT_REASONS = {
   home: {
     text: "waits for node {node} ({state}), because {reason}",
     meaning: "The replica is tied to that node by its data.",
-    remedy: "Repair the node, or give up its data: `swarmd service release`.",
+    remedy:
+      "Repair the node, move the data (`swarmd volume move`), or give it up: `swarmd service release`.",
+  },
+  split: {
+    text: "waits, because its data is on several nodes ({volumes}): see swarmd volume ls --all",
+    meaning: "Several nodes have a kept volume, or the volumes of one task are on different nodes.",
+    remedy:
+      "Choose a copy (`swarmd volume use`), or bring the volumes together: `swarmd volume move`.",
+  },
+  oldCopy: {
+    text: "waits, because the only suitable node has the old copy {volume}",
+    meaning: "The volume was moved away from that node, and its new home is lost.",
+    remedy: "Go back to the old copy (`swarmd volume use`), or remove it: `swarmd volume rm`.",
+  },
+  move: {
+    text: "waits until node {node} has {volumes}",
+    meaning: "A volume is being moved, chosen or imported.",
+    remedy: "None: the wait ends by itself.",
   },
   unavailable: {
     text: "{nodes} not available for new tasks",

@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
-import { type Service, type SlotVolume, specRowId, type Task } from "../../model/state/rows.ts";
+import { type Service, specRowId, type Task } from "../../model/state/rows.ts";
 import {
   compareTaskStates,
   type DesiredState,
@@ -14,7 +14,7 @@ import {
 import type { StateView } from "../../model/state/view.ts";
 import type { HeldVersions } from "./held-versions.ts";
 import { besideMain } from "./main-task.ts";
-import { isEnding, mayRun } from "./nodes.ts";
+import { awaitsEnds, isEnding, mayRun } from "./nodes.ts";
 
 /**
  * The tasks of one replica. They have the same slot number, for global services the same node, and
@@ -32,8 +32,6 @@ export interface Slot {
   /** The tasks that should be alive. */
   readonly wanted: readonly Task[];
 }
-
-export type VolumeFields = Omit<SlotVolume, "version" | "createdAtMs" | "updatedAtMs">;
 
 export interface NewTask {
   readonly specVersion: number;
@@ -95,8 +93,6 @@ export class ServiceDraft {
   /** New and changed tasks, in the order of their first change. */
   readonly #changed = new Map<string, Task>();
   readonly #specRows: Change[] = [];
-  /** Volumes that the plan records, by id. */
-  readonly #volumes = new Map<string, VolumeFields>();
   readonly #notes: PlanNote[] = [];
   readonly #reasons: Change[] = [];
   readonly #slots = new Map<string, Slot>();
@@ -159,13 +155,13 @@ export class ServiceDraft {
 
   /**
    * Whether the container of an earlier task of the slot may still be stopping. A node that is down
-   * counts for stateful services only: they wait until it is known that the container has ended.
+   * counts only for services that keep their data: they wait until it is known that the container has ended.
    */
   isEnding(key: string): boolean {
     const unwanted = (this.#slots.get(key)?.tasks ?? []).filter(
       task => !isWanted(task.desiredState),
     );
-    const remains = this.isStateful ? mayRun : isEnding;
+    const remains = awaitsEnds(this.#service) ? mayRun : isEnding;
     return [...unwanted, ...this.#departingFrom(key)].some(task => remains(this.view, task));
   }
 
@@ -173,18 +169,6 @@ export class ServiceDraft {
   #departingFrom(key: string): readonly Task[] {
     const main = this.kind === "main" ? this.view.table("tasks").get(key) : undefined;
     return this.#departing.get(main === undefined ? key : replicaKey(main)) ?? [];
-  }
-
-  /** Records which slot has a volume. */
-  putVolume(volume: VolumeFields): void {
-    this.#volumes.set(volume.id, volume);
-  }
-
-  /** The volumes of the slot as they will be after the plan. */
-  volumesOfSlot(slot: number): readonly VolumeFields[] {
-    const stored = this.view.volumesOfSlot(this.#service.spec.Name ?? "", slot);
-    const put = [...this.#volumes.values()].filter(volume => volume.slot === slot);
-    return [...stored.filter(({ id }) => !this.#volumes.has(id)), ...put];
   }
 
   /** Sets the desired state. It only moves forward: an earlier state is ignored. */
@@ -262,8 +246,7 @@ export class ServiceDraft {
   }
 
   finish(): Plan {
-    const volumes = [...this.#volumes.values()].map(volume => this.#volumeChange(volume));
-    const changes: Change[] = [...volumes, ...this.#specRows, ...this.#serviceChange()];
+    const changes: Change[] = [...this.#specRows, ...this.#serviceChange()];
     for (const [id, task] of this.#changed) {
       if (this.#original(id) === undefined)
         changes.push({ op: "create", table: "tasks", row: task });
@@ -274,13 +257,6 @@ export class ServiceDraft {
     }
     changes.push(...this.#reasons);
     return { changes, wakeAtMs: this.#wakeAtMs, notes: this.#notes };
-  }
-
-  #volumeChange(row: VolumeFields): Change {
-    const { id, ...fields } = row;
-    const isKnown = this.view.table("volumes").get(id) !== undefined;
-    if (!isKnown) return { op: "create", table: "volumes", row };
-    return { op: "patch", table: "volumes", id, fields };
   }
 
   #serviceChange(): Change[] {

@@ -10,14 +10,13 @@ import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isEnding, isUp, keepsTasks, nodeOf } from "./nodes.ts";
 import { MAX_NEW_TASKS_PER_PLAN } from "./replicated.ts";
 import { createInSlot, isExhausted, isTurnOf, planRestarts } from "./restart.ts";
-import { homeOf, recordVolumes } from "./slot-home.ts";
+import { homeOf } from "./slot-home.ts";
 
 /**
  * Plans the replicas of a stateful service: exactly the slots 1 to N. Removes extra ones one after
  * another, starting with the highest. Returns the slots that stay, because only they are updated.
  */
 export function planMembers(draft: ServiceDraft): ReadonlySet<string> {
-  for (const slot of draft.slots()) recordVolumes(draft, slot);
   const replicas = readService(draft.service.spec).replicas;
   let created = 0;
   for (let slot = 1; slot <= replicas && created < MAX_NEW_TASKS_PER_PLAN; slot += 1) {

@@ -3,7 +3,7 @@ import { earliest, type Plan, type PlanContext, type Planner } from "../../model
 import type { Node, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { downSinceMs, isGone, nodeOf } from "./nodes.ts";
+import { awaitsEnds, downSinceMs, isGone, nodeOf } from "./nodes.ts";
 
 /** Tasks of a node that is down are given up after this time (SwarmKit dispatcher: 24 h). */
 const ORPHAN_AFTER_MS = 24 * 3_600_000;
@@ -44,9 +44,9 @@ function planOrphans(view: StateView, nodeId: string, ctx: PlanContext): Plan {
   let wakeAtMs: number | null = null;
   if (!isGone(node)) return { changes, wakeAtMs, notes: [] };
   for (const task of view.tasksOfNode(nodeId)) {
-    // A stateful service never takes it for granted that a container has ended.
-    const isKept = node !== undefined && task.stateful === true;
-    if (isKept) continue;
+    const service = view.table("services").get(task.serviceId);
+    const isKept = task.stateful === true || (service !== undefined && awaitsEnds(service));
+    if (node !== undefined && isKept) continue;
     if (isTerminal(task.status.state)) {
       // The reaper deletes the tasks of services. This one only held an address of a plain container.
       if (task.serviceId === "") changes.push({ op: "delete", table: "tasks", id: task.id });

@@ -1,6 +1,9 @@
-import type { Node, Task } from "../../model/state/rows.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
+import { keepsData } from "../../model/volumes/users.ts";
 
 /**
  * Whether tasks may stay on the node. State "unknown" means that a new leader has not heard it yet.
@@ -53,6 +56,12 @@ export function mayRun(
   if (isTerminal(status.state) || desiredState === "ready") return false;
   if (nodeId !== "" && nodeOf(view, nodeId) === undefined) return false;
   return isWanted(desiredState) || compareTaskStates(status.state, "assigned") >= 0;
+}
+
+/** Whether the service never takes it for granted that a container on a silent node has ended. */
+export function awaitsEnds(service: Pick<Service, "spec">): boolean {
+  const { stateful } = readService(service.spec);
+  return stateful || (keepsData(service) && mayHaveLocalVolumes(service.spec));
 }
 
 export function nodeOf(view: StateView, nodeId: string): Node | undefined {

@@ -6,11 +6,13 @@ import { Scheduler } from "../../scheduler/core/scheduler.ts";
 import { companionPlanner } from "./companions.ts";
 import { constraintEnforcer } from "./constraint-enforcer.ts";
 import { newCronPlanner } from "./cron-planner.ts";
+import { movePlanner } from "./move-planner.ts";
 import { nodeHealthPlanner } from "./node-health.ts";
 import { reaperPlanner } from "./reaper.ts";
 import { RemovalOrderPlanner } from "./removal-order-planner.ts";
 import { servicePlanner } from "./service-planner.ts";
 import { StartOrderPlanner } from "./start-order-planner.ts";
+import { volumeRecorder } from "./volume-records.ts";
 
 /** All planners, in the order of a task's life. The leader and `swarmd plan` run them. */
 export function newPlanners(dueTimes: ReadDueTimes): readonly Planner[] {
@@ -24,10 +26,12 @@ export function newPlanners(dueTimes: ReadDueTimes): readonly Planner[] {
     newCronPlanner(dueTimes),
     new StartOrderPlanner(),
     new RemovalOrderPlanner(),
+    volumeRecorder,
     servicePlanner,
     companionPlanner,
     allocators.tasks,
     new Scheduler(),
+    movePlanner,
     reaperPlanner,
   ];
 }

@@ -2,6 +2,7 @@ import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { holdOn } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
@@ -9,7 +10,7 @@ import { hostLosses, pauseAfterLoss } from "./host-loss.ts";
 import { isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { endedByItself, failuresInARow, policyOf, restartDelayMs } from "./restart-delay.ts";
-import { homeOf, isStarted, volumesOfNext } from "./slot-home.ts";
+import { homeOf, isStarted, keptHomeOf, volumesOfNext } from "./slot-home.ts";
 
 /**
  * A task with a fixed address cannot move before its lost predecessor releases the address. This is
@@ -164,9 +165,10 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
       planStandIn(draft, key, task, run);
       continue;
     }
-    const lost = isLost(draft, task);
     const ended = isTerminal(task.status.state);
-    if (lost || ended) planRestart(draft, key, task, { lost: lost && !ended, run });
+    const follows = !ended && followsData(draft, task);
+    const lost = !ended && (follows || isLost(draft, task));
+    if (lost || ended) planRestart(draft, key, task, { lost, follows, run });
   }
   planPromotions(draft, key, run);
 }
@@ -204,16 +206,22 @@ function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
   return others.filter(other => other.specVersion <= task.specVersion || isUp(draft.view, other));
 }
 
+/** Whether the task must make way for a move of its volumes, or for a task on their new node. */
+function followsData(draft: ServiceDraft, task: Task): boolean {
+  // A companion ends with its main task.
+  if (draft.kind !== "main" && occupiesNode(task) && holdOn(draft.view, task)) return true;
+  if (!draft.isStateful) return false;
+  const home = homeOf(draft, task.slot);
+  if (isUnplaced(task)) return task.nodeId !== home;
+  return task.desiredState === "ready" && home !== "" && task.nodeId !== home;
+}
+
 /**
  * Whether the task needs a successor on another node. A task that waits for the node of its slot
  * does not.
  */
 function isLost(draft: ServiceDraft, task: Task): boolean {
-  if (draft.isStateful && !isTerminal(task.status.state)) {
-    const home = homeOf(draft, task.slot);
-    if (isUnplaced(task)) return task.nodeId !== home;
-    if (task.desiredState === "ready" && home !== "" && task.nodeId !== home) return true;
-  }
+  if (draft.isStateful && isUnplaced(task)) return false;
   return task.nodeId !== "" && !keepsTasks(nodeOf(draft.view, task.nodeId));
 }
 
@@ -237,7 +245,7 @@ function planStandIn(draft: ServiceDraft, key: string, away: Task, run: RunState
     draft.setDesired(away, "shutdown");
   } else if (isUnplaced(standIn) && hasFixedAddress(draft)) {
     // The old task holds the fixed address, and without it the stand-in gets no node.
-    if (new FreePlaces(draft).has("")) draft.setDesired(away, "shutdown");
+    if (new FreePlaces(draft).has(keptHomeOf(draft, slot.slot))) draft.setDesired(away, "shutdown");
     else draft.wakeAt(draft.nowMs + FREE_PLACE_POLL_MS);
   }
 }
@@ -264,6 +272,8 @@ function dropStandIns(draft: ServiceDraft, key: string): void {
 
 interface RestartCause {
   readonly lost: boolean;
+  /** The task only follows its data, so the restart policy has no say. */
+  readonly follows: boolean;
   readonly run: RunState;
 }
 
@@ -275,7 +285,7 @@ function planRestart(draft: ServiceDraft, key: string, task: Task, cause: Restar
     draft.wakeAt(startsMs);
     return;
   }
-  const wanted = shouldRestart(draft.view, task, slot);
+  const wanted = cause.follows || shouldRestart(draft.view, task, slot);
   draft.setDesired(task, "shutdown");
   const rest = draft.slot(key);
   if (!wanted || rest === undefined || hasNewer(draft, rest, task)) return;
@@ -288,8 +298,13 @@ function planRestart(draft: ServiceDraft, key: string, task: Task, cause: Restar
   createInSlot(draft, successorOf(draft, task, rest), startAfterMs, cause.run);
 }
 
+/** A stand-in that still waits may seem older, because the clocks of leaders differ. */
 function hasNewer(draft: ServiceDraft, slot: Slot, task: Task): boolean {
-  return heirsOf(draft, task, slot).some(other => compareByAge(task, other) < 0);
+  const isWaiting = (other: Task): boolean =>
+    isUnplaced(other) && other.specVersion === task.specVersion;
+  return heirsOf(draft, task, slot).some(
+    other => compareByAge(task, other) < 0 || isWaiting(other),
+  );
 }
 
 function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {

@@ -12,6 +12,7 @@ import {
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
@@ -92,8 +93,13 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   if (event.table === "tasks") return keysOfTask(event.before, event.after, view);
   if (event.table === "nodes") return keysOfNode(event.id, event.before, event.after, view);
   if (event.table === "volumes") {
-    const service = view.serviceByName((event.after ?? event.before)?.serviceName ?? "");
-    return service === undefined ? [] : [service.id];
+    return servicesOfVolumes(
+      view,
+      [event.before, event.after].flatMap(row => row?.name ?? []),
+    );
+  }
+  if (event.table === "moves" && event.before?.phase !== event.after?.phase) {
+    return servicesOfVolumes(view, event.after?.names ?? []);
   }
   return [];
 }

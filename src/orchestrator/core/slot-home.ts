@@ -1,16 +1,27 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import {
-  isTie,
-  mayHaveLocalVolumes,
-  slotVolumeId,
-  volumesOfSlot,
-  volumesOn,
-} from "../../model/service/slot-volumes.ts";
+import { HOMES_FEATURE } from "../../model/service/options/data.ts";
+import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
-import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
+import { homesOf, lastRuns } from "../../model/volumes/homes.ts";
+import {
+  mayHaveLocalVolumes,
+  tiesOf,
+  volumesOfTask,
+  volumesOn,
+} from "../../model/volumes/slot-volumes.ts";
+import {
+  isKept,
+  isSpread,
+  keepsData,
+  mountedNames,
+  namesOfSlot,
+  withCompanions,
+} from "../../model/volumes/users.ts";
+import { dependsOnData } from "../../scheduler/core/data-need.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
-import type { NewTask, ServiceDraft, Slot, VolumeFields } from "./draft.ts";
+import type { NewTask, ServiceDraft } from "./draft.ts";
 import { isGone, nodeOf } from "./nodes.ts";
 
 /**
@@ -20,9 +31,9 @@ import { isGone, nodeOf } from "./nodes.ts";
  */
 export function homeOf(draft: ServiceDraft, slot: number): string {
   if (!draft.isStateful) return "";
-  const [tie] = tiesOfSlot(draft, slot);
-  if (tie !== undefined) return tie.nodeId;
   const { view, service } = draft;
+  const tie = keptHomeOf(draft, slot);
+  if (tie !== "") return tie;
   const holder = draft.allInSlot(String(slot)).find(task => {
     if (!occupiesNode(task) || task.desiredState === "ready") return false;
     const node = nodeOf(view, task.nodeId);
@@ -31,10 +42,12 @@ export function homeOf(draft: ServiceDraft, slot: number): string {
   return holder?.nodeId ?? "";
 }
 
-/** The volumes that tie the slot to its node, including those that this plan records. */
-function tiesOfSlot(draft: ServiceDraft, slot: number): readonly VolumeFields[] {
-  if (!draft.isStateful) return [];
-  return draft.volumesOfSlot(slot).filter(volume => isTie(draft.view, draft.service, volume));
+/** The node of the slot's kept volumes. Empty if they have none. */
+export function keptHomeOf({ view, service }: ServiceDraft, slot: number): string {
+  const tie = tiesOf(view, service, slot).find(({ nodeId, name }) => {
+    return nodeOf(view, nodeId) !== undefined && (keepsData(service) || isKept(view, name));
+  });
+  return tie?.nodeId ?? "";
 }
 
 /** Whether the task ever had a container. */
@@ -57,9 +70,9 @@ export function volumesOfNext(
   home: string,
   spec: ServiceSpec,
 ): Pick<NewTask, "knownVolumes" | "seeksVolumes"> {
-  if (!draft.isStateful) return {};
+  if (!draft.isStateful) return mustSeek(draft, slot, spec) ? { seeksVolumes: true } : {};
   const { view, service } = draft;
-  const ties = tiesOfSlot(draft, slot).map(({ name }) => name);
+  const ties = tiesOf(view, service, slot).map(({ name }) => name);
   const before = draft.allInSlot(String(slot)).filter(hadContainer);
   const node = nodeOf(view, home);
   const wanted = node === undefined ? null : volumesOn({ id: service.id, spec }, slot, node);
@@ -73,29 +86,22 @@ export function volumesOfNext(
   return { ...(known.length > 0 && { knownVolumes: known }), ...(seeks && { seeksVolumes: true }) };
 }
 
-/** The local volumes that the task's container mounted. */
-function volumesOfTask(view: StateView, task: Task): readonly string[] {
-  const spec = specOfTask(view, task)?.spec ?? {};
-  const node = nodeOf(view, task.nodeId);
-  if (node === undefined) return volumesOfSlot(spec, task.slot);
-  return volumesOn({ id: task.serviceId, spec }, task.slot, node);
-}
-
-/** Records the local volumes of the slot's last container. */
-export function recordVolumes(draft: ServiceDraft, { slot, tasks }: Slot): void {
-  const { view } = draft;
-  const last = lastContainer(tasks);
-  const node = last === undefined ? undefined : nodeOf(view, last.nodeId);
-  const spec = last === undefined ? undefined : specOfTask(view, last)?.spec;
-  if (last === undefined || node === undefined || spec === undefined) return;
-  const serviceName = draft.service.spec.Name ?? "";
-  for (const name of volumesOn({ id: last.serviceId, spec }, slot, node)) {
-    const id = slotVolumeId(node.id, name);
-    const known = view.table("volumes").get(id);
-    const isSame = known?.serviceName === serviceName && known.slot === slot;
-    if (isSame && (known.releasedTask === null || known.releasedTask === last.id)) continue;
-    draft.putVolume({ id, name, nodeId: node.id, serviceName, slot, releasedTask: null });
-  }
+/** Whether the slot of a service that is not stateful has volumes of which nothing shows the node. */
+function mustSeek(draft: ServiceDraft, slot: number, spec: ServiceSpec): boolean {
+  const { view, service } = draft;
+  if (draft.kind !== "number" || !dependsOnData(view, spec)) return false;
+  if (managerWithout(view, HOMES_FEATURE) !== null) return false;
+  const parts = withCompanions(view, { id: service.id, spec });
+  const names = parts.flatMap(part => namesOfSlot(part, slot));
+  const isShared = (name: string): boolean => mountedNames(service).get(name) === null;
+  const hasOneHome = (name: string): boolean =>
+    readService(service.spec).data === "prefer" && !(isSpread(service) && isShared(name));
+  const homed = names.filter(name => hasOneHome(name) || isKept(view, name));
+  const own = draft.allInSlot(String(slot)).filter(({ serviceId }) => serviceId === service.id);
+  const [last] = lastRuns(own);
+  if (last === undefined || nodeOf(view, last.nodeId) === undefined) return homed.length > 0;
+  const had = volumesOfTask(view, last);
+  return homed.some(name => !had.includes(name) && homesOf(view, name).length === 0);
 }
 
 /** Whether the task was started and has not ended. */

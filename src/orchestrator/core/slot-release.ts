@@ -1,11 +1,15 @@
-import { tiesOf } from "../../model/service/slot-volumes.ts";
+import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
-import type { Service, SlotVolume, Task } from "../../model/state/rows.ts";
-import { isTerminal, isWanted } from "../../model/state/task-state.ts";
-import type { StateView } from "../../model/state/view.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { SlotVolume } from "../../model/state/volume-rows.ts";
+import { leaveChanges, tasksMounting } from "../../model/volumes/homes.ts";
+import { tiesOf } from "../../model/volumes/slot-volumes.ts";
+import { isKept, keepsData, withCompanions } from "../../model/volumes/users.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge } from "./draft.ts";
-import { isGone, keepsTasks, mayRun, nodeOf } from "./nodes.ts";
+import { awaitsEnds, isGone, keepsTasks, mayRun, nodeOf } from "./nodes.ts";
 import { lastContainer } from "./slot-home.ts";
 
 /** The reasons why a slot stays on its node. */
@@ -31,8 +35,13 @@ export function tasksOfSlot(
 }
 
 export function holdOf(view: StateView, service: Service, slot: number): Hold {
-  const tasks = tasksOfSlot(view, service, slot);
-  const volumes = tiesOf(view, service, slot);
+  const ties = withCompanions(view, service).flatMap(part => tiesOf(view, part, slot));
+  const volumes = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
+  // All users of a volume go with it.
+  const users = volumes.flatMap(({ nodeId, name }) => tasksMounting(view, nodeId, [name]));
+  const sharing = users.filter(task => !readService(specOfTask(view, task)?.spec).isGlobal);
+  const own = awaitsEnds(service) ? tasksOfSlot(view, service, slot) : [];
+  const tasks = [...new Set([...own, ...sharing])];
   const silent = tasks.filter(task => {
     return occupiesNode(task) && mayRun(view, task) && isGone(nodeOf(view, task.nodeId));
   });
@@ -57,16 +66,18 @@ export function releaseChanges(
 ): readonly Change[] {
   const { volumes, silent } = holdOf(view, service, slot);
   const last = lastContainer(tasksOfSlot(view, service, slot));
-  const ended = silent.filter(({ status }) => !isTerminal(status.state));
   return [
-    ...ended.map(({ id, status }): Change => {
-      const err = "the slot was released while the node was down";
-      const end = { state: "orphaned", timestampMs: nowMs, message: "task orphaned", err } as const;
-      return { op: "taskStatus", id, status: { ...status, ...end } };
-    }),
-    ...volumes.map(({ id }): Change => {
-      const fields = { releasedTask: last?.id ?? "" };
-      return { op: "patch", table: "volumes", id, fields };
+    ...silent.map(task => givenUp(task, "the slot was released while the node was down", nowMs)),
+    ...volumes.flatMap((volume): readonly Change[] => {
+      const isRemoved = nodeOf(view, volume.nodeId) === undefined;
+      if (isRemoved) return [{ op: "delete", table: "volumes", id: volume.id }];
+      return leaveChanges(view, volume, { releasedTask: last?.id ?? "" });
     }),
   ];
+}
+
+/** Ends a task on a node that is down. */
+export function givenUp({ id, status }: Task, err: string, nowMs: number): Change {
+  const end = { state: "orphaned", timestampMs: nowMs, message: "task orphaned", err } as const;
+  return { op: "taskStatus", id, status: { ...status, ...end } };
 }

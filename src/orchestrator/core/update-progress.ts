@@ -1,11 +1,14 @@
 import type { UpdatePolicy } from "../../model/service/read-service.ts";
 import { firstVersionOfUpdate, type Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
+import { holdOn } from "../../model/volumes/moves.ts";
 import type { DirtyCheck } from "./dirty.ts";
 import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isUnplaced } from "./free-places.ts";
+import { keepsTasks, nodeOf } from "./nodes.ts";
 import { isAway, isExhausted } from "./restart.ts";
 import { endedByItself } from "./restart-delay.ts";
+import { keptHomeOf } from "./slot-home.ts";
 
 /** Reads from the tasks how far an update is. */
 
@@ -119,13 +122,19 @@ function isDirtySlot(draft: ServiceDraft, check: DirtyCheck, slot: Slot): boolea
 function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
   if (task.desiredState === "ready" && draft.isEnding(slot.key)) return Number.POSITIVE_INFINITY;
   // The task waits for the node of its slot, which is not the fault of the new spec.
-  if (draft.isStateful && isUnplaced(task) && task.nodeId !== "") return Number.POSITIVE_INFINITY;
+  if (isUnplaced(task) && awaitsHome(draft, task)) return Number.POSITIVE_INFINITY;
   const older = slot.tasks.filter(other => compareByAge(other, task) < 0);
   return Math.max(
     task.createdAtMs,
     task.assignedAtMs ?? 0,
     ...older.map(({ endedAtMs }) => endedAtMs),
   );
+}
+
+function awaitsHome(draft: ServiceDraft, task: Task): boolean {
+  if (draft.isStateful) return task.nodeId !== "";
+  const home = nodeOf(draft.view, keptHomeOf(draft, task.slot));
+  return (home !== undefined && !keepsTasks(home)) || holdOn(draft.view, task) !== undefined;
 }
 
 /**

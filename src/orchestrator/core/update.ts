@@ -20,7 +20,7 @@ import { nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { createInSlot, isAway, isExhausted } from "./restart.ts";
-import { homeOf } from "./slot-home.ts";
+import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { problemOf } from "./task-words.ts";
 import { bySettling, measure, type Progress, type SlotResult } from "./update-progress.ts";
 
@@ -146,8 +146,8 @@ function mayStayBeside(
   if (policy.order === "prepare-first" && isPrepared(task)) return false;
   if (!free.limited || !isUnplaced(task)) return true;
   const sinceMs = elapsedMs(draft.nowMs, task.createdAtMs);
-  if (sinceMs >= NO_NODE_AFTER_MS && !free.has(task.nodeId) && free.fitsInPlaceOf(old))
-    return false;
+  const home = task.nodeId || keptHomeOf(draft, task.slot);
+  if (sinceMs >= NO_NODE_AFTER_MS && !free.has(home) && free.fitsInPlaceOf(old)) return false;
   draft.wakeAt(draft.nowMs + NO_NODE_AFTER_MS);
   return true;
 }
@@ -306,7 +306,7 @@ function mayRunBeside({ view, isStateful }: ServiceDraft, task: Task): boolean {
 function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: Slot): void {
   const wanted = wantedOf(slot);
   const old = bestOf(wanted.filter(task => mayRunBeside(draft, task)));
-  const home = slot.nodeId || homeOf(draft, slot.slot);
+  const home = slot.nodeId || homeOf(draft, slot.slot) || keptHomeOf(draft, slot.slot);
   const isInTheWay = free.limited && old !== undefined && !free.take(home);
   const first = policy.order !== "stop-first" && !(isInTheWay && free.fitsInPlaceOf(old));
   const keep = first ? old : undefined;

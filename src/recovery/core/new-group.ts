@@ -1,4 +1,5 @@
-import type { Node, RowMeta, TableName } from "../../model/state/rows.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
+import type { Node, TableName } from "../../model/state/rows.ts";
 import { TABLE_NAMES } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { StateImage } from "../../state/core/snapshot-codec.ts";

@@ -1,25 +1,40 @@
-import { tiesOf } from "../../model/service/slot-volumes.ts";
+import { listed } from "../../base/text.ts";
 import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
+import { homesOf, hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
+import type { DataNeed } from "./data-need.ts";
 
-/**
- * Why a task of a stateful service waits for the node of its slot. `refusal` says why that node does
- * not take it.
- */
-export function homeWait(view: StateView, task: Task, node: Node, refusal: string): string {
-  const name = `${task.serviceName}.${task.slot}`;
-  const service = view.table("services").get(task.serviceId);
-  const ties = service === undefined ? [] : tiesOf(view, service, task.slot);
-  const volumes = ties.map(tie => tie.name).join(", ");
+/** What users read about a task and the nodes of its volumes. */
+
+interface Home {
+  readonly nodeId: string;
+  readonly volumes: readonly string[];
+}
+
+/** Why a task waits for one node. `refusal` says why that node does not take it. */
+export function homeWait(view: StateView, task: Task, home: Home, refusal: string): string {
+  const { nodeId, volumes } = home;
+  const node = view.table("nodes").get(nodeId);
   const reason =
-    ties.length === 0
-      ? `it may still run ${name}`
-      : `it has ${ties.length === 1 ? "volume" : "volumes"} ${volumes}`;
-  const host = hostnameOf(node) || node.id;
-  const wait = waitReason("home", { node: host, state: stateOf(node) || refusal, reason });
-  if (!mayHaveJoinedAgain(view, node)) return wait;
-  return `${wait}. If the host has joined again, remove its old entry: swarmd node rm ${node.id}`;
+    volumes.length === 0
+      ? `it may still run ${task.serviceName}.${task.slot}`
+      : `it has ${volumesText(volumes)}`;
+  const state = (node === undefined ? "" : stateOf(node)) || refusal;
+  const wait = waitReason("home", { node: hostOf(view, home), state, reason });
+  if (node === undefined || !mayHaveJoinedAgain(view, node)) return wait;
+  return `${wait}. If the host has joined again, remove its old entry: swarmd node rm ${nodeId}`;
+}
+
+export function volumesText(names: readonly string[]): string {
+  return `${names.length === 1 ? "volume" : "volumes"} ${names.join(", ")}`;
+}
+
+function hostOf(view: StateView, { nodeId, volumes: [name = ""] }: Home): string {
+  const node = view.table("nodes").get(nodeId);
+  const volume = recordOn(view, nodeId, name);
+  return (node && hostnameOf(node)) || (volume && hostOfVolume(view, volume)) || nodeId;
 }
 
 /** Whether another node has the same host name, and may be the same host. */
@@ -35,4 +50,52 @@ function stateOf({ status, spec }: Node): string {
   if (status.restarts) return "restarting";
   if (spec.Availability === "active") return "";
   return spec.Availability === "drain" ? "drained" : "paused";
+}
+
+export function moveWait(view: StateView, { names, toId }: VolumeMove): string {
+  const node = hostOf(view, { nodeId: toId, volumes: names });
+  return waitReason("move", { volumes: volumesText(names), node });
+}
+
+export function splitWait(view: StateView, homes: DataNeed["homes"]): string {
+  const copies = [...homes].flatMap(([nodeId, volumes]) => {
+    return volumes.map(name => `${hostOf(view, { nodeId, volumes })}/${name}`);
+  });
+  return waitReason("split", { volumes: listed(copies.sort()) });
+}
+
+export function oldCopyWait(view: StateView, copy: SlotVolume): string {
+  return waitReason("oldCopy", { volume: `${hostOfVolume(view, copy)}/${copy.name}` });
+}
+
+/** Says which data a task does not get on this node. Empty if there is none. */
+export function volumeNoteOn(
+  view: StateView,
+  node: Node,
+  need: DataNeed,
+  lastRun: Task | undefined,
+): string {
+  const notes = [...need.kept, ...need.plain].flatMap(name => {
+    const here = recordOn(view, node.id, name);
+    const isAtHome = here !== undefined && isHome(here);
+    const homes = homesOf(view, name).filter(({ nodeId }) => nodeId !== node.id);
+    const own = homes.find(({ nodeId }) => nodeId === lastRun?.nodeId);
+    const home = own ?? (isAtHome || need.isSpread ? undefined : homes[0]);
+    const isOld = here !== undefined && !isAtHome;
+    if (home === undefined)
+      return isOld && !need.isSpread ? `starts with an old copy of volume ${name}` : [];
+    const other = view.table("nodes").get(home.nodeId);
+    const state = other === undefined ? "removed" : stateOf(other);
+    // Replicas change their nodes in order to spread.
+    if (need.isSpread && state === "") return [];
+    const start =
+      here === undefined
+        ? "a new, empty volume"
+        : `${isOld ? "an old" : "another"} copy of its volume`;
+    return (
+      `starts with ${start}: ` +
+      `${name} stays behind on node ${hostOfVolume(view, home)} (${state || "cannot run it"})`
+    );
+  });
+  return listed(notes);
 }

@@ -1,5 +1,6 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { tasksAtOnce, type VolumeGroup } from "../../model/volumes/users.ts";
 import { type Demand, demandOf } from "./demand.ts";
 import type { GenericDemand, GenericWish } from "./generic.ts";
 
@@ -26,6 +27,25 @@ export class PairDemands {
 
 function isSame(a: readonly Demand[], b: readonly Demand[]): boolean {
   return a.length === b.length && a.every((part, i) => part === b[i]);
+}
+
+/** More tasks than this fit on no node that has reservations. */
+const COUNTED_TASKS_MAX = 1_000;
+
+/** What a node needs for all tasks of the group. `own` is the demand of the task that is placed first. */
+export function demandOfGroup({ users }: VolumeGroup, own: Demand): Demand {
+  if (users.length === 1 && users.every(user => tasksAtOnce(user) <= 1)) return own;
+  const all = [own, ...users.map(({ service }) => demandOf(service.spec))];
+  const tasks = users.flatMap(user => {
+    const length = Math.min(tasksAtOnce(user), COUNTED_TASKS_MAX);
+    return Array.from({ length }, () => demandOf(user.service.spec));
+  });
+  return {
+    ...demandOfAll(own, tasks.length === 0 ? [own] : tasks),
+    constraints: all.flatMap(({ constraints }) => constraints ?? []),
+    meets: node => all.every(({ meets }) => meets(node)),
+    hostPorts: all.flatMap(({ hostPorts }) => hostPorts),
+  };
 }
 
 function demandOfAll(own: Demand, parts: readonly Demand[]): Demand {

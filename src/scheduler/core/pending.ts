@@ -5,6 +5,7 @@ import type { RowEvent } from "../../model/state/change.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { occupiesNode } from "./node-info.ts";
 import { compareText } from "./rank.ts";
 import { awaitsScheduler, ServiceQueue } from "./service-queue.ts";
@@ -65,8 +66,11 @@ export class PendingServices {
     }
     if (event.table === "nodes") return nodeMatters(event.before, event.after) && this.#markAll();
     if (event.table === "services") {
-      return changesPairs(event.before, event.after) && this.#markAll();
+      return concernsOthers(event.before, event.after) && this.#markAll();
     }
+    if (event.table === "volumes") return this.#markAll();
+    if (event.table === "moves")
+      return event.before?.phase !== event.after?.phase && this.#markAll();
     if (event.table !== "serviceSpecs" || event.after === null) return false;
     const known = this.#entries.has(event.after.serviceId);
     if (known) this.#mark(event.after.serviceId, isCompanion(event.after.spec));
@@ -152,10 +156,11 @@ export class PendingServices {
   }
 }
 
-/** Whether tasks of another service now need other resources for their companions. */
-function changesPairs(before: Service | null, after: Service | null): boolean {
+/** Whether tasks of another service now need other resources for their companions, or another node. */
+function concernsOthers(before: Service | null, after: Service | null): boolean {
   const isSame = before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete;
-  return !isSame && [before, after].some(row => row !== null && isCompanion(row.spec));
+  const specs = isSame ? [] : [before, after].flatMap(row => row?.spec ?? []);
+  return specs.some(spec => isCompanion(spec) || mayHaveLocalVolumes(spec));
 }
 
 function isCompanion(spec: ServiceSpec): boolean {

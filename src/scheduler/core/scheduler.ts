@@ -1,4 +1,5 @@
 import type { SortedSet } from "../../base/sorted-set.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { fixedHostname } from "../../model/service/container-hostname.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import type {
@@ -12,10 +13,12 @@ import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { ClusterTracker } from "./cluster-info.ts";
+import { dependsOnData } from "./data-need.ts";
+import { DataPlacement, type VolumeFacts } from "./data-placement.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
 import { lastResorts } from "./failures.ts";
 import { filtersFor, refusedBy } from "./filters.ts";
-import { homeWait } from "./home-wait.ts";
+import type { NodeInfo } from "./node-info.ts";
 import { PairDemands } from "./pair-demand.ts";
 import { PendingServices, type ServiceProgress } from "./pending.ts";
 import { claimNode, type Placement, placeTasks } from "./placement.ts";
@@ -210,6 +213,9 @@ class Pass {
   readonly #isTimeUp: () => boolean;
   readonly #tools: PassTools;
   readonly #cluster: ClusterTracker;
+  readonly #data: DataPlacement;
+  /** Groups that have found no node in this pass. */
+  readonly #refused = new Map<TaskGroup, Explanation>();
   #nodeLooks = 0;
   #taskLooks = 0;
   #unfinished = false;
@@ -222,6 +228,11 @@ class Pass {
     this.#isTimeUp = isTimeUp;
     this.#tools = tools;
     this.#cluster = tools.cluster;
+    this.#data = new DataPlacement({
+      view,
+      cluster: tools.cluster,
+      choose: (group, task) => this.#choose(group, task),
+    });
   }
 
   get exhausted(): boolean {
@@ -263,17 +274,49 @@ class Pass {
 
   #planVersion(serviceId: string, version: VersionQueue, queue: ServiceQueue): void {
     const { specVersion, bound, free } = version;
-    const demand = this.#demandOf(bound.first() ?? free.first());
-    if (demand === null) return;
+    const first = bound.first() ?? free.first();
+    const spec = first && specOfTask(this.#view, first)?.spec;
+    if (spec === undefined) return;
+    const demand = this.#tools.demands.of(this.#view, spec);
     const last = lastResorts(queue.failed(), free, { specVersion, nowMs: this.#nowMs });
     const group: TaskGroup = { serviceId, demand, lastResorts: last };
+    if (first?.stateful === true || dependsOnData(this.#view, spec)) {
+      this.#planByData(group, spec, [...bound, ...free]);
+      return;
+    }
     this.#planPreassigned(group, bound);
     this.#planGroup(group, free);
   }
 
-  #demandOf(task: Task | undefined) {
-    const row = task === undefined ? undefined : specOfTask(this.#view, task);
-    return row === undefined ? null : this.#tools.demands.of(this.#view, row.spec);
+  /** Each of these tasks may need another node, so they are placed one by one. */
+  #planByData(group: TaskGroup, spec: ServiceSpec, tasks: readonly Task[]): void {
+    const changesBefore = this.changes.length;
+    for (const task of tasks) {
+      // Tasks that go on waiting must not keep the later ones from their turn.
+      this.#unfinished = this.changes.length > changesBefore && this.exhausted;
+      if (this.#unfinished || this.#room === 0) return;
+      // If its node is gone, another planner handles the task.
+      if (task.nodeId !== "" && this.#cluster.get(task.nodeId) === undefined) continue;
+      this.#nodeLooks += 1;
+      const decision = this.#data.decide(group, task, spec);
+      if ("wait" in decision) this.#refuse(task, decision.wait, decision.why, EXPLAIN_REFRESH_MS);
+      else {
+        const message = task.nodeId === "" ? ASSIGNED_MESSAGE : CONFIRMED_MESSAGE;
+        this.#assign(claimNode(this.#cluster, group, task, decision.info), message, decision.facts);
+      }
+    }
+  }
+
+  #choose(group: TaskGroup, task: Task): NodeInfo | Explanation {
+    const known = this.#refused.get(group);
+    if (known !== undefined) return known;
+    const survey = this.#tools.surveys.of(group);
+    this.#nodeLooks += survey.advance(Number.POSITIVE_INFINITY);
+    const info = survey.choose(task.id);
+    if (info !== null) return info;
+    const why = explain(survey.refusals(), group.demand);
+    this.#refused.set(group, why);
+    return why;
   }
 
   /**
@@ -292,10 +335,7 @@ class Pass {
         this.#assign(claimNode(this.#cluster, group, task, info), CONFIRMED_MESSAGE);
       } else {
         const why = explain(new Map([[refusing, [info]]]), group.demand);
-        const text = nodeUnsuitable(why);
-        const isTied = task.stateful === true;
-        const err = isTied ? homeWait(this.#view, task, info.node, text) : text;
-        this.#refuse(task, err, why, EXPLAIN_REFRESH_MS);
+        this.#refuse(task, nodeUnsuitable(why), why, EXPLAIN_REFRESH_MS);
       }
     }
   }
@@ -336,7 +376,11 @@ class Pass {
     }
   }
 
-  #assign({ task, nodeId, assignedGeneric }: Placement, message: string): void {
+  #assign(
+    { task, nodeId, assignedGeneric }: Placement,
+    message: string,
+    facts: VolumeFacts = {},
+  ): void {
     const status: TaskStatus = {
       ...task.status,
       state: "assigned",
@@ -344,13 +388,21 @@ class Pass {
       message,
       err: "",
     };
-    const since = task.stateful === true ? { assignedAtMs: this.#nowMs } : {};
+    const hasWaited = task.stateful === true || facts.requiredVolumes !== undefined;
+    const since = hasWaited ? { assignedAtMs: this.#nowMs } : {};
     const hostname = this.#hostnameOf(task, nodeId);
     this.changes.push({
       op: "patch",
       table: "tasks",
       id: task.id,
-      fields: { nodeId, status, assignedGeneric, ...since, ...(hostname && { hostname }) },
+      fields: {
+        nodeId,
+        status,
+        assignedGeneric,
+        ...since,
+        ...facts,
+        ...(hostname && { hostname }),
+      },
       ifVersion: task.version,
     });
   }
@@ -362,13 +414,13 @@ class Pass {
   }
 
   /** Writes the reason if it is new. If only its numbers have changed, this is delayed. */
-  #refuse(task: Task, err: string, why: Explanation, refreshMs: number): void {
+  #refuse(task: Task, err: string, why: Explanation | undefined, refreshMs: number): void {
     if (task.status.err === err) return;
     const writtenAtMs = task.status.timestampMs;
     const refreshAtMs = writtenAtMs + refreshMs;
     // A time in the future comes from a leader whose clock was ahead.
     const isNew = writtenAtMs <= this.#nowMs && this.#nowMs < refreshAtMs;
-    if (isNew && sameReason(task.status.err, why)) {
+    if (isNew && why !== undefined && sameReason(task.status.err, why)) {
       this.#refreshAtMs = earliest(this.#refreshAtMs, refreshAtMs);
       return;
     }

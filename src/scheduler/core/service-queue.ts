@@ -6,7 +6,7 @@ import { hasFailed } from "./failures.ts";
 
 /**
  * Whether the task waits for the scheduler. A companion first waits for the node of its main task,
- * and a task of a stateful service until it is known where its volumes are.
+ * and a task with local volumes until it is known where they are.
  */
 export function awaitsScheduler(task: Task): boolean {
   if (task.mainTaskId !== undefined && task.nodeId === "") return false;

@@ -5,7 +5,8 @@ import type {
   Transaction,
   TransactionResult,
 } from "../../model/state/change.ts";
-import type { RowMeta, TableName, Task, TaskStatus } from "../../model/state/rows.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
+import type { TableName, Task, TaskStatus } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { canonicalJson } from "./canonical.ts";
 import { deepFreeze } from "./freeze.ts";

@@ -1,4 +1,5 @@
-import { type RowMeta, TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
+import { TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import { canonicalJson } from "./canonical.ts";
 import type { StateTables } from "./tables.ts";
 

@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
-import { type Cluster, type RowMeta, TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
+import { type Cluster, TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import type { StateFeature } from "../../model/state/state-feature.ts";
 import { STATE_FEATURES } from "../../model/validation/state-features.ts";
 import { checkFeatures } from "./check-features.ts";

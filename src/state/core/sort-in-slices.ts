@@ -1,4 +1,4 @@
-import type { RowMeta } from "../../model/state/rows.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
 
 /** Rows that one step sorts or merges. A step takes a few milliseconds. */
 const ROWS_PER_STEP = 4_096;

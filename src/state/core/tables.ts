@@ -1,6 +1,8 @@
 import { assert } from "../../base/errors.ts";
 import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
+import { awaitedNames } from "../../model/service/start-order.ts";
+import type { RowMeta } from "../../model/state/row-meta.ts";
 import type {
   AccessEntry,
   Cluster,
@@ -9,19 +11,19 @@ import type {
   Member,
   Network,
   Node,
-  RowMeta,
   Secret,
   Service,
   ServiceSpecVersion,
   SiteCertificate,
-  SlotVolume,
   TableName,
   Tables,
   Task,
 } from "../../model/state/rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView, TableView } from "../../model/state/view.ts";
-import { DependentsIndex } from "./dependents-index.ts";
+import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
+import { mountedNames } from "../../model/volumes/users.ts";
+import { ServiceNamesIndex } from "./service-names-index.ts";
 
 /**
  * A secondary index: the key under which a row is found. Rows with the key null are not indexed.
@@ -204,6 +206,7 @@ function newTables(): TableSet {
     configs: new Table<Config>(),
     networks: new Table<Network>(),
     volumes: new Table<SlotVolume>(),
+    moves: new Table<VolumeMove>(),
     edge: new Table<Edge>(),
     certificates: new Table<SiteCertificate>(),
     access: new Table<AccessEntry>(),
@@ -260,6 +263,17 @@ function nonEmpty(key: string): string | null {
   return key === "" ? null : key;
 }
 
+function volumeNamesOf(service: Service): Iterable<string> {
+  try {
+    // Followers read the settings of no other services.
+    const hasMounts = service.spec.TaskTemplate?.ContainerSpec?.Mounts?.length;
+    return hasMounts ? mountedNames(service).keys() : [];
+  } catch {
+    // A malformed spec must not stop all managers. Planners report it.
+    return [];
+  }
+}
+
 export interface StateTablesOptions {
   /**
    * Freezes rows, because readers keep them and nobody may change them. Then such a bug shows at
@@ -293,7 +307,9 @@ export class StateTables implements StateView {
   readonly #companions = this.#tables.services.addIndex({
     keyOf: row => (row.pendingDelete ? null : mainNameOf(row.spec.Labels ?? {})),
   });
-  readonly #dependents = new DependentsIndex();
+  readonly #volumesNamed = this.#tables.volumes.addIndex({ keyOf: row => row.name });
+  readonly #dependents = new ServiceNamesIndex(({ spec }) => awaitedNames(spec));
+  readonly #mounting = new ServiceNamesIndex(volumeNamesOf);
   readonly #uniqueNames: { readonly [T in TableName]?: UniqueName } = {
     services: unique(this.#tables.services, NAME_RULES.services),
     secrets: unique(this.#tables.secrets, NAME_RULES.secrets),
@@ -305,6 +321,7 @@ export class StateTables implements StateView {
   constructor(options: StateTablesOptions = {}) {
     this.freezesRows = options.freezesRows ?? true;
     this.#tables.services.follow(this.#dependents);
+    this.#tables.services.follow(this.#mounting);
   }
 
   table<T extends TableName>(name: T): TableView<Tables[T]> {
@@ -350,6 +367,15 @@ export class StateTables implements StateView {
 
   volumesOfSlot(serviceName: string, slot: number): readonly SlotVolume[] {
     return this.#volumesOfSlot.rows(`${serviceName}.${slot}`);
+  }
+
+  volumesNamed(name: string): readonly SlotVolume[] {
+    return this.#volumesNamed.rows(name);
+  }
+
+  servicesMounting(name: string): readonly Service[] {
+    const ids = [...this.#mounting.of(name)].sort();
+    return ids.flatMap(id => this.#tables.services.get(id) ?? []).filter(row => !row.pendingDelete);
   }
 
   /** Returns an error if another row of the table has the same name; else null. */

@@ -1,3 +1,5 @@
+import { SwarmError } from "../../base/errors.ts";
+
 /** The driver and options of a volume, requested by a mount or reported by the Engine. */
 export interface VolumeDriver {
   readonly name: string;
@@ -29,4 +31,13 @@ export function volumeNote(volume: string, asked: VolumeDriver, found: VolumeDri
 /** The note for a replica whose volume was removed by somebody. */
 export function goneNote(volume: string): string {
   return `volume ${volume} was removed from this node: the replica starts with a new, empty one`;
+}
+
+/** Rejects a task whose kept volume is not on its node. */
+export function volumeMissing(volume: string): SwarmError {
+  return new SwarmError(
+    "failed_precondition",
+    `kept volume ${volume} is missing on this node: bring it back, or start without its data by ` +
+      "swarmd service release",
+  );
 }

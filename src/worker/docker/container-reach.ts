@@ -31,7 +31,10 @@ export class ContainerReach {
     this.#deps = deps;
   }
 
-  async reach(target: TunnelTarget, signal: AbortSignal): Promise<TunnelEnd> {
+  async reach(
+    target: Exclude<TunnelTarget, { kind: "volume" }>,
+    signal: AbortSignal,
+  ): Promise<TunnelEnd> {
     if (target.kind === "engine") {
       return { join: stream => void this.#serve(stream), abandon: () => undefined };
     }

@@ -1,6 +1,6 @@
 import type Docker from "dockerode";
 import type { Clock } from "../../base/clock.ts";
-import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { createContainer } from "../../engine/create-container.ts";
@@ -13,7 +13,7 @@ import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { taskName } from "../../model/service/task-context.ts";
-import type { NodeDescription } from "../../model/state/rows.ts";
+import type { NodeDescription, Task } from "../../model/state/rows.ts";
 import {
   CLUSTER_LABEL,
   type ContainerCreateBody,
@@ -29,7 +29,7 @@ import {
 import type { LogRecord } from "../core/log-frames.ts";
 import { isDeafOnInternal, RESOLVER_FILE, resolverFile } from "../core/resolver-file.ts";
 import type { TaskFile, TaskWork } from "../core/task-work.ts";
-import { goneNote, volumeNote } from "../core/volume-check.ts";
+import { goneNote, volumeMissing, volumeNote } from "../core/volume-check.ts";
 import type {
   ContainerEvent,
   ContainerRef,
@@ -237,7 +237,7 @@ export class DockerExecutor implements Executor {
     const body = containerConfig(work, mounts, prepared);
     const name = taskName(work.assigned.task);
     try {
-      const note = await this.#volumeNotes(body, task.knownVolumes ?? [], signal);
+      const note = await this.#volumeNotes(body, task, signal);
       const created = await this.#createOrFind(name, task.id, { body, prepared }, signal);
       return note === "" ? created : { ...created, note };
     } catch (error) {
@@ -246,21 +246,25 @@ export class DockerExecutor implements Executor {
     }
   }
 
-  /** Notes for volumes that differ from the service's options, and for known ones that are gone. */
+  /**
+   * Notes for volumes that differ from the service's options, and for known ones that are gone. Throws
+   * if a kept one is.
+   */
   async #volumeNotes(
     { HostConfig }: ContainerCreateBody,
-    known: readonly string[],
+    { knownVolumes = [], requiredVolumes = [] }: Pick<Task, "knownVolumes" | "requiredVolumes">,
     signal: AbortSignal,
   ): Promise<string> {
     const notes: string[] = [];
     for (const { Type, Source = "", VolumeOptions } of HostConfig.Mounts ?? []) {
       const asked = VolumeOptions?.DriverConfig;
-      const isKnown = known.includes(Source);
+      const isKnown = knownVolumes.includes(Source) || requiredVolumes.includes(Source);
       if (Type !== "volume" || Source === "" || (asked === undefined && !isKnown)) continue;
       const docker = this.#engine.docker(signal, INSPECT_TIMEOUT_MS);
       const found: VolumeAnswer | null = await orNull(
         docker.getVolume(encodeURIComponent(Source)).inspect(),
       );
+      if (found === null && requiredVolumes.includes(Source)) throw volumeMissing(Source);
       if (found === null && isKnown) notes.push(goneNote(Source));
       if (found === null || asked === undefined) continue;
       const here = { name: found.Driver, options: found.Options ?? {} };
@@ -435,14 +439,4 @@ function containerEvent(
   if (taskId === undefined || (action === "kill" && (signal ?? SIGKILL) === SIGKILL)) return null;
   const kind = action === "kill" ? "stopping" : action === "start" ? "started" : "changed";
   return { kind, taskId, containerId: actor?.ID ?? "" };
-}
-
-/** Null if the container does not exist. */
-async function orNull<T>(promise: Promise<T>): Promise<T | null> {
-  try {
-    return await promise;
-  } catch (error) {
-    if (isSwarmError(error, "not_found")) return null;
-    throw error;
-  }
 }

@@ -31,6 +31,7 @@ import { RemovalOrderPlanner } from "../../../src/orchestrator/core/removal-orde
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { releaseChanges } from "../../../src/orchestrator/core/slot-release.ts";
 import { StartOrderPlanner } from "../../../src/orchestrator/core/start-order-planner.ts";
+import { volumeRecorder } from "../../../src/orchestrator/core/volume-records.ts";
 import { readDueTimes } from "../../../src/orchestrator/due-times.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/state/core/transaction-codec.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -105,7 +106,11 @@ class PlannerScript {
   execute(line: string): string[] {
     const [command = "", ...args] = line.trim().split(/\s+/);
     const planner = PLANNERS.get(command);
-    if (planner !== undefined) return this.#plan(planner);
+    if (planner !== undefined) {
+      const records = planner === servicePlanner ? this.#plan(volumeRecorder) : [];
+      const out = [...records, ...this.#plan(planner)];
+      return out.length === 0 ? ["nothing"] : out;
+    }
     const run = this.#commands.get(command);
     if (run === undefined) throw new Error(`unknown command: ${line}`);
     return run(args);
@@ -323,7 +328,7 @@ class PlannerScript {
         throw new Error(`planning again is not idle: ${more.join("; ")}`);
       }
     }
-    return out.length === 0 ? ["nothing"] : out;
+    return out;
   }
 
   #describe(change: Change): string {
@@ -343,6 +348,7 @@ class PlannerScript {
     }
     if (change.op === "patch" && change.table === "tasks") {
       const { networks, desiredState, nodeId } = change.fields;
+      if (change.fields.hasLeftVolumes) return `${this.#nameOf(change.id)} has left its volumes`;
       if (nodeId !== undefined) return `${this.#nameOf(change.id)} goes to ${nodeId}`;
       if (desiredState !== undefined) return `${this.#nameOf(change.id)} -> ${desiredState}`;
       const addresses = (networks ?? []).map(net => `${net.networkId} ${net.addresses.join()}`);

@@ -29,7 +29,7 @@ t.test("each command has an example that the program accepts", async t => {
   }
   for (const command of all.filter(({ commands }) => commands.length === 0)) {
     const example = exampleOf(command) ?? "";
-    const [, words = ""] = /swarmd ([^()>]+)/.exec(example) ?? [];
+    const [, words = ""] = /swarmd ([^()<>]+)/.exec(example) ?? [];
     called = "";
     await program.parseAsync(plainSwitches(program, words.trim().split(/\s+/)), { from: "user" });
     t.equal(

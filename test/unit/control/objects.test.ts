@@ -37,6 +37,20 @@ t.test("a node changes its role only if a quorum remains", async t => {
   t.equal(rig.store.view.table("nodes").get(SELF_ID)?.spec.Role, "worker");
 });
 
+t.test("a manager can be removed right after its demotion", async t => {
+  const rig = controlRig();
+  const id = anId();
+  rig.store.put(
+    { op: "create", table: "nodes", row: aNode({ id }) },
+    { op: "create", table: "members", row: { id: "2", nodeId: id, raftId: 2, addr: "" } },
+  );
+  const removal = refusal(rig, "node.remove", { ref: id, force: true });
+  await rig.client.call("node.list", { filters: {} }, never);
+  rig.store.put({ op: "delete", table: "members", id: "2" });
+  t.equal(await removal, "done");
+  t.equal(rig.store.view.table("nodes").get(id), undefined);
+});
+
 t.test("invalid updates of nodes are refused", async t => {
   const rig = controlRig();
   const cases = [

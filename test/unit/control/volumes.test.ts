@@ -77,9 +77,13 @@ t.test("a replica is released when it waits for its node", async t => {
 t.test("a volume can be removed by its name, unless a replica uses it", async t => {
   const asked: NodeQuestion[] = [];
   const rig = await world(asked);
+  asked.length = 0;
   const args = { node: "w1", name: "data-1" };
   t.match(await refusal(rig, "volume.remove", args), /in use by db.1/);
-  t.match(await refusal(rig, "volume.remove", { ...args, name: "x" }), /no stateful service has/);
+  t.match(
+    await refusal(rig, "volume.remove", { ...args, name: "x" }),
+    /no service has or had volume x/,
+  );
   rig.store.put({
     op: "patch",
     table: "services",

@@ -3,9 +3,9 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import type { Labels, Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { withHostname } from "../../../src/model/service/edit-spec.ts";
-import { volumesOn } from "../../../src/model/service/slot-volumes.ts";
 import { sameTasks } from "../../../src/model/service/spec-equality.ts";
 import { validateServiceSpec } from "../../../src/model/validation/service.ts";
+import { volumesOn } from "../../../src/model/volumes/slot-volumes.ts";
 import { VolumeDrivers } from "../../../src/worker/docker/volume-drivers.ts";
 import { aNode } from "../../support/rows.ts";
 

@@ -197,7 +197,9 @@ t.test(
     const engine = new DockerEngine({ socketPath: there.socketPath }, deps);
     const containers = new ContainerReach({ clusterId: CLUSTER }, { ...deps, engine });
     const { switchboard, nodeId } = await world(t, (target, ended) =>
-      containers.reach(target, ended),
+      target.kind === "volume"
+        ? Promise.reject(new Error("no volumes"))
+        : containers.reach(target, ended),
     );
     const rig = controlRig();
     rig.lifecycle.reach = switchboard;

@@ -6,6 +6,7 @@ import { CHECKS } from "./checks.ts";
 import { CLUSTER_IMAGE_OPTION } from "./cluster-image.ts";
 import { COMPANION } from "./companion.ts";
 import { CONTAINER_OPTIONS } from "./container-options.ts";
+import { DATA } from "./data.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
 import type { NodeAbility, ServiceOption } from "./option.ts";
@@ -30,6 +31,7 @@ const OPTIONS = {
   fixedAddresses: FIXED_ADDRESSES,
   stateful: STATEFUL,
   startsInOrder: START_IN_ORDER,
+  data: DATA,
   schedule: SCHEDULE,
   restartBackoffMs: RESTART_BACKOFF,
   updateDeadlineMs: UPDATE_DEADLINE,

@@ -19,7 +19,7 @@ const START_LABEL = "swarmd.start";
 /** The longest label of a DNS name (RFC 1035, 2.3.4). */
 const HOSTNAME_MAX_CHARS = 63;
 
-function isStateful(labels: Labels): boolean {
+export function isStateful(labels: Labels): boolean {
   return labels[STATEFUL_LABEL] === "true";
 }
 

@@ -1,11 +1,15 @@
-import { awaitedNames } from "../../model/service/start-order.ts";
 import type { Service } from "../../model/state/rows.ts";
 
-/** A `RowIndex`: ids of the services that start after others, by the names for which they wait. */
-export class DependentsIndex {
+/** A `RowIndex`: ids of services by names that their specs refer to. */
+export class ServiceNamesIndex {
   readonly #ids = new Map<string, Set<string>>();
+  readonly #namesOf: (service: Service) => Iterable<string>;
 
-  /** Every row can be read: a malformed label names no service. */
+  /** @param namesOf - must not throw: a malformed spec names nothing. */
+  constructor(namesOf: (service: Service) => Iterable<string>) {
+    this.#namesOf = namesOf;
+  }
+
   admits(): boolean {
     return true;
   }
@@ -13,10 +17,10 @@ export class DependentsIndex {
   changed(before: Service | undefined, after: Service | undefined): void {
     if (before?.spec === after?.spec) return;
     if (before !== undefined) {
-      for (const name of awaitedNames(before.spec)) this.#leave(name, before.id);
+      for (const name of this.#namesOf(before)) this.#leave(name, before.id);
     }
     if (after !== undefined) {
-      for (const name of awaitedNames(after.spec)) this.#enter(name, after.id);
+      for (const name of this.#namesOf(after)) this.#enter(name, after.id);
     }
   }
 

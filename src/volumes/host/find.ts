@@ -1,7 +1,9 @@
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
-import type { DockerEngine } from "../../engine/docker-engine.ts";
-import type { FoundVolume, Question } from "../../model/node/questions.ts";
+import type { Question } from "../../model/node/questions.ts";
+import type { FoundVolume } from "../../model/node/volume-work.ts";
+import { isLocalFileSystem } from "../../model/service/local-volumes.ts";
+import { type Engine, type EngineVolume, listVolumes, obstacleOf } from "./folders.ts";
 
 /**
  * Files and folders examined of one volume, from the top. Databases change something near the top
@@ -9,43 +11,27 @@ import type { FoundVolume, Question } from "../../model/node/questions.ts";
  */
 const ENTRIES_MAX = 1_000;
 
-/** `GET /volumes`, the fields that are read. */
-interface VolumesAnswer {
-  readonly Volumes: readonly VolumeItem[] | null;
-}
-
-interface VolumeItem {
-  readonly Name: string;
-  readonly Driver: string;
-  readonly Mountpoint: string;
-  readonly CreatedAt?: string;
-  readonly Scope?: string;
-  readonly Options?: Readonly<Record<string, string>> | null;
-}
-
 /** Returns those of the volumes that this node's Engine has. */
 export async function findVolumes(
   { names }: Question<"find-volumes">,
-  { engine }: { readonly engine: Pick<DockerEngine, "docker"> },
+  { engine }: { readonly engine: Engine },
   signal: AbortSignal,
 ): Promise<{ readonly volumes: readonly FoundVolume[] }> {
-  const wanted = new Set(names);
-  const { Volumes }: VolumesAnswer = await engine.docker(signal).listVolumes();
   const volumes: FoundVolume[] = [];
-  for (const item of Volumes ?? []) {
-    if (!wanted.has(item.Name)) continue;
-    const changedAtMs = await changedAt(item);
+  for (const item of await listVolumes(engine, names, signal)) {
     const isGlobal = item.Scope === "global";
-    volumes.push({ name: item.Name, changedAtMs, ...(isGlobal && { isGlobal }) });
+    const isRemote = item.Driver === "local" && !isLocalFileSystem(item.Options?.["type"] ?? "");
+    const scope = { ...(isGlobal && { isGlobal }), ...(isRemote && { isRemote }) };
+    volumes.push({ name: item.Name, changedAtMs: await changedAt(item), ...scope });
   }
   return { volumes };
 }
 
 /** Reads no mounts, because a remote file system may hang. */
-async function changedAt({ Driver, Options, Mountpoint, CreatedAt }: VolumeItem): Promise<number> {
-  const isPlain = Driver === "local" && Object.keys(Options ?? {}).length === 0;
+async function changedAt(volume: EngineVolume): Promise<number> {
+  const { Mountpoint, CreatedAt } = volume;
   try {
-    if (isPlain) return await newestChange(Mountpoint);
+    if (obstacleOf(volume) === "") return await newestChange(Mountpoint);
   } catch {
     // The folder is not readable here, for example because swarmd runs in a container.
   }

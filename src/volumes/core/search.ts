@@ -1,28 +1,35 @@
 import { readService } from "../../model/service/read-service.ts";
+import type { Change } from "../../model/state/change.ts";
+import type { Node, Task } from "../../model/state/rows.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { SlotVolume, VolumeFields } from "../../model/state/volume-rows.ts";
+import { homesOf, putVolume } from "../../model/volumes/homes.ts";
 import {
   hasSameVolumesOnAllNodes,
   slotVolumeId,
   tiesOf,
   volumesOn,
-} from "../../model/service/slot-volumes.ts";
-import type { Change } from "../../model/state/change.ts";
-import type { Node, RowMeta, SlotVolume, Task } from "../../model/state/rows.ts";
-import { isWanted } from "../../model/state/task-state.ts";
-import { type StateView, specOfTask } from "../../model/state/view.ts";
-import { isUnplaced } from "./free-places.ts";
-import { lastContainer } from "./slot-home.ts";
-import { tasksOfSlot } from "./slot-release.ts";
+} from "../../model/volumes/slot-volumes.ts";
+import { isKept, namesOfSlot, withCompanions } from "../../model/volumes/users.ts";
+import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
+import { isUnplaced } from "../../orchestrator/core/free-places.ts";
+import { lastContainer } from "../../orchestrator/core/slot-home.ts";
+import { tasksOfSlot } from "../../orchestrator/core/slot-release.ts";
+import { homeChanges } from "./home-search.ts";
 import {
   foundOn,
   hasVolume,
   isReleased,
+  searchEnd,
   type VolumeAnswers,
   type VolumeSearch,
-} from "./volume-answers.ts";
-import { noteOf } from "./volume-note.ts";
+} from "./search-answers.ts";
+import { noteOf } from "./search-note.ts";
 
 /*
- * Finds the node of a stateful slot by what the Engines have. The leader asks the nodes for
+ * Finds the node of a slot's volumes by what the Engines have. The leader asks the nodes for
  * `volumeQuestions`, and `volumeChanges` are the consequences of their answers.
  */
 
@@ -43,14 +50,18 @@ function answeringNodes(view: StateView): readonly Node[] {
 
 function searchOf(view: StateView, task: Task, answering: readonly Node[]): VolumeSearch {
   const service = { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? {} };
-  const ties = tiesOf(view, service, task.slot);
-  const isSame = hasSameVolumesOnAllNodes(service.spec);
+  const parts = task.stateful === true ? [service] : withCompanions(view, service);
+  const ties = [...new Set(parts.flatMap(part => tiesOf(view, part, task.slot)))];
+  const isSame = parts.every(({ spec }) => hasSameVolumesOnAllNodes(spec));
   let names: readonly string[] | null = null;
   const namesOn = (node: Node): readonly string[] => {
-    if (names === null || !isSame) names = volumesOn(service, task.slot, node);
+    if (names === null || !isSame) {
+      names = [...new Set(parts.flatMap(part => volumesOn(part, task.slot, node)))];
+    }
     return names;
   };
-  const home = view.table("nodes").get(ties[0]?.nodeId ?? "");
+  // The node of a kept volume may have been removed.
+  const home = view.table("nodes").get(ties[0]?.nodeId ?? "") ?? (ties[0] && answering[0]);
   const isRecorded =
     home !== undefined && namesOn(home).every(name => ties.some(tie => tie.name === name));
   const nodes = isRecorded
@@ -90,7 +101,40 @@ export function volumeChanges(
   const isAnswered = search.nodes.every(node => {
     return search.namesOn(node).every(name => answers.get(node.id)?.asked.has(name));
   });
-  return isAnswered ? changesOf(view, search, answers) : [];
+  if (!isAnswered) return [];
+  return (task.stateful === true ? changesOf : homeChanges)(view, search, answers);
+}
+
+function keptNames(view: StateView, task: Task): readonly string[] {
+  const service = { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? {} };
+  const names = withCompanions(view, service).flatMap(part => namesOfSlot(part, task.slot));
+  return names.filter(name => isKept(view, name));
+}
+
+/** Whether the task waits for nodes that are slow to answer. Without a label, volumes delay no task. */
+export function awaitsAllAnswers(view: StateView, task: Task): boolean {
+  return task.stateful === true || keptNames(view, task).length > 0;
+}
+
+/** Clients create the services of a stack one after another, with less time between them. */
+const STACK_SETTLES_MS = 2_000;
+
+/**
+ * How long the search must wait for further services of the task's stack. The home of a new kept volume
+ * is chosen once, and must suit all its users.
+ */
+export function settlingMs(view: StateView, task: Task, nowMs: number): number {
+  const stack = stackOf(specOfTask(view, task)?.spec.Labels);
+  if (stack === "" || task.stateful === true) return 0;
+  if (!keptNames(view, task).some(name => homesOf(view, name).length === 0)) return 0;
+  const own = view
+    .table("services")
+    .unordered()
+    .filter(({ spec }) => stackOf(spec.Labels) === stack);
+  return own.reduce(
+    (ms, row) => Math.max(ms, STACK_SETTLES_MS - elapsedMs(nowMs, row.createdAtMs)),
+    0,
+  );
 }
 
 /** The node whose volumes were changed last, among those that meet the service's constraints. */
@@ -117,7 +161,8 @@ function changesOf(
   const { Name: serviceName = "" } = service.spec;
   const isMissing = ({ nodeId, name }: SlotVolume): boolean =>
     hasVolume(answers, nodeId, name) === false;
-  const missing = view.volumesOfSlot(serviceName, task.slot).filter(isMissing);
+  const recorded = new Set([...view.volumesOfSlot(serviceName, task.slot), ...ties]);
+  const missing = [...recorded].filter(isMissing);
   const corrections = missing.flatMap(volume => correctionOf(view, search, volume));
   const tie = ties.find(volume => !isMissing(volume));
   if (ties.some(isMissing)) {
@@ -131,14 +176,12 @@ function changesOf(
   const added = found.filter(name => !tied.includes(name));
   const knownVolumes = [...tied, ...added];
   const volumeNote = noteOf(view, search, answers, { home, has: knownVolumes });
-  const result = { nodeId, seeksVolumes: false, knownVolumes, volumeNote };
   return [
     ...corrections,
     ...added.map(name => {
       return recordOf(view, { name, nodeId, serviceName, slot: task.slot, releasedTask: null });
     }),
-    // The task no longer waits for answers.
-    patchOf(task, { ...result, status: { ...task.status, err: "" } }),
+    searchEnd(task, { nodeId, knownVolumes, volumeNote }),
   ];
 }
 
@@ -158,11 +201,8 @@ function correctionOf(
 }
 
 /** Records a volume that was found. A removed service may have left it. */
-function recordOf(view: StateView, fields: Omit<SlotVolume, keyof RowMeta>): Change {
-  const id = slotVolumeId(fields.nodeId, fields.name);
-  const isKnown = view.table("volumes").get(id) !== undefined;
-  if (isKnown) return { op: "patch", table: "volumes", id, fields };
-  return { op: "create", table: "volumes", row: { id, ...fields } };
+function recordOf(view: StateView, fields: Omit<VolumeFields, "id">): Change {
+  return putVolume(view, { id: slotVolumeId(fields.nodeId, fields.name), ...fields });
 }
 
 function patchOf({ id, version }: Task, fields: Partial<Omit<Task, "id">>): Change {

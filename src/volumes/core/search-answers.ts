@@ -1,7 +1,9 @@
-import type { FoundVolume } from "../../model/node/questions.ts";
-import { slotVolumeId } from "../../model/service/slot-volumes.ts";
-import type { Node, Service, SlotVolume, Task } from "../../model/state/rows.ts";
+import type { FoundVolume } from "../../model/node/volume-work.ts";
+import type { Change } from "../../model/state/change.ts";
+import type { Node, Service, Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import type { SlotVolume } from "../../model/state/volume-rows.ts";
+import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 
 /** The answer of one node. */
 export interface VolumeAnswer {
@@ -9,6 +11,8 @@ export interface VolumeAnswer {
   readonly asked: ReadonlySet<string>;
   /** Null if the node did not answer in time. */
   readonly found: readonly FoundVolume[] | null;
+  /** The index of the state when the node was asked. The answer says nothing about later records. */
+  readonly index?: number;
 }
 
 /** The answers of the nodes, by node id. */
@@ -54,4 +58,13 @@ export function isReleased(
   const known = view.table("volumes").get(slotVolumeId(nodeId, name));
   const isOwn = known?.serviceName === service.spec.Name && known?.slot === task.slot;
   return isOwn && known.releasedTask !== null;
+}
+
+/** The change after which the task no longer waits for answers. */
+export function searchEnd(
+  task: Task,
+  result: Pick<Partial<Task>, "nodeId" | "knownVolumes" | "volumeNote">,
+): Change {
+  const fields = { ...result, seeksVolumes: false, status: { ...task.status, err: "" } };
+  return { op: "patch", table: "tasks", id: task.id, fields, ifVersion: task.version };
 }

@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline";
-import type { CliContext } from "../context.ts";
-import { CliError, EXIT_USAGE } from "../errors.ts";
+import type { CliContext } from "./context.ts";
+import { CliError, EXIT_USAGE } from "./errors.ts";
 
 /** Asks a question at the terminal. Throws unless the answer is yes. */
 export async function confirm(context: CliContext, question: string): Promise<void> {

@@ -2,9 +2,10 @@ import t, { type Test } from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { VolumeFinder, type VolumeFinderDeps } from "../../../src/daemon/leader/volume-finder.ts";
-import type { FoundVolume, NodeQuestion } from "../../../src/model/node/questions.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import type { FoundVolume } from "../../../src/model/node/volume-work.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
+import { VolumeFinder, type VolumeFinderDeps } from "../../../src/volumes/finder.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 import { advanceUntil, elapse } from "../../support/virtual-run.ts";
 

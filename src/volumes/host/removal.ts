@@ -1,7 +1,8 @@
 import { type Clock, sleep } from "../../base/clock.ts";
-import { isSwarmError } from "../../base/errors.ts";
-import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { isSwarmError, orNull } from "../../base/errors.ts";
 import type { Question } from "../../model/node/questions.ts";
+import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
+import type { Engine } from "./folders.ts";
 
 /** Time for the containers of ended tasks to be removed. They keep their volumes until then. */
 const IN_USE_TIMEOUT_MS = 10_000;
@@ -13,7 +14,7 @@ const IN_USE_POLL_MS = 250;
  */
 export async function removeVolume(
   { name }: Question<"remove-volume">,
-  { engine, clock }: { readonly engine: DockerEngine; readonly clock: Clock },
+  { engine, clock }: { readonly engine: Engine; readonly clock: Clock },
   signal: AbortSignal,
 ): Promise<object> {
   const untilMs = clock.monoMs() + IN_USE_TIMEOUT_MS;
@@ -25,7 +26,20 @@ export async function removeVolume(
       if (isSwarmError(error, "not_found")) return {};
       const isInUse = isSwarmError(error, "already_exists");
       if (!isInUse || clock.monoMs() > untilMs) throw error;
+      await removeEnded(engine, name, signal);
       await sleep(clock, IN_USE_POLL_MS, signal);
     }
+  }
+}
+
+/** The tasks stay in the history, and a job that has completed does not run again. */
+async function removeEnded(engine: Engine, name: string, signal: AbortSignal): Promise<void> {
+  const docker = engine.docker(signal);
+  const filters = { volume: [name], label: [CLUSTER_LABEL], status: ["exited"] };
+  for (const { Id } of await docker.listContainers({ all: true, filters })) {
+    // The agent may be removing it too.
+    await orNull(docker.getContainer(Id).remove()).catch((error: unknown) => {
+      if (!isSwarmError(error, "already_exists")) throw error;
+    });
   }
 }

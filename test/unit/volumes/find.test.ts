@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
-import { findVolumes } from "../../../src/worker/docker/volume-finder.ts";
+import { findVolumes } from "../../../src/volumes/host/find.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -60,7 +60,7 @@ t.test("a node says which volumes it has, and when their data was last changed",
     { name: "used", changedAtMs: 300_000 },
     { name: "empty", changedAtMs: 0 },
     { name: "hidden", changedAtMs: 7_000 },
-    { name: "nfs", changedAtMs: 7_000 },
+    { name: "nfs", changedAtMs: 7_000, isRemote: true },
     { name: "shared", changedAtMs: 7_000, isGlobal: true },
   ]);
 });

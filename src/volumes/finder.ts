@@ -1,19 +1,21 @@
-import { aborted, newDeferred, TaskGroup } from "../../base/async.ts";
-import { type Clock, sleep } from "../../base/clock.ts";
-import { errorMessage, isSwarmError } from "../../base/errors.ts";
-import type { Logger } from "../../base/logger.ts";
-import { askNode, type QuestionCarrier } from "../../model/node/ask.ts";
-import type { FoundVolume } from "../../model/node/questions.ts";
-import type { Change } from "../../model/state/change.ts";
-import type { Task } from "../../model/state/rows.ts";
-import type { VolumeAnswer } from "../../orchestrator/core/volume-answers.ts";
-import { searchDelay } from "../../orchestrator/core/volume-note.ts";
+import { aborted, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
+import { type Clock, sleep } from "../base/clock.ts";
+import { errorMessage, isSwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import type { FoundVolume } from "../model/node/volume-work.ts";
+import { type Change, STALE_CODES } from "../model/state/change.ts";
+import type { Task } from "../model/state/rows.ts";
+import type { StateStore } from "../state/ports.ts";
 import {
+  awaitsAllAnswers,
   isSeeking,
+  settlingMs,
   volumeChanges,
   volumeQuestions,
-} from "../../orchestrator/core/volume-search.ts";
-import type { StateStore } from "../../state/ports.ts";
+} from "./core/search.ts";
+import type { VolumeAnswer } from "./core/search-answers.ts";
+import { searchDelay } from "./core/search-note.ts";
 
 /** The tasks of a new service are written in several transactions. One round takes them together. */
 const GATHER_MS = 20;
@@ -23,14 +25,12 @@ const ROUNDS_MAX = 8;
 /** A node that has not answered by then has no say. An Engine restarts within this time. */
 const ANSWER_WAIT_MS = 30_000;
 const RETRY_MS = 1_000;
-/** After this time, users see which nodes have not answered. */
+/** After this time, users see which nodes have not answered. Tasks without kept volumes go on. */
 const SLOW_MS = 2_000;
 /** Tasks whose changes are computed in one turn of the event loop. */
 const TASKS_PER_TURN = 50;
 /** Changes in one transaction. */
 const CHANGES_MAX = 200;
-/** Errors of a write whose rows have changed meanwhile. */
-const STALE = ["out_of_sequence", "already_exists", "not_found"] as const;
 
 export interface VolumeFinderDeps {
   readonly carrier: QuestionCarrier;
@@ -47,7 +47,7 @@ export class VolumeFinder {
   readonly #deps: VolumeFinderDeps;
   /** Ids of tasks for the next round. */
   readonly #waiting = new Set<string>();
-  /** Ids of tasks in the present rounds. */
+  /** Ids of tasks in the present rounds, or whose turn has a time. */
   readonly #sought = new Set<string>();
   #rounds = 0;
   #isGathering = false;
@@ -74,8 +74,26 @@ export class VolumeFinder {
 
   #add(task: Task | null | undefined, group: TaskGroup): void {
     if (!task || !isSeeking(task) || this.#sought.has(task.id)) return;
+    const { store, clock } = this.#deps;
+    const waitMs = settlingMs(store.view, task, clock.nowMs());
+    if (waitMs > 0) {
+      group.start("volume search", signal => this.#addLater(task.id, waitMs, group, signal));
+      return;
+    }
     this.#waiting.add(task.id);
     this.#startRound(group);
+  }
+
+  async #addLater(
+    id: string,
+    waitMs: number,
+    group: TaskGroup,
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.#sought.add(id);
+    await sleep(this.#deps.clock, waitMs, signal);
+    this.#sought.delete(id);
+    this.#add(this.#deps.store.view.table("tasks").get(id), group);
   }
 
   #startRound(group: TaskGroup): void {
@@ -112,22 +130,45 @@ export class VolumeFinder {
   async #search(ids: readonly string[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     const questions = volumeQuestions(store.view, this.#seeking(ids));
+    const { index } = store.view;
     const answers = new Map<string, VolumeAnswer>();
-    const asking = Promise.all(
-      [...questions].map(async ([nodeId, asked]) => {
-        const found = await this.#ask(nodeId, [...asked], signal);
-        answers.set(nodeId, { asked, found });
-      }),
-    );
+    const group = new TaskGroup(signal);
+    const all = newDeferred<void>();
+    for (const [nodeId, asked] of questions) {
+      group.start("question", async inner => {
+        answers.set(nodeId, { asked, index, found: await this.#ask(nodeId, [...asked], inner) });
+        if (answers.size === questions.size) all.resolve();
+      });
+    }
     const slow = newDeferred<void>();
     const timer = clock.setTimer("slow volume search", SLOW_MS, () => slow.resolve());
-    await Promise.race([asking, slow.promise]).finally(() => timer.cancel());
-    await this.#settle(ids, answers, signal);
-    const late = [...questions.keys()].filter(id => !answers.has(id));
-    if (late.length === 0) return;
-    await this.#explain(ids, searchDelay(store.view, late), signal);
-    await asking;
-    await this.#settle(ids, answers, signal);
+    try {
+      if (questions.size > 0) await withSignal(Promise.race([all.promise, slow.promise]), signal);
+      const late = [...questions].filter(([id]) => !answers.has(id));
+      await this.#settle(ids, answers, signal);
+      if (late.length === 0) return;
+      const silent = late.map(([id, asked]) => [id, { asked, found: null }] as const);
+      const impatient = this.#seeking(ids).filter(task => !awaitsAllAnswers(store.view, task));
+      await this.#settle(
+        impatient.map(({ id }) => id),
+        new Map([...silent, ...answers]),
+        signal,
+      );
+      if (!this.#seeking(ids).some(task => awaitsAllAnswers(store.view, task))) return;
+      await this.#explain(
+        ids,
+        searchDelay(
+          store.view,
+          late.map(([id]) => id),
+        ),
+        signal,
+      );
+      await withSignal(all.promise, signal);
+      await this.#settle(ids, answers, signal);
+    } finally {
+      timer.cancel();
+      await group.close();
+    }
   }
 
   #seeking(ids: readonly string[]): readonly Task[] {
@@ -191,7 +232,7 @@ export class VolumeFinder {
         await this.#deps.store.submit(changes.slice(at, at + CHANGES_MAX), signal);
       }
     } catch (error) {
-      const isStale = STALE.some(code => isSwarmError(error, code));
+      const isStale = STALE_CODES.some(code => isSwarmError(error, code));
       if (!isStale) throw error;
     }
   }

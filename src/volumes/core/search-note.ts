@@ -1,12 +1,10 @@
+import { listed } from "../../base/text.ts";
 import { replicaName } from "../../model/answers/slot-views.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
-import { foundOn, isReleased, type VolumeAnswers, type VolumeSearch } from "./volume-answers.ts";
-
-/** Reasons in one note. A note names no more hosts, whatever the size of the cluster. */
-const REASONS_MAX = 3;
+import { foundOn, isReleased, type VolumeAnswers, type VolumeSearch } from "./search-answers.ts";
 
 export interface SearchResult {
   /** Undefined if any node will do. */
@@ -54,12 +52,6 @@ export function noteOf(
     reasons.push(`its old volume ${gone.join(", ")} was not found`);
   }
   return reasons.length === 0 ? "" : `starts with a new, empty volume: ${listed(reasons)}`;
-}
-
-function listed(reasons: readonly string[]): string {
-  const more = reasons.length - REASONS_MAX;
-  const shown = reasons.slice(0, REASONS_MAX).join("; ");
-  return more > 0 ? `${shown}; and ${more} more` : shown;
 }
 
 function nameOf(node: Node): string {

@@ -1,12 +1,8 @@
 import t from "tap";
 import type { Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { releaseChanges } from "../../../src/orchestrator/core/slot-release.ts";
-import type { VolumeAnswer } from "../../../src/orchestrator/core/volume-answers.ts";
-import {
-  isSeeking,
-  volumeChanges,
-  volumeQuestions,
-} from "../../../src/orchestrator/core/volume-search.ts";
+import { isSeeking, volumeChanges, volumeQuestions } from "../../../src/volumes/core/search.ts";
+import type { VolumeAnswer } from "../../../src/volumes/core/search-answers.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
 /** A replica runs where its volume is, whatever the records say. If it starts empty, it says why. */

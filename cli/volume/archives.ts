@@ -1,0 +1,74 @@
+import { pipeline } from "node:stream/promises";
+import { type OwnResult, ownRequest } from "../../src/api/own-request.ts";
+import { errorMessage } from "../../src/base/errors.ts";
+import { EXPORT_HEADER } from "../../src/model/api/answer-notes.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE, isBrokenOff } from "../errors.ts";
+import type { ApiNode } from "../types.ts";
+import { findVolume, noSuchVolume, type VolumePlace } from "./lookup.ts";
+import { followMoves } from "./moves.ts";
+
+const ARCHIVE = "PUT /swarmd/v1/volumes/{node}/{name}/archive";
+
+/** `swarmd volume export`. */
+export async function exportVolume(context: CliContext, ref: string): Promise<void> {
+  if (context.stdoutIsTty) {
+    throw new CliError(
+      `the archive is written to standard output: swarmd volume export ${ref} > FILE.tar`,
+      EXIT_USAGE,
+    );
+  }
+  const client = context.client();
+  const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
+  const archive = await client.open("GET", ownRequest(ARCHIVE, { params }).path, {
+    signal: context.interrupt,
+  });
+  try {
+    await pipeline(archive, context.streams.stdout, { end: false });
+  } catch (error) {
+    if (!isBrokenOff(error))
+      throw new CliError(`the archive is not complete: ${errorMessage(error)}`);
+    const id = String(archive.headers[EXPORT_HEADER]);
+    const reason = await client
+      .own("GET /swarmd/v1/volumes/{node}/{name}/exports/{id}", { params: { ...params, id } })
+      .then(report => report.error, errorMessage);
+    throw new CliError(`do not use the archive: ${reason || "the connection was lost"}`);
+  }
+}
+
+/** A volume that does not exist yet needs its node, unless the cluster has only one. */
+async function newPlace(context: CliContext, name: string): Promise<VolumePlace> {
+  const [node, other] = await context.client().get<ApiNode[]>("/nodes");
+  if (node !== undefined && other === undefined) return { node: node.ID, name };
+  throw new CliError(
+    `no node has volume ${name} yet. Choose one: swarmd volume import NODE/${name}`,
+  );
+}
+
+/** `swarmd volume import`. */
+export async function importVolume(
+  context: CliContext,
+  ref: string,
+  flags: { readonly force?: boolean },
+): Promise<void> {
+  const { stdin } = context.streams;
+  if (stdin.isTTY === true) {
+    throw new CliError(
+      `the archive is read from standard input: swarmd volume import ${ref} < FILE.tar`,
+      EXIT_USAGE,
+    );
+  }
+  const client = context.client();
+  const params = (await findVolume(client, ref)) ?? (await newPlace(context, ref));
+  const { method, path } = ownRequest(ARCHIVE, { params, query: { force: flags.force } });
+  const options = {
+    stream: stdin,
+    headers: { "Content-Type": "application/x-tar" },
+    signal: context.interrupt,
+  };
+  const { id } = await client.call<OwnResult<typeof ARCHIVE>>(method, path, {
+    ...options,
+    ownConnection: true,
+  });
+  await followMoves(context, [id]);
+}

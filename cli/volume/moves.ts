@@ -1,0 +1,139 @@
+import type { MoveOffer, MoveView, PlannedMove } from "../../src/model/answers/slot-views.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
+import { confirm } from "../confirm.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
+import { humanDuration } from "../format/human.ts";
+import { patiently } from "../patience.ts";
+import { findVolume, noSuchVolume, placeIn } from "./lookup.ts";
+
+const POLL_MS = 200;
+/** Moves the cursor up by a line, and clears that. */
+const ERASE_LINE = "\x1b[1A\x1b[2K";
+
+const namesOf = ({ volumes }: MoveOffer): string => volumes.join(", ");
+
+/** What a move will do, and what it costs. */
+export function offerText(move: PlannedMove): string {
+  const { from, to, bytes, services, lastCopyMs } = move;
+  const what = `Moving ${namesOf(move)} (${formatBytes(bytes)}) from ${from} to ${to}.\n`;
+  if (services.length === 0) return what;
+  const copy = humanDuration(Math.max(1_000, lastCopyMs)).toLowerCase();
+  return (
+    `${what}The data is copied while ${services.join(", ")} ${services.length === 1 ? "runs" : "run"}. ` +
+    `Then comes a pause: a restart, and up to ${copy} for what has changed.\n`
+  );
+}
+
+export function progressText(move: MoveView): string {
+  const { kind, phase, message, copiedBytes, bytes, services, to } = move;
+  if (phase === "failed") return `failed: ${message}`;
+  if (phase === "done") return `on ${to}`;
+  if (phase === "stopping") return `stopping ${services.join(", ") || "its tasks"}`;
+  if (phase === "stopped") return kind === "move" ? "copying the rest" : "switching";
+  const percent = Math.min(99, Math.floor((100 * copiedBytes) / Math.max(1, bytes)));
+  return message || `copying, ${formatBytes(copiedBytes)} of ${formatBytes(bytes)} (${percent} %)`;
+}
+
+/** Waits for the end of the moves. Throws if one fails. Returns false if the user ended the wait. */
+export async function followMoves(context: CliContext, ids: readonly string[]): Promise<boolean> {
+  let shown = 0;
+  while (!context.signal.aborted) {
+    const all = await patiently(context, () => context.client().own("GET /swarmd/v1/moves"));
+    const moves = all.filter(({ id }) => ids.includes(id));
+    if (moves.length < ids.length)
+      throw new CliError("the move ended long ago: see swarmd volume ls --all");
+    const open = moves.filter(({ phase }) => phase !== "done" && phase !== "failed");
+    if (context.stdoutIsTty) {
+      const lines = open.map(move =>
+        `${namesOf(move)}: ${progressText(move)}`.slice(0, context.columns - 1),
+      );
+      context.raw(ERASE_LINE.repeat(shown));
+      for (const line of lines) context.out(`${line}\n`);
+      shown = lines.length;
+    }
+    if (open.length === 0) return tellEnds(context, moves);
+    await context.sleep(POLL_MS);
+  }
+  context.out("The move goes on in the background. See: swarmd volume moves\n");
+  return false;
+}
+
+function tellEnds(context: CliContext, moves: readonly MoveView[]): true {
+  for (const move of moves.filter(({ phase }) => phase === "done")) {
+    const old = move.volumes.map(name => `${move.from}/${name}`).join(" ");
+    const rest =
+      move.kind === "move" ? ` The old copy stays until you run: swarmd volume rm ${old}` : "";
+    const what =
+      move.kind === "import"
+        ? "has the data of the archive, on"
+        : `${move.volumes.length === 1 ? "is" : "are"} on`;
+    context.out(`${namesOf(move)} ${what} ${move.to} now.${rest}\n`);
+  }
+  const failures = moves
+    .filter(({ phase }) => phase === "failed")
+    .map(move => {
+      const stays = move.kind === "move" ? `stays on ${move.from}` : "is as it was";
+      return `${namesOf(move)} ${stays}: ${move.message}`;
+    });
+  if (failures.length > 0) throw new CliError(failures.join("\n"));
+  return true;
+}
+
+export interface MoveFlags {
+  readonly yes?: boolean;
+  readonly detach?: boolean;
+}
+
+/** `swarmd volume move`. Without a node, the scheduler chooses one. */
+export async function moveVolume(
+  context: CliContext,
+  ref: string,
+  node: string,
+  flags: MoveFlags,
+): Promise<void> {
+  const client = context.client();
+  const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
+  const request = (to: string, plan: boolean): Promise<readonly PlannedMove[]> =>
+    client.own("POST /swarmd/v1/volumes/{node}/{name}/move", { params, query: { to, plan } });
+  const offers = await request(node, flags.yes !== true);
+  if (offers.length === 0) return context.out(`${params.name} is on ${node} already.\n`);
+  for (const offer of offers) context.out(offerText(offer));
+  if (flags.yes !== true) await confirm(context, "Go on?");
+  const moves = flags.yes === true ? offers : await request(node || (offers[0]?.to ?? ""), false);
+  if (flags.detach !== true)
+    await followMoves(
+      context,
+      moves.map(({ id }) => id),
+    );
+}
+
+/** Moves all volumes of a node, which the cluster then drains. Returns false if the user ended the wait. */
+export async function moveAllVolumes(context: CliContext, nodeId: string): Promise<boolean> {
+  const moves = await context
+    .client()
+    .own("POST /swarmd/v1/nodes/{ref}/move-data", { params: { ref: nodeId } });
+  for (const move of moves) context.out(offerText(move));
+  return followMoves(
+    context,
+    moves.map(({ id }) => id),
+  );
+}
+
+/** `swarmd volume use`. */
+export async function useVolume(
+  context: CliContext,
+  ref: string,
+  flags: { readonly force?: boolean },
+): Promise<void> {
+  const client = context.client();
+  if (placeIn(ref) === null) {
+    throw new CliError(`name the copy as NODE/${ref}. See: swarmd volume ls --all`, EXIT_USAGE);
+  }
+  const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
+  const { id } = await client.own("POST /swarmd/v1/volumes/{node}/{name}/use", {
+    params,
+    query: { force: flags.force },
+  });
+  await followMoves(context, [id]);
+}

@@ -1,0 +1,115 @@
+import type { Duplex } from "node:stream";
+import { finished } from "node:stream/promises";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { EXPORT_HEADER } from "../../model/api/answer-notes.ts";
+import type { JobReport, StreamJob } from "../../model/node/volume-work.ts";
+import type { Exchange } from "../exchange.ts";
+import { boolParam } from "../http/query.ts";
+import { managerOf } from "../node-state.ts";
+import { type ApiRoute, operationRoute, ownRoute } from "../route.ts";
+
+/** The data of a volume as a tar archive. It passes between the client and the node through this manager. */
+
+interface JobRef {
+  readonly node: string;
+  readonly name: string;
+  readonly id: string;
+}
+
+async function openTunnel(
+  { deps, signal }: Exchange,
+  nodeId: string,
+  job: StreamJob,
+): Promise<Duplex> {
+  const stream = await managerOf(deps).tunnels.open(nodeId, { kind: "volume", job }, signal);
+  if (signal.aborted) stream.destroy();
+  signal.addEventListener("abort", () => stream.destroy(), { once: true });
+  return stream;
+}
+
+/** Throws the error of the job. */
+async function endOf(exchange: Exchange, job: JobRef): Promise<JobReport> {
+  for (;;) {
+    const report = await exchange.run("volume.job", job);
+    if (report.state === "done") return report;
+    if (report.state === "running") continue;
+    throw new SwarmError("failed_precondition", report.error || "the node's daemon has restarted");
+  }
+}
+
+/** An archive that is not whole ends without the last chunk of HTTP, so that every client fails. */
+async function exportVolume(exchange: Exchange): Promise<void> {
+  const { response, deps } = exchange;
+  const job = { node: exchange.param("node"), name: exchange.param("name"), id: deps.ids.newId() };
+  const { nodeId } = await exchange.run("volume.prepareExport", job);
+  const stream = await openTunnel(exchange, nodeId, {
+    action: "export",
+    id: job.id,
+    name: job.name,
+  });
+  response.writeHead(200, { "Content-Type": "application/x-tar", [EXPORT_HEADER]: job.id });
+  response.flushHeaders();
+  let bytes = 0;
+  stream.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+  });
+  stream.pipe(response, { end: false });
+  try {
+    await finished(stream, { writable: false });
+    if ((await endOf(exchange, job)).bytes !== bytes) throw new Error("the connection was lost");
+    response.end();
+  } catch (error) {
+    deps.logger.info("an export has failed", { volume: job.name, error: errorMessage(error) });
+    response.destroy();
+  } finally {
+    stream.destroy();
+  }
+}
+
+export const VOLUME_ARCHIVE_ROUTES = [
+  {
+    method: "GET",
+    pattern: "/swarmd/v1/volumes/{node}/{name}/archive",
+    access: "operations",
+    isLogged: true,
+    handler: exportVolume,
+    help:
+      "Returns the data of a volume as a tar archive. If that fails, or the data changes meanwhile, the " +
+      "connection breaks. The header `Swarmd-Export` has the id of the export.",
+  },
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/volumes/{node}/{name}/exports/{id}",
+    operation: "volume.job",
+    args: ({ params }) => params,
+    help: "Returns how an export has ended, and why it has failed.",
+  }),
+  ownRoute({
+    method: "PUT",
+    pattern: "/swarmd/v1/volumes/{node}/{name}/archive",
+    access: "operations",
+    query: { force: boolParam },
+    help:
+      "Unpacks the tar archive in the body, and returns the move that makes it the data of the volume. " +
+      "`?force=true`: also if a node that is down may still use the volume.",
+    answer: async ({ params, query }, exchange) => {
+      const job = { ...params, ...query, id: exchange.deps.ids.newId() };
+      const { id, name } = job;
+      const { nodeId } = await exchange.run("volume.prepareImport", job);
+      const stream = await openTunnel(exchange, nodeId, {
+        action: "import",
+        id,
+        name,
+        stageId: id,
+      });
+      // The node closes the connection when it has the whole archive, or has refused it.
+      const closed = new Promise(resolve => stream.once("end", resolve).once("close", resolve));
+      exchange.request.pipe(stream.resume());
+      await closed;
+      exchange.request.unpipe(stream).resume();
+      stream.destroy();
+      await endOf(exchange, job);
+      return exchange.run("volume.finishImport", job);
+    },
+  }),
+] as const satisfies readonly ApiRoute[];

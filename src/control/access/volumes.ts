@@ -1,0 +1,45 @@
+import type { MoveOffer, VolumeDetails } from "../../model/answers/slot-views.ts";
+import { groupOf, usersOf } from "../../model/volumes/users.ts";
+import { type Asked, powersIn } from "./powers.ts";
+import { sees, shownText } from "./sight.ts";
+import type { Subject } from "./subjects.ts";
+
+/** A volume belongs to the services that mount it, or did so last. Without any, its name decides. */
+export function ofVolume({ view }: Asked, { name }: { readonly name: string }): readonly Subject[] {
+  const users = usersOf(view, name).map(({ service: { spec } }) => {
+    return { noun: "volume", ref: name, name: spec.Name ?? "", powers: powersIn(view, spec) };
+  });
+  if (users.length > 0) return users;
+  const owners = view.volumesNamed(name).flatMap(({ serviceName }) => serviceName || []);
+  return (owners.length > 0 ? owners : [name]).map(owner => ({
+    noun: "volume",
+    ref: name,
+    name: owner,
+  }));
+}
+
+/** A move stops all services that are connected with the volume. */
+export function ofVolumeGroup(asked: Asked, args: { readonly name: string }): readonly Subject[] {
+  const { names } = groupOf(asked.view, [args.name], () => true);
+  return names.flatMap(name => ofVolume(asked, { name })).map(one => ({ ...one, ref: args.name }));
+}
+
+export function shownVolumes(
+  asked: Asked,
+  volumes: readonly VolumeDetails[],
+): readonly VolumeDetails[] {
+  return volumes
+    .filter(({ service, name }) => sees(asked, service || name))
+    .map(volume => ({ ...volume, users: volume.users.filter(user => sees(asked, user)) }));
+}
+
+export function shownMoves<Move extends MoveOffer & { readonly message: string }>(
+  asked: Asked,
+  moves: readonly Move[],
+): readonly Move[] {
+  const isSeen = (name: string): boolean =>
+    ofVolume(asked, { name }).every(one => sees(asked, one.name));
+  return moves
+    .filter(({ volumes }) => volumes.every(isSeen))
+    .map(move => ({ ...move, message: shownText(asked, move.message) }));
+}

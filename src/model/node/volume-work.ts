@@ -1,0 +1,147 @@
+import { countOf, fieldsOf, itemsOf, textMapOf, textOf, timeOf } from "../api/untrusted.ts";
+
+/** What managers ask nodes about their volumes, and order them to do (docs/design/volumes.md). */
+
+/** A volume on the Engine that was asked. */
+export interface FoundVolume {
+  readonly name: string;
+  /** When its data was last changed, in epoch milliseconds of that host. 0 if it is empty. */
+  readonly changedAtMs: number;
+  /** Whether every node reaches the same data, because its driver has global scope. */
+  readonly isGlobal?: true;
+  /** Whether its options mount a remote file system, or a tmpfs. */
+  readonly isRemote?: true;
+}
+
+export function decodeFoundVolume(value: unknown): FoundVolume {
+  const { name, changedAtMs, isGlobal, isRemote } = fieldsOf(value);
+  return {
+    name: textOf(name),
+    changedAtMs: timeOf(changedAtMs),
+    ...(isGlobal === true && { isGlobal }),
+    ...(isRemote === true && { isRemote }),
+  };
+}
+
+/** Disk space, and files including folders. */
+export interface DiskAmount {
+  readonly bytes: number;
+  readonly files: number;
+}
+
+export interface VolumeSize extends DiskAmount {
+  readonly changedAtMs: number;
+}
+
+export interface MeasuredVolume {
+  readonly name: string;
+  /** Why swarmd cannot read or replace its data; empty if it can. */
+  readonly obstacle: string;
+  readonly isEmpty: boolean;
+  /** Null if there is an obstacle, or if the node is still measuring. */
+  readonly size: VolumeSize | null;
+  readonly labels: Readonly<Record<string, string>>;
+  /** Names of running containers that mount it and belong to no task. */
+  readonly containers: readonly string[];
+}
+
+export interface VolumeReport {
+  /** Those of the requested volumes that exist. */
+  readonly volumes: readonly MeasuredVolume[];
+  /** What is free for new volumes. Null if the node cannot tell. */
+  readonly room: DiskAmount | null;
+  readonly hasRsync: boolean;
+}
+
+/** Volumes in one question, so that the answer fits into a message. */
+export const MEASURED_AT_ONCE = 200;
+const LABELS_MAX = 100;
+const CONTAINERS_MAX = 10;
+
+function decodeAmount(value: unknown): DiskAmount {
+  const { bytes, files } = fieldsOf(value);
+  return { bytes: countOf(bytes), files: countOf(files) };
+}
+
+function decodeMeasured(value: unknown): MeasuredVolume {
+  const { name, obstacle, isEmpty, size, labels, containers } = fieldsOf(value);
+  return {
+    name: textOf(name),
+    obstacle: textOf(obstacle),
+    isEmpty: isEmpty === true,
+    size: size
+      ? { ...decodeAmount(size), changedAtMs: timeOf(fieldsOf(size)["changedAtMs"]) }
+      : null,
+    labels: textMapOf(labels, LABELS_MAX),
+    containers: itemsOf(containers, CONTAINERS_MAX, one => textOf(one) || null),
+  };
+}
+
+export function decodeVolumeReport(value: unknown): VolumeReport {
+  const { volumes, room, hasRsync } = fieldsOf(value);
+  return {
+    volumes: itemsOf(volumes, MEASURED_AT_ONCE, decodeMeasured),
+    room: room ? decodeAmount(room) : null,
+    hasRsync: hasRsync === true,
+  };
+}
+
+/**
+ * Work at the end of a tunnel. New data goes into a stage, a hidden volume that belongs to `stageId`
+ * and the name. `isLast`: no container may be running on the volume.
+ */
+export type StreamJob = { readonly id: string; readonly name: string } & (
+  | { readonly action: "send"; readonly isLast: boolean }
+  | {
+      readonly action: "receive";
+      readonly stageId: string;
+      /** Null in the last copy. Else files that changed later are compared again in the next one. */
+      readonly flushedAtMs: number | null;
+    }
+  | { readonly action: "export" }
+  | { readonly action: "import"; readonly stageId: string }
+);
+
+/** A volume that gets the data of its stage. */
+export interface Installation {
+  readonly name: string;
+  /** For a volume that does not exist yet. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** The volume must have no data. */
+  readonly needsEmpty: boolean;
+}
+
+/** Work without a tunnel. */
+export type LocalJob =
+  | { readonly action: "flush"; readonly names: readonly string[] }
+  | {
+      readonly action: "install";
+      readonly stageId: string;
+      readonly volumes: readonly Installation[];
+    }
+  | { readonly action: "discard"; readonly stageId: string };
+
+export interface JobReport {
+  /** `unknown`: it was never started, or the daemon has restarted since. */
+  readonly state: "running" | "done" | "failed" | "unknown";
+  readonly error: string;
+  /** When it started, on the node's clock. */
+  readonly startedAtMs: number;
+  /** What has passed through its tunnel. */
+  readonly bytes: number;
+}
+
+const JOB_STATES: readonly JobReport["state"][] = ["running", "done", "failed", "unknown"];
+
+export function decodeJobReport(value: unknown): JobReport | null {
+  const fields = fieldsOf(value);
+  const state = JOB_STATES.find(known => known === fields["state"]);
+  if (state === undefined) return null;
+  const { error, startedAtMs, bytes } = fields;
+  return { state, error: textOf(error), startedAtMs: timeOf(startedAtMs), bytes: countOf(bytes) };
+}
+
+export interface JobOnNode {
+  readonly nodeId: string;
+  readonly job: StreamJob;
+}

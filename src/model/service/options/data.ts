@@ -1,0 +1,60 @@
+import type { Labels } from "../../api/service-spec.ts";
+import { refusal } from "../../api/validate-errors.ts";
+import { fieldsFor } from "../../state/state-feature.ts";
+import { unsteadyVolume } from "../local-volumes.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import { isStateful } from "./stateful.ts";
+
+export const DATA_LABEL = "swarmd.data";
+
+/** An earlier release would start the tasks anywhere, and list their volumes as left. */
+export const HOMES_FEATURE = "homes of volumes";
+
+/**
+ * What a task does if the node with its local volumes cannot run it:
+ * - `keep`: it waits.
+ * - `prefer`: it starts elsewhere, and says so.
+ * - `disposable`: its volumes have no home.
+ */
+export type DataRule = "keep" | "prefer" | "disposable";
+
+function ruleIn(labels: Labels): DataRule {
+  const value = labels[DATA_LABEL];
+  if (value === "keep" || isStateful(labels)) return "keep";
+  return value === "disposable" ? value : "prefer";
+}
+
+export const DATA: ServiceOption<DataRule> = {
+  ...NOTHING_ELSE,
+  claims: NO_CLAIMS,
+  // The mounts decide, because any service may mount a volume that another one keeps.
+  conflicts: NO_CONFLICTS,
+  labels: [
+    {
+      key: DATA_LABEL,
+      ...oneOf("keep", "disposable"),
+      effect:
+        "Tasks run only on the node that has their local volumes, and wait for it (keep), or run " +
+        "anywhere (disposable). Default: they prefer that node.",
+    },
+  ],
+  read: ruleIn,
+  refuse: service => {
+    const value = service.labels[DATA_LABEL];
+    if (value === "disposable" && service.stateful) {
+      throw refusal(`label ${DATA_LABEL}=disposable: a stateful service always keeps its data`);
+    }
+    const unsteady = value === "keep" ? unsteadyVolume(service) : null;
+    if (unsteady === null) return;
+    throw refusal(`label ${DATA_LABEL}=keep: volume ${unsteady} has another name in each task`);
+  },
+  features: [
+    {
+      name: HOMES_FEATURE,
+      tables: ["moves"],
+      isIn: change =>
+        fieldsFor("volumes", change)?.kind !== undefined ||
+        fieldsFor("services", change)?.spec?.Labels?.[DATA_LABEL] === "keep",
+    },
+  ],
+};

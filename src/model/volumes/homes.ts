@@ -1,0 +1,95 @@
+import { groupBy } from "../../base/group-by.ts";
+import type { Change } from "../state/change.ts";
+import { hostnameOf, type Task } from "../state/rows.ts";
+import { compareTaskStates, isTerminal, isWanted } from "../state/task-state.ts";
+import type { StateView } from "../state/view.ts";
+import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
+import { slotVolumeId, volumesOfTask } from "./slot-volumes.ts";
+
+/** Where a volume is at home, and how that changes. docs/design/volumes.md has the rules. */
+
+export function isHome({ releasedTask, kind }: VolumeFields): boolean {
+  return releasedTask === null && kind !== "remote";
+}
+
+/** The homes of a volume. There are several if replicas each have a copy, or if nobody has chosen. */
+export function homesOf(view: StateView, name: string): readonly SlotVolume[] {
+  return view.volumesNamed(name).filter(isHome);
+}
+
+export function recordOn(view: StateView, nodeId: string, name: string): SlotVolume | undefined {
+  return view.table("volumes").get(slotVolumeId(nodeId, name));
+}
+
+/** The name of the volume's host, also after its node was removed. */
+export function hostOfVolume(view: StateView, { nodeId, hostname }: VolumeFields): string {
+  const node = view.table("nodes").get(nodeId);
+  return (node === undefined ? hostname : hostnameOf(node)) || nodeId;
+}
+
+/** Whether the task's program was started, and may have written to its volumes. */
+function hasRun({ status, runningSinceMs }: Task): boolean {
+  const isStarted = ["starting", "failed", "complete"].includes(status.state);
+  return runningSinceMs > 0 || (isStarted && status.containerId !== "");
+}
+
+/**
+ * For each slot, the task that shows where its data is: the one that runs, or that ended last. Tasks
+ * whose volumes were left since show nothing.
+ */
+export function lastRuns(tasks: readonly Task[]): readonly Task[] {
+  const runs = groupBy(tasks.filter(hasRun), ({ slot }) => slot);
+  const last = [...runs.values()].flatMap(slot => slot.sort(compareByEnd).slice(-1));
+  return last.filter(({ hasLeftVolumes }) => hasLeftVolumes !== true);
+}
+
+/** Of two tasks that run, the older one has the data, until it must end. */
+function compareByEnd(a: Task, b: Task): number {
+  const rank = ({ status, desiredState }: Task): number =>
+    isTerminal(status.state) ? 0 : 1 + Number(isWanted(desiredState));
+  const byAge = rank(a) === 2 ? b.createdAtMs - a.createdAtMs : a.createdAtMs - b.createdAtMs;
+  return rank(a) - rank(b) || a.endedAtMs - b.endedAtMs || byAge || (a.id < b.id ? -1 : 1);
+}
+
+/** The tasks on the node that mount one of the volumes, or did. */
+export function tasksMounting(
+  view: StateView,
+  nodeId: string,
+  names: readonly string[],
+): readonly Task[] {
+  return view.tasksOfNode(nodeId).filter(task => {
+    return volumesOfTask(view, task).some(name => names.includes(name));
+  });
+}
+
+/** Writes the whole record. It fails if the record has changed meanwhile. */
+export function putVolume(view: StateView, row: VolumeFields): Change {
+  const known = view.table("volumes").get(row.id);
+  if (known === undefined) return { op: "create", table: "volumes", row };
+  return { op: "update", table: "volumes", row, ifVersion: known.version };
+}
+
+/** After these changes, the present tasks on the node no longer make it a home of these volumes. */
+export function forgetRuns(
+  view: StateView,
+  nodeId: string,
+  names: readonly string[],
+): readonly Change[] {
+  return tasksMounting(view, nodeId, names)
+    .filter(task => !task.hasLeftVolumes && compareTaskStates(task.status.state, "assigned") >= 0)
+    .map(({ id }) => ({ op: "patch", table: "tasks", id, fields: { hasLeftVolumes: true } }));
+}
+
+/** The changes after which the node is no home of the volume. The data stays there. */
+export function leaveChanges(
+  view: StateView,
+  volume: SlotVolume,
+  fields: Pick<Partial<SlotVolume>, "releasedTask" | "lineage"> = {},
+): readonly Change[] {
+  const { id, version: ifVersion } = volume;
+  const left = { releasedTask: "", ...(volume.lineage && { lineage: "" }), ...fields };
+  return [
+    ...forgetRuns(view, volume.nodeId, [volume.name]),
+    { op: "patch", table: "volumes", id, fields: left, ifVersion },
+  ];
+}

@@ -1,0 +1,41 @@
+import { readService } from "../service/read-service.ts";
+import type { Task } from "../state/rows.ts";
+import { type StateView, specOfTask } from "../state/view.ts";
+import type { VolumeMove } from "../state/volume-rows.ts";
+import { namesOfSlot, withCompanions } from "./users.ts";
+
+/** Whether the move has not ended. */
+export function isUnderWay({ phase }: VolumeMove): boolean {
+  return phase !== "done" && phase !== "failed";
+}
+
+/** Whether no task of the move's volumes may run. */
+export function isHolding({ phase }: VolumeMove): boolean {
+  return phase === "stopping" || phase === "stopped";
+}
+
+/** The move of the volume that has not ended. */
+export function moveOf(view: StateView, name: string): VolumeMove | undefined {
+  const moves = view.table("moves").unordered();
+  return moves.find(move => isUnderWay(move) && move.names.includes(name));
+}
+
+/** Whether the task must not run while the move holds its volumes. */
+export function isHeldBy(view: StateView, task: Task, move: VolumeMove): boolean {
+  const spec = specOfTask(view, task)?.spec;
+  if (spec === undefined) return false;
+  const isOnTarget = task.nodeId === move.toId;
+  if (move.kind === "use" && isOnTarget) return false;
+  // Its copies on other nodes are its own.
+  if (readService(spec).isGlobal && !isOnTarget && task.nodeId !== move.fromId) return false;
+  return withCompanions(view, { id: task.serviceId, spec }).some(service => {
+    return namesOfSlot(service, task.slot).some(name => move.names.includes(name));
+  });
+}
+
+/** The move for which the task must stop, or must not start. */
+export function holdOn(view: StateView, task: Task): VolumeMove | undefined {
+  const moves = view.table("moves");
+  if (moves.size === 0) return undefined;
+  return moves.unordered().find(move => isHolding(move) && isHeldBy(view, task, move));
+}

@@ -1,0 +1,75 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { localMounts, volumeNames } from "../service/local-volumes.ts";
+import { readService } from "../service/read-service.ts";
+import type { Node, Service, Task } from "../state/rows.ts";
+import { type StateView, specOfTask } from "../state/view.ts";
+import type { SlotVolume } from "../state/volume-rows.ts";
+import { namesOfSlot } from "./users.ts";
+
+/** The local volumes of one slot of a service, and the records that lead the slot to their node. */
+
+export function slotVolumeId(nodeId: string, name: string): string {
+  return `${nodeId}/${name}`;
+}
+
+/** Whether a node may have data for the mounts. The scope of other drivers is not known everywhere. */
+export function mayHaveLocalVolumes(spec: ServiceSpec): boolean {
+  return localMounts(readService(spec), []).length > 0;
+}
+
+/** The names of the slot's volumes of the driver `local`, for any node. */
+export function volumesOfSlot(spec: ServiceSpec, slot: number, id = "service"): readonly string[] {
+  return volumeNames(readService(spec), id, { slot: String(slot) });
+}
+
+/** The names of the local volumes that the slot mounts on this node. */
+export function volumesOn(
+  { id, spec }: Pick<Service, "id" | "spec">,
+  slot: number,
+  node: Node,
+): readonly string[] {
+  const { hostname = "", os = "", architecture = "" } = node.description ?? {};
+  const facts = { id: node.id, hostname, os, architecture };
+  const globalDrivers = node.description?.globalVolumeDrivers ?? [];
+  return volumeNames(readService(spec), id, { slot: String(slot), node: facts, globalDrivers });
+}
+
+/** The local volumes that the task's container mounts. */
+export function volumesOfTask(view: StateView, task: Task): readonly string[] {
+  const spec = specOfTask(view, task)?.spec ?? {};
+  const node = view.table("nodes").get(task.nodeId);
+  if (node === undefined) return volumesOfSlot(spec, task.slot, task.serviceId);
+  return volumesOn({ id: task.serviceId, spec }, task.slot, node);
+}
+
+/** Whether `volumesOn` returns the same names for every node. */
+export function hasSameVolumesOnAllNodes(spec: ServiceSpec): boolean {
+  return localMounts(readService(spec), []).every(({ Source = "", VolumeOptions }) => {
+    const driver = VolumeOptions?.DriverConfig?.Name ?? "";
+    return (driver === "" || driver === "local") && !Source.includes(".Node");
+  });
+}
+
+/**
+ * The homes of the volumes that the slot mounts; first those that it owns. The node of a kept volume
+ * may have been removed.
+ */
+export function tiesOf(
+  view: StateView,
+  service: Pick<Service, "id" | "spec">,
+  slot: number,
+): readonly SlotVolume[] {
+  const { name: serviceName, stateful } = readService(service.spec);
+  const names = namesOfSlot(service, slot);
+  const own = view.volumesOfSlot(serviceName, slot);
+  // A stateful replica takes over the volume of another one only after a search.
+  const others = names
+    .flatMap(name => view.volumesNamed(name))
+    .filter(({ kind }) => !stateful || kind !== undefined);
+  return [...new Set([...own, ...others])].filter(({ nodeId, name, releasedTask, kind }) => {
+    if (releasedTask !== null || kind === "remote") return false;
+    const node = view.table("nodes").get(nodeId);
+    if (node === undefined) return kind === "kept" && names.includes(name);
+    return volumesOn(service, slot, node).includes(name);
+  });
+}

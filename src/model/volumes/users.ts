@@ -1,0 +1,151 @@
+import { hasSlotVolumes, volumeNames } from "../service/local-volumes.ts";
+import { readService } from "../service/read-service.ts";
+import type { Service } from "../state/rows.ts";
+import type { StateView } from "../state/view.ts";
+
+/** Which services mount a local volume, and which therefore belong on one node. */
+
+export type Mounting = Pick<Service, "id" | "spec">;
+
+/** Later slots are known as users only through the records of their volumes. */
+const NAMED_SLOTS_MAX = 100;
+
+export interface VolumeUser {
+  readonly service: Service;
+  /** Null: all slots. */
+  readonly slot: number | null;
+}
+
+/** The slots of the service, up to a limit. One that is scaled to zero still has its first. */
+function slotsOf({ spec }: Mounting): readonly number[] {
+  const { mode, replicas, completions, schedule } = readService(spec);
+  const isNumbered = mode === "replicated";
+  const count = isNumbered ? (schedule?.replicas ?? replicas) : completions;
+  const length = Math.min(Math.max(1, count), NAMED_SLOTS_MAX);
+  return Array.from({ length }, (_, i) => i + Number(isNumbered));
+}
+
+/** The names that the slot mounts on any node, with drivers of unknown scope. */
+export function namesOfSlot({ id, spec }: Mounting, slot: number): readonly string[] {
+  return volumeNames(readService(spec), id, { slot: String(slot), globalDrivers: [] });
+}
+
+const known = new WeakMap<Service["spec"], ReadonlyMap<string, number | null>>();
+
+/** The names that a service mounts, each with its slot, or with null if all slots mount it. */
+export function mountedNames(service: Mounting): ReadonlyMap<string, number | null> {
+  let names = known.get(service.spec);
+  if (names === undefined) {
+    names = readNames(service);
+    known.set(service.spec, names);
+  }
+  return names;
+}
+
+function readNames(service: Mounting): ReadonlyMap<string, number | null> {
+  const settings = readService(service.spec);
+  const [shared, other] = [namesOfSlot(service, 1), namesOfSlot(service, 2)];
+  const names = new Map<string, number | null>();
+  for (const name of shared) if (other.includes(name)) names.set(name, null);
+  if (!hasSlotVolumes(settings)) return names;
+  for (const slot of slotsOf(service)) {
+    for (const name of namesOfSlot(service, slot)) if (!names.has(name)) names.set(name, slot);
+  }
+  return names;
+}
+
+/** The services that mount the volume, without those being deleted. */
+export function usersOf(view: StateView, name: string): readonly VolumeUser[] {
+  const users: VolumeUser[] = view.servicesMounting(name).map(service => {
+    return { service, slot: mountedNames(service).get(name) ?? null };
+  });
+  for (const { serviceName, slot } of view.volumesNamed(name)) {
+    const service = view.serviceByName(serviceName);
+    if (service === undefined || slot <= NAMED_SLOTS_MAX) continue;
+    const isListed = users.some(user => user.service === service);
+    if (!isListed && namesOfSlot(service, slot).includes(name)) users.push({ service, slot });
+  }
+  return users;
+}
+
+/** Tasks of global services stay on their nodes, so their volumes need no home. */
+export function keepsData({ spec }: Pick<Service, "spec">): boolean {
+  const { data, isGlobal } = readService(spec);
+  return data === "keep" && !isGlobal;
+}
+
+/** Whether the nodes mount the volume from elsewhere, although the services do not say so. */
+export function isRemote(view: StateView, name: string): boolean {
+  return view.volumesNamed(name).some(({ kind }) => kind === "remote");
+}
+
+/** Whether the volume ties all its users to one node. One user that keeps its data is enough. */
+export function isKept(view: StateView, name: string): boolean {
+  return usersOf(view, name).some(({ service }) => keepsData(service)) && !isRemote(view, name);
+}
+
+/** The service and those whose tasks run beside its own: its main service and the companions. */
+export function withCompanions(view: StateView, service: Mounting): readonly Mounting[] {
+  const { main, name } = readService(service.spec);
+  const head = main === null ? service : view.serviceByName(main);
+  const companions = view.companionsOf(main ?? name).filter(({ id }) => id !== service.id);
+  return [...new Set([head ?? service, service, ...companions])];
+}
+
+/** The ids of all services whose tasks depend on where these volumes are. */
+export function servicesOfVolumes(view: StateView, names: readonly string[]): readonly string[] {
+  const users = names.flatMap(name => usersOf(view, name));
+  return users.flatMap(({ service }) => withCompanions(view, service)).map(({ id }) => id);
+}
+
+/** Volumes and their users that must be on one node. */
+export interface VolumeGroup {
+  readonly names: readonly string[];
+  /** Without global services. A service appears once with all slots, or once for each of its slots. */
+  readonly users: readonly VolumeUser[];
+}
+
+/** Follows volumes to their users, and these to their other volumes that pass the test. */
+export function groupOf(
+  view: StateView,
+  start: readonly string[],
+  joins: (name: string) => boolean,
+): VolumeGroup {
+  const names = new Set(start);
+  const users = new Map<string, VolumeUser>();
+  for (const name of names) {
+    for (const user of usersOf(view, name).flatMap(one => besideUser(view, one))) {
+      const key = `${user.service.id}.${user.slot}`;
+      if (users.has(key) || readService(user.service.spec).isGlobal) continue;
+      users.set(key, user);
+      for (const other of namesOfUser(user)) if (joins(other)) names.add(other);
+    }
+  }
+  const isCovered = ({ service, slot }: VolumeUser): boolean =>
+    slot !== null && users.has(`${service.id}.null`);
+  return { names: [...names], users: [...users.values()].filter(user => !isCovered(user)) };
+}
+
+function besideUser(view: StateView, { service, slot }: VolumeUser): readonly VolumeUser[] {
+  const rows = withCompanions(view, service).flatMap(({ id }) => {
+    return view.table("services").get(id) ?? [];
+  });
+  return rows.map(row => ({ service: row, slot }));
+}
+
+function namesOfUser({ service, slot }: VolumeUser): Iterable<string> {
+  return slot === null ? mountedNames(service).keys() : namesOfSlot(service, slot);
+}
+
+/** How many tasks of the user run at the same time. */
+export function tasksAtOnce(user: { service: Pick<Service, "spec">; slot: number | null }): number {
+  const { service, slot } = user;
+  const { mode, replicas, concurrent, schedule } = readService(service.spec);
+  if (slot !== null) return 1;
+  return mode === "replicated" ? (schedule?.replicas ?? replicas) : concurrent;
+}
+
+/** Whether several tasks of the service run at the same time. */
+export function isSpread(service: Pick<Service, "spec">): boolean {
+  return tasksAtOnce({ service, slot: null }) > 1;
+}

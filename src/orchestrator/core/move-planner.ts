@@ -1,0 +1,96 @@
+import type { Change, RowEvent } from "../../model/state/change.ts";
+import {
+  EMPTY_PLAN,
+  type Plan,
+  type PlanContext,
+  type Planner,
+} from "../../model/state/planner.ts";
+import { hostnameOf, type Task } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import type { VolumeMove } from "../../model/state/volume-rows.ts";
+import { isHeldBy, isUnderWay } from "../../model/volumes/moves.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { elapsedMs } from "./elapsed.ts";
+import { isGone, nodeOf } from "./nodes.ts";
+
+/** Clients can ask this long how a move has ended. */
+const ENDED_KEPT_MS = 3_600_000;
+
+/**
+ * Notes when the tasks of a move have stopped, and ends moves whose nodes are lost. Keys are move ids.
+ * This is a planner, because no plan of the scheduler is on its way into the log while one runs.
+ */
+export const movePlanner: Planner = {
+  name: "moves",
+  keysAreIndependent: true,
+  keysOf,
+  allKeys,
+  plan: planMove,
+};
+
+function allKeys(view: StateView): readonly string[] {
+  return [...view.table("moves").all()].map(({ id }) => id);
+}
+
+function keysOf({ table }: RowEvent, view: StateView): Iterable<string> {
+  if (table === "moves") return allKeys(view);
+  const moves = view.table("moves");
+  if (moves.size === 0 || (table !== "nodes" && table !== "tasks")) return [];
+  return moves.unordered().flatMap(move => (isUnderWay(move) ? move.id : []));
+}
+
+function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
+  const move = view.table("moves").get(id);
+  if (move === undefined) return EMPTY_PLAN;
+  if (isUnderWay(move)) return { ...EMPTY_PLAN, changes: stepOf(view, move) };
+  const drain = drainAfter(view, move);
+  if (drain.length > 0) return { ...EMPTY_PLAN, changes: drain };
+  const leftMs = ENDED_KEPT_MS - elapsedMs(nowMs, move.updatedAtMs);
+  if (leftMs > 0) return { ...EMPTY_PLAN, wakeAtMs: nowMs + leftMs };
+  return { ...EMPTY_PLAN, changes: [{ op: "delete", table: "moves", id }] };
+}
+
+function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
+  const lost = [move.fromId, move.toId].find(id => id !== "" && isGone(nodeOf(view, id)));
+  if (lost !== undefined) {
+    const node = nodeOf(view, lost);
+    const why = node === undefined ? `${lost} was removed` : `${hostnameOf(node)} is down`;
+    return [patchMove(move, { phase: "failed", message: `node ${why}` })];
+  }
+  const hasStopped = move.phase === "stopping" && heldTasks(view, move).length === 0;
+  return hasStopped ? [patchMove(move, { phase: "stopped" })] : [];
+}
+
+/** `swarmd node drain --move-data` goes on without its client. A move that fails prevents the drain. */
+function drainAfter(view: StateView, move: VolumeMove): readonly Change[] {
+  const node = nodeOf(view, move.fromId);
+  if (move.drains !== true || node === undefined) return [];
+  const batch = [...view.table("moves").all()].filter(({ fromId, createdAtMs }) => {
+    return fromId === move.fromId && createdAtMs === move.createdAtMs;
+  });
+  if (batch.some(isUnderWay) || batch[0] !== move) return [];
+  const spec = { ...node.spec, Availability: "drain" } as const;
+  const drain: Change = {
+    op: "patch",
+    table: "nodes",
+    id: node.id,
+    fields: { spec },
+    ifVersion: node.version,
+  };
+  const isDone = batch.every(({ phase }) => phase === "done");
+  return [...(isDone ? [drain] : []), ...batch.map(one => patchMove(one, { drains: false }))];
+}
+
+export type MoveStep = Partial<Pick<VolumeMove, "phase" | "message" | "flushedAtMs" | "drains">>;
+
+/** Fails if the move has changed meanwhile, for example because it was canceled. */
+export function patchMove({ id, version }: VolumeMove, fields: MoveStep): Change {
+  return { op: "patch", table: "moves", id, fields, ifVersion: version };
+}
+
+/** The tasks that may still use the move's volumes. Those on other nodes that are down have other copies. */
+export function heldTasks(view: StateView, move: VolumeMove): readonly Task[] {
+  const nodes = [...view.table("nodes").all()].filter(node => !isGone(node));
+  const tasks = nodes.flatMap(({ id }) => view.tasksOfNode(id));
+  return tasks.filter(task => occupiesNode(task) && isHeldBy(view, task, move));
+}

@@ -1,0 +1,219 @@
+import { HOMES_FEATURE } from "../../model/service/options/data.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { Change, RowEvent } from "../../model/state/change.ts";
+import { EMPTY_PLAN, type Plan, type Planner } from "../../model/state/planner.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import { isTerminal, isWanted } from "../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { SlotVolume, VolumeFields } from "../../model/state/volume-rows.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
+import {
+  homesOf,
+  isHome,
+  lastRuns,
+  leaveChanges,
+  putVolume,
+  recordOn,
+  tasksMounting,
+} from "../../model/volumes/homes.ts";
+import {
+  mayHaveLocalVolumes,
+  slotVolumeId,
+  volumesOfSlot,
+  volumesOfTask,
+} from "../../model/volumes/slot-volumes.ts";
+import {
+  isKept,
+  isRemote,
+  keepsData,
+  mountedNames,
+  servicesOfVolumes,
+} from "../../model/volumes/users.ts";
+import { groupBySlot, type Slot } from "./draft.ts";
+import { lastContainer } from "./slot-home.ts";
+
+/**
+ * Records the local volumes that tasks have used, and which of them were left behind. Keys are service
+ * ids. If two services write the same record, its version refuses the second one.
+ */
+export const volumeRecorder: Planner = {
+  name: "volume-records",
+  keysAreIndependent: true,
+  keysOf,
+  allKeys,
+  plan: planRecords,
+};
+
+function allKeys(view: StateView): readonly string[] {
+  return [...view.table("services").all()].map(({ id }) => id);
+}
+
+function keysOf(event: RowEvent, view: StateView): Iterable<string> {
+  const { table, before, after } = event;
+  if (table === "services") return before?.spec === after?.spec ? [] : keysOfService(view, event);
+  if (table === "tasks") return keysOfTask(view, before, after);
+  if (table === "volumes") return servicesOfVolumes(view, [(after ?? before)?.name ?? ""]);
+  // The last manager may have been upgraded or removed.
+  const isUpgrade =
+    table === "nodes" && String(before?.stateFeatures) !== String(after?.stateFeatures);
+  return isUpgrade || (table === "members" && after === null) ? allKeys(view) : [];
+}
+
+/** Whether a volume is kept depends on all its users. */
+function keysOfService(view: StateView, event: RowEvent): readonly string[] {
+  const rows = event.table === "services" ? [event.before, event.after] : [];
+  const names = rows.flatMap(row => (row === null ? [] : [...mountedNames(row).keys()]));
+  if (names.length === 0) return [];
+  return [event.id, ...names.flatMap(name => view.servicesMounting(name).map(({ id }) => id))];
+}
+
+function keysOfTask(view: StateView, before: Task | null, after: Task | null): readonly string[] {
+  const task = after ?? before;
+  const isSame =
+    before?.status.state === after?.status.state &&
+    before?.status.containerId === after?.status.containerId &&
+    before?.desiredState === after?.desiredState;
+  if (task === null || task.nodeId === "" || isSame) return [];
+  const spec = specOfTask(view, task)?.spec ?? view.table("services").get(task.serviceId)?.spec;
+  if (spec === undefined || !mayHaveLocalVolumes(spec)) return [];
+  const owners = volumesOfTask(view, task).flatMap(name => {
+    return view.serviceByName(recordOn(view, task.nodeId, name)?.serviceName ?? "")?.id ?? [];
+  });
+  return [task.serviceId, ...owners];
+}
+
+/** By name of a volume and then by node: a task that has used it there last. */
+type Runs = ReadonlyMap<string, ReadonlyMap<string, Task>>;
+
+function runsOf(view: StateView, service: Service): Runs {
+  const tasks = view.tasksOfService(service.id);
+  const last = readService(service.spec).stateful ? lastContainers(tasks) : lastRuns(tasks);
+  const runs = new Map<string, Map<string, Task>>();
+  for (const task of last.toSorted((a, b) => a.slot - b.slot)) {
+    if (view.table("nodes").get(task.nodeId) === undefined) continue;
+    for (const name of recordedNames(view, service, task)) {
+      if (recordOn(view, task.nodeId, name)?.releasedTask === task.id) continue;
+      const nodes = runs.get(name) ?? new Map<string, Task>();
+      if (!nodes.has(task.nodeId)) runs.set(name, nodes.set(task.nodeId, task));
+    }
+  }
+  return runs;
+}
+
+/** A stateful replica is tied to its node as soon as its container is prepared. */
+function lastContainers(tasks: readonly Task[]): readonly Task[] {
+  const slots = new Map<string, Slot>();
+  groupBySlot(tasks, "number", slots);
+  const last = [...slots.values()].flatMap(slot => lastContainer(slot.tasks) ?? []);
+  return last.filter(({ hasLeftVolumes }) => hasLeftVolumes !== true);
+}
+
+/** Without a label, only volumes that are surely local get a home: plugins may keep theirs anywhere. */
+function recordedNames(view: StateView, service: Service, task: Task): readonly string[] {
+  const mounted = volumesOfTask(view, task);
+  if (readService(service.spec).stateful) return mounted;
+  const plain = volumesOfSlot(specOfTask(view, task)?.spec ?? {}, task.slot, service.id);
+  return mounted.filter(
+    name => (keepsData(service) || plain.includes(name)) && !isRemote(view, name),
+  );
+}
+
+function planRecords(view: StateView, id: string): Plan {
+  const service = view.table("services").get(id);
+  if (service === undefined || service.pendingDelete) return EMPTY_PLAN;
+  const { stateful, isGlobal, data } = readService(service.spec);
+  const isAllowed = managerWithout(view, HOMES_FEATURE) === null;
+  if (!stateful && (!isAllowed || !mayHaveLocalVolumes(service.spec))) return EMPTY_PLAN;
+  if (isGlobal || data === "disposable") return { ...EMPTY_PLAN, changes: forget(view, service) };
+  const runs = runsOf(view, service);
+  const changes = [...new Set([...runs.keys(), ...mountedNames(service).keys()])].flatMap(name => {
+    const nodes = runs.get(name) ?? new Map<string, Task>();
+    const isForeign = !keepsData(service) && isKeptElsewhere(view, name, nodes);
+    const used = isForeign ? new Map<string, Task>() : nodes;
+    const others = isAllowed ? view.volumesNamed(name).filter(row => !used.has(row.nodeId)) : [];
+    return [
+      ...[...used.values()].flatMap(task => record(view, service, task, name)),
+      ...others.flatMap(row => {
+        const isLeft = used.size > 0 && isHome(row) && isBehind(view, service, row, runs);
+        return isLeft ? leaveChanges(view, row) : withKind(view, service, row);
+      }),
+    ];
+  });
+  return { ...EMPTY_PLAN, changes };
+}
+
+/** A task may run on another copy if it is older than the label of the service that keeps the volume. */
+function isKeptElsewhere(view: StateView, name: string, nodes: ReadonlyMap<string, Task>): boolean {
+  const homes = homesOf(view, name);
+  const isElsewhere = [...nodes.keys()].some(id => !homes.some(({ nodeId }) => nodeId === id));
+  return homes.length > 0 && isElsewhere && isKept(view, name);
+}
+
+/** The volumes of the service need no records any more. */
+function forget(view: StateView, service: Service): readonly Change[] {
+  return [...mountedNames(service).keys()]
+    .flatMap(name => view.volumesNamed(name))
+    .filter(row => row.serviceName === service.spec.Name && row.kind !== "remote")
+    .filter(({ name }) => !isKept(view, name))
+    .map(({ id, version }) => ({ op: "delete", table: "volumes", id, ifVersion: version }));
+}
+
+/** Which of two users owns a record. A job that has ended says little about where the data is needed. */
+export function rankOf(service: Service): number {
+  const { stateful, isJob, schedule } = readService(service.spec);
+  return (
+    Number(stateful) * 4 + Number(keepsData(service)) * 2 + Number(!isJob && schedule === null)
+  );
+}
+
+export function kindOf(service: Service): Pick<VolumeFields, "kind"> {
+  if (readService(service.spec).stateful) return {};
+  return { kind: keepsData(service) ? "kept" : "plain" };
+}
+
+function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | undefined {
+  const owner = view.serviceByName(serviceName);
+  return owner !== undefined && mountedNames(owner).has(name) ? owner : undefined;
+}
+
+/** Makes the task's node a home of the volume. */
+function record(view: StateView, service: Service, task: Task, name: string): readonly Change[] {
+  const { nodeId, slot } = task;
+  const serviceName = service.spec.Name ?? "";
+  const { kind } = kindOf(service);
+  const own = kind === undefined ? {} : { kind, serviceId: service.id };
+  const row = { id: slotVolumeId(nodeId, name), name, nodeId, serviceName, slot, ...own };
+  const known = recordOn(view, nodeId, name);
+  if (known === undefined || !isHome(known))
+    return [putVolume(view, { ...row, releasedTask: null })];
+  const owner = ownerOf(view, known);
+  const isOwn = known.serviceName === serviceName;
+  if (!isOwn && owner !== undefined && kind !== undefined && rankOf(owner) >= rankOf(service))
+    return [];
+  const isSame = known.slot === slot && known.kind === kind && known.serviceId === row.serviceId;
+  if (isOwn && isSame) return [];
+  const { lineage } = known;
+  return [putVolume(view, { ...row, releasedTask: null, ...(lineage && { lineage }) })];
+}
+
+/** Whether the data of this home is no longer used, now that the service has used a copy elsewhere. */
+function isBehind(view: StateView, service: Service, home: SlotVolume, runs: Runs): boolean {
+  const owner = ownerOf(view, home);
+  if (keepsData(service) && (owner === undefined || !keepsData(owner))) return true;
+  // The owner of a removed service may return to it.
+  if (owner === undefined || view.table("nodes").get(home.nodeId) === undefined) return false;
+  const ofOwner = (owner === service ? runs : runsOf(view, owner)).get(home.name);
+  if (ofOwner === undefined || ofOwner.has(home.nodeId)) return false;
+  return !tasksMounting(view, home.nodeId, [home.name]).some(({ desiredState, status }) => {
+    return isWanted(desiredState) && !isTerminal(status.state);
+  });
+}
+
+/** The record follows the labels of its owner, also while no task uses the volume. */
+function withKind(view: StateView, service: Service, volume: SlotVolume): readonly Change[] {
+  const { version, createdAtMs, updatedAtMs, kind, ...row } = volume;
+  const isOwn = row.serviceName === service.spec.Name && kind !== "remote";
+  const isRemoved = view.table("nodes").get(row.nodeId) === undefined;
+  if (!isOwn || isRemoved || kind === kindOf(service).kind) return [];
+  return [putVolume(view, { ...row, ...kindOf(service) })];
+}

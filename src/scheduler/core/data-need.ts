@@ -1,0 +1,165 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { SlotVolume } from "../../model/state/volume-rows.ts";
+import { homesOf, isHome } from "../../model/volumes/homes.ts";
+import {
+  mayHaveLocalVolumes,
+  tiesOf,
+  volumesOfSlot,
+  volumesOfTask,
+  volumesOn,
+} from "../../model/volumes/slot-volumes.ts";
+import {
+  groupOf,
+  isKept,
+  isRemote,
+  isSpread,
+  keepsData,
+  mountedNames,
+  namesOfSlot,
+  type VolumeGroup,
+  withCompanions,
+} from "../../model/volumes/users.ts";
+import { VolumeTraces } from "./volume-traces.ts";
+
+/** What its local volumes mean for the place of a task. */
+export interface DataNeed {
+  /** The volumes that tie the task to a node. */
+  readonly kept: readonly string[];
+  /** By node id: the kept volumes that have their home there. The task can run only if it is one node. */
+  readonly homes: ReadonlyMap<string, readonly string[]>;
+  /** If the kept volumes have no home yet: all that must fit on the node that becomes it. */
+  readonly group: VolumeGroup | null;
+  /** The volumes that the task can run without. */
+  readonly plain: readonly string[];
+  /** The nodes with these, the best first. */
+  readonly preferred: readonly string[];
+  /** Whether other replicas have copies of them on other nodes. */
+  readonly isSpread: boolean;
+}
+
+/** Whether tasks of this spec, or their companions, mount local volumes. */
+export function dependsOnData(view: StateView, spec: ServiceSpec): boolean {
+  const companions = view.companionsOf(spec.Name ?? "");
+  return mayHaveLocalVolumes(spec) || companions.some(other => mayHaveLocalVolumes(other.spec));
+}
+
+/** Reads the needs of tasks, for one plan. */
+export class DataNeeds {
+  readonly traces: VolumeTraces;
+  readonly #view: StateView;
+  readonly #kept = new Map<string, boolean>();
+
+  constructor(view: StateView) {
+    this.#view = view;
+    this.traces = new VolumeTraces(view);
+  }
+
+  /** `spec` is that of the task. Labels count as they are now, because they replace no task. */
+  of(task: Task, spec: ServiceSpec): DataNeed {
+    const view = this.#view;
+    const present = view.table("services").get(task.serviceId) ?? { spec };
+    const parts = withCompanions(view, { id: task.serviceId, spec });
+    const kept = new Set<string>();
+    const plain = new Set<string>();
+    const ties: SlotVolume[] = [];
+    for (const part of readService(spec).isGlobal ? [] : parts) {
+      const labeled = part.id === task.serviceId ? present : part;
+      const local = volumesOfSlot(part.spec, task.slot, part.id);
+      const isDisposable = readService(labeled.spec).data === "disposable";
+      const own = tiesOf(view, part, task.slot);
+      for (const name of [...namesOfSlot(part, task.slot), ...own.map(tie => tie.name)]) {
+        if (isRemote(view, name) || isOfGlobalDriver(view, part, task.slot, name)) continue;
+        if (keepsData(labeled) || this.#isKept(name)) kept.add(name);
+        else if (local.includes(name) && !isDisposable) plain.add(name);
+      }
+      ties.push(...own);
+    }
+    const isShared = (name: string): boolean =>
+      parts.some(part => mountedNames(part).get(name) === null);
+    const spread = kept.size === 0 && isSpread(present) && [...plain].every(isShared);
+    return {
+      kept: [...kept],
+      ...this.#homes(task, [...kept], ties),
+      plain: [...plain],
+      preferred: this.#preferred(task, [...plain], spread),
+      isSpread: spread,
+    };
+  }
+
+  #isKept(name: string): boolean {
+    const kept = this.#kept.get(name) ?? isKept(this.#view, name);
+    this.#kept.set(name, kept);
+    return kept;
+  }
+
+  #homes(
+    task: Task,
+    kept: readonly string[],
+    ties: readonly SlotVolume[],
+  ): Pick<DataNeed, "homes" | "group"> {
+    const recorded = (name: string): readonly SlotVolume[] => ties.filter(tie => tie.name === name);
+    const homes = this.#homesOf(kept, recorded);
+    if (homes.size > 0 || kept.length === 0) return { homes, group: null };
+    // A new volume goes where the other volumes of its users are.
+    const group = groupOf(this.#view, kept, name => this.#isKept(name));
+    const others = group.names.filter(name => !kept.includes(name));
+    const ofOthers = this.#homesOf(others, name => homesOf(this.#view, name));
+    return { homes: ofOthers, group: ofOthers.size === 0 && task.nodeId === "" ? group : null };
+  }
+
+  #homesOf(
+    names: readonly string[],
+    recorded: (name: string) => readonly SlotVolume[],
+  ): DataNeed["homes"] {
+    const homes = new Map<string, string[]>();
+    for (const name of names) {
+      const ids = recorded(name).map(({ nodeId }) => nodeId);
+      for (const id of new Set(ids.length > 0 ? ids : this.traces.nodesOf(name).keys())) {
+        homes.set(id, [...(homes.get(id) ?? []), name]);
+      }
+    }
+    return homes;
+  }
+
+  #preferred(task: Task, plain: readonly string[], spread: boolean): readonly string[] {
+    if (plain.length === 0) return [];
+    const view = this.#view;
+    const own = view.volumesOfSlot(task.serviceName, task.slot).filter(row => {
+      return isHome(row) && plain.includes(row.name);
+    });
+    const last = this.traces.lastRunOf(task);
+    const isUsed = last && volumesOfTask(view, last).some(name => plain.includes(name));
+    const ran = last !== undefined && isUsed ? [last.nodeId] : [];
+    const owned = own.map(({ nodeId }) => nodeId);
+    if (spread) return [...new Set([...ran, ...owned])];
+    const traces = plain.flatMap(name => [...this.traces.nodesOf(name)]);
+    const live = traces.flatMap(([id, isLive]) => (isLive ? id : []));
+    const recorded = plain.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId);
+    // A job works on the data of the services that run.
+    const first = runsToEnd(view, task) ? [...live, ...ran, ...owned] : [...ran, ...owned, ...live];
+    return [...new Set([...first, ...recorded, ...traces.map(([id]) => id)])];
+  }
+}
+
+function runsToEnd(view: StateView, task: Task): boolean {
+  const { isJob, schedule } = readService(specOfTask(view, task)?.spec);
+  return isJob || schedule !== null;
+}
+
+/** The scope of a driver is known when a node has one of its volumes. */
+function isOfGlobalDriver(
+  view: StateView,
+  service: Pick<Service, "id" | "spec">,
+  slot: number,
+  name: string,
+): boolean {
+  if (volumesOfSlot(service.spec, slot, service.id).includes(name)) return false;
+  if (!namesOfSlot(service, slot).includes(name)) return false;
+  return view
+    .table("nodes")
+    .unordered()
+    .some(node => !volumesOn(service, slot, node).includes(name));
+}

@@ -1,0 +1,160 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { isHome, recordOn } from "../../model/volumes/homes.ts";
+import { holdOn } from "../../model/volumes/moves.ts";
+import type { ClusterTracker } from "./cluster-info.ts";
+import { type DataNeed, DataNeeds } from "./data-need.ts";
+import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
+import { filtersFor, refusedBy } from "./filters.ts";
+import { homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } from "./home-wait.ts";
+import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
+import { demandOfGroup } from "./pair-demand.ts";
+import type { TaskGroup } from "./survey.ts";
+
+/** What the task must know about its volumes on the chosen node. */
+export type VolumeFacts = Pick<Task, "knownVolumes" | "requiredVolumes" | "volumeNote">;
+
+export type DataDecision =
+  | { readonly info: NodeInfo; readonly facts: VolumeFacts }
+  | { readonly wait: string; readonly why?: Explanation };
+
+export interface DataPlacementDeps {
+  readonly view: StateView;
+  readonly cluster: ClusterTracker;
+  /** The best node for a task of the group, or why there is none. */
+  readonly choose: (group: TaskGroup, task: Task) => NodeInfo | Explanation;
+}
+
+/** Places tasks with local volumes, for one plan: each goes to its data (docs/design/volumes.md). */
+export class DataPlacement {
+  readonly #deps: DataPlacementDeps;
+  readonly #needs: DataNeeds;
+
+  constructor(deps: DataPlacementDeps) {
+    this.#deps = deps;
+    this.#needs = new DataNeeds(deps.view);
+  }
+
+  /** The caller assigns the task if the decision has a node. */
+  decide(group: TaskGroup, task: Task, spec: ServiceSpec): DataDecision {
+    const { view } = this.#deps;
+    const move = holdOn(view, task);
+    if (move !== undefined) return { wait: moveWait(view, move) };
+    const need = this.#needs.of(task, spec);
+    if (need.homes.size > 1) return { wait: splitWait(view, need.homes) };
+    const [home = task.nodeId] = need.homes.keys();
+    const place =
+      home === "" ? this.#anywhere(group, task, need) : this.#on(home, group, task, need);
+    if ("wait" in place) return place;
+    const nodeId = place.node.id;
+    const isThere = (name: string): boolean => {
+      const volume = recordOn(view, nodeId, name);
+      return volume !== undefined && isHome(volume);
+    };
+    const volumeNote = volumeNoteOn(view, place.node, need, this.#needs.traces.lastRunOf(task));
+    this.#needs.traces.add(nodeId, [...need.kept, ...need.plain]);
+    // A stateful replica starts with a new volume if somebody has removed its own.
+    const required = task.stateful === true ? [] : need.kept.filter(isThere);
+    const known = task.stateful === true ? [] : need.plain.filter(isThere);
+    const facts = {
+      ...(required.length > 0 && { requiredVolumes: required }),
+      ...(known.length > 0 && { knownVolumes: known }),
+      ...(volumeNote !== "" && { volumeNote }),
+    };
+    return { info: place, facts };
+  }
+
+  /** The task can run only on this node. */
+  #on(nodeId: string, group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
+    const { view, cluster } = this.#deps;
+    const info = cluster.get(nodeId);
+    const volumes = need.homes.get(nodeId) ?? [];
+    if (info === undefined) return { wait: homeWait(view, task, { nodeId, volumes }, "removed") };
+    const why = refusalOf(group, info);
+    if (why === null && (task.nodeId === "" || task.nodeId === nodeId)) return info;
+    const refusal = why === null ? "not the node of this task" : nodeUnsuitable(why);
+    const isTied = volumes.length > 0 || task.stateful === true;
+    const wait = isTied ? homeWait(view, task, { nodeId, volumes }, refusal) : refusal;
+    return { wait, ...(why && { why }) };
+  }
+
+  #anywhere(group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
+    const { view, cluster, choose } = this.#deps;
+    const demand = need.group === null ? null : demandOfGroup(need.group, group.demand);
+    const wanted = demand === null ? group : { ...group, demand };
+    for (const nodeId of need.preferred) {
+      const info = cluster.get(nodeId);
+      if (info === undefined || this.#isCrowded(info, task, need)) continue;
+      if (wanted.lastResorts.has(nodeId) && rejectsTasks(view, task, nodeId)) continue;
+      const why = refusalOf(wanted, info);
+      if (why === null) return info;
+      if (!isBusyForAMoment(view, info, task) || !wanted.demand.meets(info.node)) continue;
+      return { wait: homeWait(view, task, { nodeId, volumes: need.plain }, nodeUnsuitable(why)) };
+    }
+    const left = need.isSpread ? [] : [...need.kept, ...need.plain];
+    const choice = choose(avoiding(view, wanted, left), task);
+    if (!("node" in choice)) return { wait: noSuitableNode(choice), why: choice };
+    const copies = need.kept.flatMap(name => recordOn(view, choice.node.id, name) ?? []);
+    const moved = copies.find(copy => !isHome(copy) && copy.lineage);
+    return moved === undefined ? choice : { wait: oldCopyWait(view, moved) };
+  }
+
+  /** Replicas that each have a copy still spread: a node is a home for one of them. */
+  #isCrowded(info: NodeInfo, task: Task, need: DataNeed): boolean {
+    if (!need.isSpread) return false;
+    const last = this.#needs.traces.lastRunOf(task);
+    const isBeside =
+      last?.nodeId === info.node.id && isWanted(last.desiredState) && occupiesNode(last);
+    return serviceTasks(info, task.serviceId) > Number(isBeside);
+  }
+}
+
+type Wait = Extract<DataDecision, { wait: string }>;
+
+/** Why the node cannot run a task of the group; null if it can. */
+export function refusalOf(
+  { demand, serviceId }: Pick<TaskGroup, "demand" | "serviceId">,
+  info: NodeInfo,
+): Explanation | null {
+  const filter = refusedBy(filtersFor(demand), info, demand, serviceId);
+  return filter === null ? null : explain(new Map([[filter, [info]]]), demand);
+}
+
+/**
+ * Whether the node could not even prepare the slot's last task. A program that crashes stays with its
+ * data, because it might well run with an empty volume.
+ */
+function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId: string): boolean {
+  const ended = view.tasksOfNode(nodeId).filter(task => {
+    return task.serviceId === serviceId && task.slot === slot && task.endedAtMs > 0;
+  });
+  return ended.sort((a, b) => a.endedAtMs - b.endedAtMs).at(-1)?.status.state === "rejected";
+}
+
+/**
+ * Whether the node may take the task in a moment: it is connecting to the leader, or an earlier task of
+ * the service is ending there and still has its reservation or port.
+ */
+function isBusyForAMoment(view: StateView, { node }: NodeInfo, { serviceName }: Task): boolean {
+  if (node.status.state === "down" || node.spec.Availability !== "active") return false;
+  if (node.status.state !== "ready" || node.status.restarts) return true;
+  return view.tasksOfNode(node.id).some(task => {
+    const isOwn = task.serviceName === serviceName;
+    const isRemoved = view.table("services").get(task.serviceId)?.pendingDelete === true;
+    return isOwn && occupiesNode(task) && (isRemoved || !isWanted(task.desiredState));
+  });
+}
+
+/** Nodes with an old copy come last, because a task there would run with it. Moved copies are the last. */
+function avoiding(view: StateView, group: TaskGroup, names: readonly string[]): TaskGroup {
+  const copies = names.flatMap(name => view.volumesNamed(name)).filter(copy => !isHome(copy));
+  if (copies.length === 0) return group;
+  const lastResorts = new Map(group.lastResorts);
+  for (const { nodeId, lineage } of copies) {
+    const rank = Number.MAX_SAFE_INTEGER - Number(!lineage);
+    lastResorts.set(nodeId, Math.max(rank, lastResorts.get(nodeId) ?? 0));
+  }
+  return { ...group, lastResorts };
+}

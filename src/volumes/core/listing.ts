@@ -1,0 +1,140 @@
+import type { VolumeDetails, VolumeView } from "../../model/answers/slot-views.ts";
+import type { VolumeReport } from "../../model/node/volume-work.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { VolumeFields } from "../../model/state/volume-rows.ts";
+import { hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { slotVolumeId, tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
+import { isKept, isRemote, mountedNames, usersOf } from "../../model/volumes/users.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
+
+/** The lists of volumes that users see. */
+
+/** Whether tasks go to this volume. A stateful replica that was scaled down has left its own. */
+export function isInUse(view: StateView, volume: VolumeFields): boolean {
+  if (!isHome(volume)) return false;
+  const owner = view.serviceByName(volume.serviceName);
+  const isScaledDown = (service: Service): boolean => {
+    const { stateful, replicas } = readService(service.spec);
+    return stateful && volume.slot > replicas;
+  };
+  const ties = owner === undefined || isScaledDown(owner) ? [] : tiesOf(view, owner, volume.slot);
+  if (ties.some(({ id }) => id === volume.id)) return true;
+  return usersOf(view, volume.name).some(({ service }) => {
+    return service !== owner && !readService(service.spec).isGlobal;
+  });
+}
+
+function isKeptRecord(view: StateView, { kind, name }: VolumeFields): boolean {
+  return kind === undefined || kind === "kept" || isKept(view, name);
+}
+
+function viewOf(view: StateView, volume: VolumeFields): VolumeView {
+  const { name, nodeId, serviceName: service, slot, lineage } = volume;
+  const isBehind = !isHome(volume) && !lineage && !isKeptRecord(view, volume);
+  const state = isInUse(view, volume) ? "in use" : isBehind ? "left behind" : "left";
+  return { name, nodeId, hostname: hostOfVolume(view, volume), service, slot, state };
+}
+
+/** The volumes of stateful services and the kept ones. Scripts remove those that are left. */
+export function keptVolumes(view: StateView): readonly VolumeView[] {
+  const all = [...view.table("volumes").all()];
+  const listed = all.filter(volume => {
+    const isUnlabeled = volume.kind === "plain" && !isInUse(view, volume);
+    return volume.kind !== "remote" && !isUnlabeled && isKeptRecord(view, volume);
+  });
+  return listed.map(volume => viewOf(view, volume));
+}
+
+/** By id of a record: a task that mounts the volume now. Not all such volumes have a record. */
+function mountedNow(view: StateView): ReadonlyMap<string, VolumeFields> {
+  const volumes = new Map<string, VolumeFields>();
+  for (const task of view.table("tasks").unordered().filter(isLive)) {
+    const { nodeId, serviceId, serviceName, slot } = task;
+    for (const name of volumesOfSlot(specOfTask(view, task)?.spec ?? {}, slot, serviceId)) {
+      const id = slotVolumeId(nodeId, name);
+      volumes.set(id, { id, name, nodeId, serviceName, slot, kind: "plain", releasedTask: null });
+    }
+  }
+  return volumes;
+}
+
+function isLive(task: Task): boolean {
+  return occupiesNode(task) && isWanted(task.desiredState);
+}
+
+/** The names of the local volumes that services have or had. */
+export function namesInCluster(view: StateView): readonly string[] {
+  const services = view
+    .table("services")
+    .unordered()
+    .filter(row => !row.pendingDelete);
+  const mounted = services.flatMap(service => [...mountedNames(service).keys()]);
+  const recorded = view
+    .table("volumes")
+    .unordered()
+    .map(({ name }) => name);
+  return [...new Set([...mounted, ...recorded])].filter(name => !isRemote(view, name));
+}
+
+/**
+ * The recorded volumes, those of tasks, and the copies that the nodes have found. `reports` is by node
+ * id.
+ */
+export function allVolumes(
+  view: StateView,
+  reports: ReadonlyMap<string, Pick<VolumeReport, "volumes">>,
+): readonly VolumeDetails[] {
+  const mounted = mountedNow(view);
+  const found = [...reports].flatMap(([nodeId, { volumes }]) => {
+    return volumes.map(({ name, size }) => ({
+      id: slotVolumeId(nodeId, name),
+      nodeId,
+      name,
+      size,
+    }));
+  });
+  const sizes = new Map(found.map(({ id, size }) => [id, size]));
+  const copies = found.map(({ id, nodeId, name }): VolumeFields => {
+    const serviceName = usersOf(view, name)[0]?.service.spec.Name ?? "";
+    return { id, name, nodeId, serviceName, slot: 0, kind: "plain", releasedTask: "" };
+  });
+  const rows = [...copies, ...mounted.values(), ...view.table("volumes").all()];
+  return [...new Map(rows.map(row => [row.id, row])).values()]
+    .filter(({ name }) => !isRemote(view, name))
+    .map(row => {
+      const users = usersOf(view, row.name).map(({ service }) => service);
+      const isRecorded = recordOn(view, row.nodeId, row.name) !== undefined;
+      const shown = viewOf(view, row);
+      const state = mounted.has(row.id) ? "in use" : isRecorded ? shown.state : "left";
+      const names = users.map(({ spec }) => spec.Name ?? "").sort();
+      return {
+        ...shown,
+        state,
+        data: dataOf(view, row, users),
+        users: names,
+        size: sizes.get(row.id) ?? null,
+      };
+    });
+}
+
+function dataOf(
+  view: StateView,
+  volume: VolumeFields,
+  users: readonly Service[],
+): VolumeDetails["data"] {
+  if (isKeptRecord(view, volume)) return volume.kind === undefined ? "stateful" : "kept";
+  const caring = users.filter(({ spec }) => {
+    const { data, isGlobal } = readService(spec);
+    return data === "prefer" && !isGlobal;
+  });
+  if (users.length > 0 && caring.length === 0) return "disposable";
+  const others = view
+    .table("nodes")
+    .unordered()
+    .filter(({ id }) => id !== volume.nodeId);
+  const canLeave = ({ spec }: Service): boolean => others.some(readService(spec).placement.meets);
+  return caring.length === 0 || caring.some(canLeave) ? "plain" : "pinned";
+}

@@ -1,0 +1,201 @@
+import { listed } from "../../base/text.ts";
+import { MIB } from "../../base/units.ts";
+import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../model/node/volume-work.ts";
+import { DATA_LABEL } from "../../model/service/options/data.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { formatBytes } from "../../model/service/resources.ts";
+import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { homesOf, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { isUnderWay, moveOf } from "../../model/volumes/moves.ts";
+import {
+  groupOf,
+  isKept,
+  isSpread,
+  mountedNames,
+  type VolumeGroup,
+} from "../../model/volumes/users.ts";
+import { ClusterTracker } from "../../scheduler/core/cluster-info.ts";
+import { refusalOf } from "../../scheduler/core/data-placement.ts";
+import { type Demand, demandOf, NO_DEMAND } from "../../scheduler/core/demand.ts";
+import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
+import { demandOfGroup } from "../../scheduler/core/pair-demand.ts";
+import { Survey } from "../../scheduler/core/survey.ts";
+
+/** Whether volumes can move, and where to. All of this is decided before anything stops. */
+
+/** The records of one move change in one transaction. */
+const MOVED_AT_ONCE_MAX = 50;
+/** The target must have room for growth during the copy, and for its other work. */
+const GROWTH = 1.1;
+const SPARE_BYTES = 64 * MIB;
+
+/** The volumes of the node that must move together with this one, and their users. */
+export function movingWith(view: StateView, nodeId: string, name: string): VolumeGroup {
+  return groupOf(view, [name], other => homesOf(view, other).some(home => home.nodeId === nodeId));
+}
+
+/** Why the group cannot leave its node, whatever the target. Empty if it can. */
+export function obstacleAtSource(
+  view: StateView,
+  group: VolumeGroup,
+  report: VolumeReport,
+): string {
+  if (group.names.length > MOVED_AT_ONCE_MAX) {
+    return (
+      `its services have ${group.names.length} volumes there, ` +
+      `and at most ${MOVED_AT_ONCE_MAX} can move together`
+    );
+  }
+  for (const { service, slot } of group.users) {
+    const isTied = [...mountedNames(service).keys()].some(name => isKept(view, name));
+    const { name, data } = readService(service.spec);
+    if (slot !== null || isTied || !isSpread(service) || data === "disposable") continue;
+    return (
+      `the replicas of ${name} spread over the nodes, each with its own copy: ` +
+      `set the service label ${DATA_LABEL}=keep first`
+    );
+  }
+  for (const name of group.names) {
+    const volume = report.volumes.find(one => one.name === name);
+    if (volume === undefined) return `the node does not have volume ${name} any more`;
+    if (volume.obstacle !== "") return `swarmd cannot copy volume ${name}: ${volume.obstacle}`;
+  }
+  return "";
+}
+
+/** Why the volumes cannot get new data or a new home now. Empty if they can. */
+export function obstacleNow(
+  view: StateView,
+  names: readonly string[],
+  report: VolumeReport,
+): string {
+  const moving = names.find(name => moveOf(view, name) !== undefined);
+  if (moving !== undefined) return `volume ${moving} is being moved: see swarmd volume moves`;
+  const used = report.volumes.find(one => names.includes(one.name) && one.containers.length > 0);
+  return used === undefined
+    ? ""
+    : `container ${used.containers[0]} uses volume ${used.name}: stop it first`;
+}
+
+export function rsyncAdvice(host: string): string {
+  return `rsync is not installed on node ${host}: install it there, for example with apt install rsync`;
+}
+
+/** Whether a move may replace this copy: it is empty, or an older state of the volume that moves. */
+export function isReplaceable(
+  view: StateView,
+  fromId: string,
+  toId: string,
+  copy: MeasuredVolume,
+): boolean {
+  const { lineage } = recordOn(view, fromId, copy.name) ?? {};
+  const there = recordOn(view, toId, copy.name);
+  if (copy.obstacle !== "" || (there !== undefined && isHome(there))) return false;
+  return copy.isEmpty || (Boolean(lineage) && there?.lineage === lineage);
+}
+
+/** Chooses or checks the targets of moves from one node. Each choice counts for the next ones. */
+export class MoveTargets {
+  readonly #view: StateView;
+  readonly #fromId: string;
+  /** By node id; a text for a node that has not answered. */
+  readonly #reports: ReadonlyMap<string, VolumeReport | string>;
+  readonly #cluster = new ClusterTracker();
+  readonly #promised = new Map<string, DiskAmount>();
+
+  constructor(
+    view: StateView,
+    fromId: string,
+    reports: ReadonlyMap<string, VolumeReport | string>,
+  ) {
+    this.#view = view;
+    this.#fromId = fromId;
+    this.#reports = reports;
+    this.#cluster.reset();
+    this.#cluster.read(view, Number.POSITIVE_INFINITY);
+  }
+
+  /** Returns the node, or why none of the candidates can take the group. */
+  take(group: VolumeGroup, size: DiskAmount, candidates: readonly Node[]): Node | string {
+    const demand = demandOfUsers(group);
+    const objections = new Map(
+      candidates.map(node => [node.id, this.#objection(node, group, demand, size)]),
+    );
+    const unfit = this.#cluster.ids.filter(id => objections.get(id) !== "");
+    const lastResorts = new Map(unfit.map(id => [id, 1]));
+    const survey = new Survey({ serviceId: "", demand, lastResorts }, this.#cluster);
+    survey.advance(Number.POSITIVE_INFINITY);
+    const node = survey.choose(group.names.join())?.node;
+    if (node === undefined || lastResorts.has(node.id)) {
+      return (
+        listed([...objections.values()].filter(text => text !== "")) || "there is no other node"
+      );
+    }
+    this.#cluster.claim(node.id, { serviceId: "", demand, assignedGeneric: [], wanted: true });
+    this.#promised.set(node.id, this.#withPromised(node.id, size));
+    return node;
+  }
+
+  #withPromised(nodeId: string, size: DiskAmount): DiskAmount {
+    const { bytes, files } = this.#promised.get(nodeId) ?? { bytes: 0, files: 0 };
+    return { bytes: bytes + size.bytes, files: files + size.files };
+  }
+
+  #objection(node: Node, { names }: VolumeGroup, demand: Demand, size: DiskAmount): string {
+    const host = hostnameOf(node) || node.id;
+    const info = this.#cluster.get(node.id);
+    const why = info && refusalOf({ serviceId: "", demand }, info);
+    if (why) return `node ${host} cannot run the tasks (${nodeUnsuitable(why)})`;
+    const report = this.#reports.get(node.id) ?? "it was not asked";
+    if (typeof report === "string") return `no answer from node ${host}: ${report}`;
+    if (!report.hasRsync) return rsyncAdvice(host);
+    const copy = report.volumes.find(one => {
+      return names.includes(one.name) && !isReplaceable(this.#view, this.#fromId, node.id, one);
+    });
+    if (copy !== undefined) {
+      return (
+        `node ${host} has another volume ${copy.name} with data: go back to that one ` +
+        `(swarmd volume use ${host}/${copy.name}), or remove it (swarmd volume rm ${host}/${copy.name})`
+      );
+    }
+    const underWay = this.#view
+      .table("moves")
+      .unordered()
+      .filter(move => isUnderWay(move) && move.toId === node.id);
+    const coming = underWay.reduce(
+      (sum, move) => sum + Math.max(0, move.bytes - move.copiedBytes),
+      0,
+    );
+    const { bytes, files } = this.#withPromised(node.id, size);
+    return (
+      obstacleNow(this.#view, names, report) ||
+      lackOfRoom(host, { bytes: bytes + coming, files }, report.room)
+    );
+  }
+}
+
+function demandOfUsers(group: VolumeGroup): Demand {
+  const first = group.users[0]?.service.spec;
+  return {
+    ...demandOfGroup(group, first === undefined ? NO_DEMAND : demandOf(first)),
+    strategy: "spread",
+  };
+}
+
+function lackOfRoom(host: string, { bytes, files }: DiskAmount, room: DiskAmount | null): string {
+  if (room === null) return `swarmd cannot reach the folder of volumes on node ${host}`;
+  const needed = Math.ceil(bytes * GROWTH) + SPARE_BYTES;
+  if (room.bytes < needed) {
+    return `node ${host} has no room: ${formatBytes(needed)} needed, ${formatBytes(room.bytes)} free`;
+  }
+  return room.files < files * GROWTH ? `node ${host} has no room for ${files} more files` : "";
+}
+
+/** What rsync needs to compare changed files (docs/benchmarks.md has a measured pause). */
+const COMPARED_BYTES_PER_MS = 400_000;
+const FILES_PER_MS = 22;
+
+export function lastCopyMs({ bytes, files }: DiskAmount): number {
+  return Math.ceil(bytes / COMPARED_BYTES_PER_MS + files / FILES_PER_MS);
+}

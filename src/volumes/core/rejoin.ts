@@ -1,0 +1,67 @@
+import type { Change } from "../../model/state/change.ts";
+import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import type { SlotVolume } from "../../model/state/volume-rows.ts";
+import { forgetRuns, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
+import { isKept } from "../../model/volumes/users.ts";
+
+/** A host that leaves the cluster and joins again is another node, with the same volumes. */
+
+/**
+ * The changes of the records when a node is removed. Kept volumes stay, so that their tasks go on
+ * waiting. Stateful replicas start with new ones.
+ */
+export function recordsAfterRemoval(view: StateView, nodeId: string): readonly Change[] {
+  const node = view.table("nodes").get(nodeId);
+  const volumes = [...view.table("volumes").all()].filter(row => row.nodeId === nodeId);
+  return volumes.map((row): Change => {
+    const { id, kind, name } = row;
+    const stays = isHome(row) && kind !== undefined && (kind === "kept" || isKept(view, name));
+    if (!stays || node === undefined) return { op: "delete", table: "volumes", id };
+    return {
+      op: "patch",
+      table: "volumes",
+      id,
+      fields: { kind: "kept", hostname: hostnameOf(node) },
+    };
+  });
+}
+
+export interface Rejoin {
+  readonly volume: SlotVolume;
+  /** It has the host name of the volume's node, and may be the same host. */
+  readonly node: Node;
+}
+
+/** A kept volume stays with a node that is only down, because its tasks may still run there. */
+export function possibleRejoins(view: StateView): readonly Rejoin[] {
+  return view
+    .table("volumes")
+    .unordered()
+    .flatMap(volume => {
+      const { nodeId, name, kind, hostname = "" } = volume;
+      const old = view.table("nodes").get(nodeId);
+      const isLost =
+        old === undefined ||
+        (old.status.state === "down" && kind === "plain" && !isKept(view, name));
+      if (!isLost) return [];
+      return view
+        .nodesByHostname(old === undefined ? hostname : hostnameOf(old))
+        .filter(
+          ({ id, status }) => status.state === "ready" && recordOn(view, id, name) === undefined,
+        )
+        .map(node => ({ volume, node }));
+    });
+}
+
+/** Gives the record to the node that has turned out to have the volume. */
+export function rejoinChanges(view: StateView, { volume, node }: Rejoin): readonly Change[] {
+  const { version, createdAtMs, updatedAtMs, hostname, ...fields } = volume;
+  const row = { ...fields, id: slotVolumeId(node.id, volume.name), nodeId: node.id };
+  return [
+    ...forgetRuns(view, volume.nodeId, [volume.name]),
+    { op: "delete", table: "volumes", id: volume.id, ifVersion: version },
+    { op: "create", table: "volumes", row },
+  ];
+}

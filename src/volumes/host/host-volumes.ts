@@ -1,0 +1,202 @@
+import { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { type Clock, sleep } from "../../base/clock.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { Answerers, Question } from "../../model/node/questions.ts";
+import type { TunnelTarget } from "../../model/node/tunnel.ts";
+import type { JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
+import type { TunnelEnd } from "../../tunnel/dialer.ts";
+import { joinStreams } from "../../tunnel/stream.ts";
+import { findVolumes } from "./find.ts";
+import { checkUnused, type Engine, folderOf } from "./folders.ts";
+import { Jobs } from "./jobs.ts";
+import { VolumeMeter } from "./measure.ts";
+import { flush } from "./programs.ts";
+import { removeVolume } from "./removal.ts";
+import { receiveFolder, sendFolder } from "./rsync.ts";
+import { Stages } from "./stages.ts";
+import { exportFolder, importFolder } from "./tar.ts";
+
+/** Stages of moves that nobody has finished are removed this often. */
+const SWEEP_MS = 600_000;
+
+export interface HostVolumesDeps {
+  readonly engine: Engine;
+  /** Only a manager can do this. */
+  readonly openTunnel: (
+    nodeId: string,
+    target: TunnelTarget,
+    signal: AbortSignal,
+  ) => Promise<Duplex>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+type VolumeQuestion =
+  | "find-volumes"
+  | "measure-volumes"
+  | "remove-volume"
+  | "volume-job"
+  | "relay-volume";
+
+/** What a node does with its volumes. Only managers give the orders. */
+export class HostVolumes {
+  readonly answers: Answerers<VolumeQuestion>;
+  readonly #options: { readonly nodeId: string; readonly runDir: string };
+  readonly #deps: HostVolumesDeps;
+  readonly #jobs: Jobs;
+  readonly #stages: Stages;
+  readonly #stopped = new AbortController();
+  /** As `stageId/name`: stages whose data is whole and final. No others are installed. */
+  readonly #complete = new Set<string>();
+
+  constructor(
+    options: { readonly nodeId: string; readonly runDir: string },
+    deps: HostVolumesDeps,
+  ) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#jobs = new Jobs(deps.clock);
+    this.#stages = new Stages(deps.engine);
+    const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
+    this.answers = {
+      "find-volumes": (question, signal) => findVolumes(question, deps, signal),
+      "measure-volumes": (question, signal) => meter.report(question, signal),
+      "remove-volume": (question, signal) => removeVolume(question, deps, signal),
+      "relay-volume": (question, signal) => this.#relay(question, signal),
+      "volume-job": ({ id, start }, signal) => {
+        if (start !== undefined) this.#start(id, start);
+        return this.#jobs.report(id, signal);
+      },
+    };
+  }
+
+  /** Removes forgotten stages until the signal aborts. The first are those from before this start. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#deps;
+    try {
+      for (let isDue = true; ; isDue ||= !this.#jobs.isEmpty) {
+        this.#jobs.forgetOld();
+        try {
+          if (isDue) await this.#stages.discard(id => !this.#jobs.usesStage(id), signal);
+          isDue = false;
+        } catch (error) {
+          signal.throwIfAborted();
+          logger.info("unused copies of volumes are removed later", { error: errorMessage(error) });
+        }
+        await sleep(clock, SWEEP_MS, signal);
+      }
+    } finally {
+      this.#stopped.abort(signal.reason);
+      await this.#jobs.close();
+    }
+  }
+
+  /** Prepares a job at the end of a tunnel. Rejects with an error for the user. */
+  async reach(job: StreamJob, signal: AbortSignal): Promise<TunnelEnd> {
+    const { engine } = this.#deps;
+    const isSource = job.action === "send" || job.action === "export";
+    const source = isSource ? await folderOf(engine, job.name, signal) : "";
+    if (job.action === "send" && job.isLast) await checkUnused(engine, [job.name], signal);
+    const join = (stream: Duplex): void =>
+      this.#jobs.start({
+        id: job.id,
+        stageId: "stageId" in job ? job.stageId : "",
+        isInterruptible: true,
+        bytes: countBytes(stream, isSource),
+        run: async (inner, startedAtMs) => {
+          try {
+            if (job.action === "send")
+              await sendFolder({ dir: source, stream, signal: inner }, this.#options.runDir);
+            else if (job.action === "export")
+              await exportFolder({ dir: source, stream, signal: inner }, startedAtMs);
+            else await this.#fill(job, stream, inner);
+            // The other side may still have to read the last bytes of a source.
+            if (!isSource) stream.destroy();
+          } catch (error) {
+            stream.destroy();
+            throw error;
+          }
+        },
+      });
+    return { join, abandon: () => undefined };
+  }
+
+  async #fill(
+    job: Extract<StreamJob, { stageId: string }>,
+    stream: Duplex,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const key = `${job.stageId}/${job.name}`;
+    this.#complete.delete(key);
+    const dir = await this.#stages.open(job.stageId, job.name, signal);
+    if (job.action === "receive") await receiveFolder({ dir, stream, signal }, job.flushedAtMs);
+    else {
+      await importFolder({ dir, stream, signal }).catch(async (error: unknown) => {
+        // It may have filled the disk.
+        await this.#stages.discard(id => id === job.stageId, signal);
+        throw error;
+      });
+    }
+    if (job.action === "import" || job.flushedAtMs === null) this.#complete.add(key);
+  }
+
+  #start(id: string, job: LocalJob): void {
+    const stageId = "stageId" in job ? job.stageId : "";
+    this.#jobs.start({
+      id,
+      stageId,
+      isInterruptible: false,
+      run: signal => this.#work(job, signal),
+    });
+  }
+
+  async #work(job: LocalJob, signal: AbortSignal): Promise<void> {
+    if (job.action === "flush") {
+      for (const name of job.names)
+        await flush(await folderOf(this.#deps.engine, name, signal), signal);
+    } else if (job.action === "install") {
+      for (const { name } of job.volumes) {
+        if (this.#complete.delete(`${job.stageId}/${name}`)) continue;
+        throw new SwarmError("failed_precondition", `the new data of volume ${name} is gone`);
+      }
+      await this.#stages.install(job.stageId, job.volumes, signal);
+    } else {
+      for (const key of this.#complete)
+        if (key.startsWith(`${job.stageId}/`)) this.#complete.delete(key);
+      await this.#stages.discard(id => id === job.stageId, signal);
+    }
+  }
+
+  /** Connects two jobs. Workers accept no connections, so a manager does it, if possible one of the two. */
+  async #relay({ from, to }: Question<"relay-volume">, signal: AbortSignal): Promise<object> {
+    const [near, far] = from.nodeId === this.#options.nodeId ? [from, to] : [to, from];
+    const stream = await this.#open(far, signal);
+    try {
+      if (near.nodeId === this.#options.nodeId) (await this.reach(near.job, signal)).join(stream);
+      else joinStreams(stream, await this.#open(near, signal));
+      return {};
+    } catch (error) {
+      stream.destroy();
+      throw error;
+    }
+  }
+
+  #open({ nodeId, job }: JobOnNode, signal: AbortSignal): Promise<Duplex> {
+    return this.#deps.openTunnel(nodeId, { kind: "volume", job }, signal);
+  }
+}
+
+/** Returns a function that tells how much was sent or received from now on. */
+function countBytes(stream: Duplex, isSent: boolean): () => number {
+  let bytes = 0;
+  if (!(stream instanceof Socket)) return () => bytes;
+  const total = (): number => (isSent ? stream.bytesWritten : stream.bytesRead);
+  const before = total();
+  return () => {
+    // A closed socket may have forgotten its numbers.
+    bytes = Math.max(bytes, (total() || 0) - before);
+    return bytes;
+  };
+}

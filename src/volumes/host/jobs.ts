@@ -1,0 +1,97 @@
+import { newDeferred, withSignal } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
+import type { JobReport } from "../../model/node/volume-work.ts";
+
+/** A question about a job that runs is answered after this time. */
+const REPORT_AFTER_MS = 1_000;
+/** A stage that no job has used for this long belongs to a move that has ended. */
+const FORGOTTEN_AFTER_MS = 3_600_000;
+
+export interface JobOrder {
+  readonly id: string;
+  /** Jobs of one stage run one after another. Empty if it uses none. */
+  readonly stageId: string;
+  /** Whether a later job of its stage ends it. Otherwise that one waits. */
+  readonly isInterruptible: boolean;
+  readonly bytes?: () => number;
+  readonly run: (signal: AbortSignal, startedAtMs: number) => Promise<void>;
+}
+
+interface Job {
+  readonly order: JobOrder;
+  readonly startedAtMs: number;
+  readonly controller: AbortController;
+  readonly ended: Promise<void>;
+  end: { readonly error: string | null; readonly atMs: number } | null;
+}
+
+const UNKNOWN: JobReport = { state: "unknown", error: "", startedAtMs: 0, bytes: 0 };
+
+/** Work that takes longer than a question may. It goes on while the leader changes. */
+export class Jobs {
+  readonly #clock: Clock;
+  readonly #jobs = new Map<string, Job>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Does nothing if a job with this id is known. */
+  start(order: JobOrder): void {
+    if (this.#jobs.has(order.id)) return;
+    const earlier = order.stageId === "" ? [] : this.#ofStage(order.stageId);
+    for (const { order: other, controller } of earlier) {
+      if (other.isInterruptible) controller.abort(new SwarmError("canceled", "it was replaced"));
+    }
+    const controller = new AbortController();
+    const startedAtMs = this.#clock.nowMs();
+    const ended = Promise.all(earlier.map(other => other.ended))
+      .then(() => order.run(controller.signal, startedAtMs))
+      .then(() => null, errorMessage)
+      .then(error => {
+        job.end = { error, atMs: this.#clock.monoMs() };
+      });
+    const job: Job = { order, startedAtMs, controller, ended, end: null };
+    this.#jobs.set(order.id, job);
+  }
+
+  /** Waits a moment for the end of the job. */
+  async report(id: string, signal: AbortSignal): Promise<JobReport> {
+    const job = this.#jobs.get(id);
+    if (job === undefined) return UNKNOWN;
+    const late = newDeferred<void>();
+    const timer = this.#clock.setTimer("job report", REPORT_AFTER_MS, () => late.resolve());
+    await withSignal(Promise.race([job.ended, late.promise]), signal).finally(() => timer.cancel());
+    const { end, startedAtMs, order } = job;
+    const state = end === null ? "running" : end.error === null ? "done" : "failed";
+    return { state, error: end?.error ?? "", startedAtMs, bytes: order.bytes?.() ?? 0 };
+  }
+
+  get isEmpty(): boolean {
+    return this.#jobs.size === 0;
+  }
+
+  usesStage(stageId: string): boolean {
+    return this.#ofStage(stageId).length > 0;
+  }
+
+  /** Forgets the jobs that ended long ago. */
+  forgetOld(): void {
+    for (const [id, { end }] of this.#jobs) {
+      const isOld = end !== null && this.#clock.monoMs() - end.atMs >= FORGOTTEN_AFTER_MS;
+      if (isOld) this.#jobs.delete(id);
+    }
+  }
+
+  /** Ends all jobs, and waits for that. */
+  async close(): Promise<void> {
+    const jobs = [...this.#jobs.values()];
+    for (const job of jobs) job.controller.abort(new SwarmError("canceled", "the daemon stops"));
+    await Promise.all(jobs.map(({ ended }) => ended));
+  }
+
+  #ofStage(stageId: string): readonly Job[] {
+    return [...this.#jobs.values()].filter(({ order }) => order.stageId === stageId);
+  }
+}

@@ -1,0 +1,159 @@
+import { statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { newDeferred } from "../../base/async.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { Question } from "../../model/node/questions.ts";
+import type {
+  DiskAmount,
+  MeasuredVolume,
+  VolumeReport,
+  VolumeSize,
+} from "../../model/node/volume-work.ts";
+import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
+import { Semaphore } from "../../worker/semaphore.ts";
+import {
+  type Engine,
+  type EngineVolume,
+  isEmptyFolder,
+  listVolumes,
+  obstacleOf,
+  runningContainers,
+} from "./folders.ts";
+import { failureOf, runProgram } from "./programs.ts";
+import { hasRsync } from "./rsync.ts";
+
+const AT_ONCE = 2;
+/** A size that took this long serves later questions too, for some time. */
+const SLOW_MS = 2_000;
+const KEPT_MS = 60_000;
+
+export interface VolumeMeterDeps {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborts when the node stops. Measuring goes on after the question that started it. */
+  readonly signal: AbortSignal;
+}
+
+/** Measures the volumes of this node. */
+export class VolumeMeter {
+  readonly #deps: VolumeMeterDeps;
+  readonly #sizes = new Map<string, Promise<VolumeSize | null>>();
+  readonly #slots = new Semaphore({ slots: AT_ONCE });
+
+  constructor(deps: VolumeMeterDeps) {
+    this.#deps = deps;
+  }
+
+  async report(
+    { names, waitMs }: Question<"measure-volumes">,
+    signal: AbortSignal,
+  ): Promise<VolumeReport> {
+    const { engine, clock } = this.#deps;
+    const late = newDeferred<null>();
+    const timer = clock.setTimer("measuring", waitMs, () => late.resolve(null));
+    try {
+      const [found, running, room, rsync] = await Promise.all([
+        listVolumes(engine, names, signal),
+        runningContainers(engine, signal),
+        this.#room(signal),
+        hasRsync(signal),
+      ]);
+      const others = running.filter(({ labels }) => labels[CLUSTER_LABEL] === undefined);
+      const volumes = found.map(async (volume): Promise<MeasuredVolume> => {
+        const { Name: name, Labels, Mountpoint } = volume;
+        const users = others.filter(container => container.volumes.includes(name));
+        const content = await contentOf(volume);
+        const isMeasured = content.obstacle === "" && waitMs > 0;
+        const size = isMeasured
+          ? await Promise.race([this.#sizeOf(Mountpoint), late.promise])
+          : null;
+        return {
+          name,
+          ...content,
+          size,
+          labels: Labels ?? {},
+          containers: users.map(one => one.name),
+        };
+      });
+      return { volumes: await Promise.all(volumes), room, hasRsync: rsync };
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  async #room(signal: AbortSignal): Promise<DiskAmount | null> {
+    const { DockerRootDir }: { readonly DockerRootDir: string } = await this.#deps.engine
+      .docker(signal)
+      .info();
+    try {
+      const { bavail, bsize, files, ffree } = await statfs(join(DockerRootDir, "volumes"));
+      // Some file systems have no fixed number of inodes.
+      return { bytes: bavail * bsize, files: files === 0 ? Number.MAX_SAFE_INTEGER : ffree };
+    } catch (error) {
+      this.#deps.logger.info("the Engine's volumes are not visible", {
+        error: errorMessage(error),
+      });
+      return null;
+    }
+  }
+
+  #sizeOf(dir: string): Promise<VolumeSize | null> {
+    const size = this.#sizes.get(dir) ?? this.#measure(dir);
+    this.#sizes.set(dir, size);
+    return size;
+  }
+
+  async #measure(dir: string): Promise<VolumeSize | null> {
+    const { clock, logger, signal } = this.#deps;
+    const startMs = clock.monoMs();
+    try {
+      return await this.#slots.use(signal, () => measureFolder(dir, signal));
+    } catch (error) {
+      if (!signal.aborted)
+        logger.warn("cannot measure a volume", { dir, error: errorMessage(error) });
+      return null;
+    } finally {
+      const isKept = clock.monoMs() - startMs >= SLOW_MS && !signal.aborted;
+      if (isKept)
+        void sleep(clock, KEPT_MS, signal)
+          .catch(() => undefined)
+          .then(() => this.#sizes.delete(dir));
+      else this.#sizes.delete(dir);
+    }
+  }
+}
+
+async function contentOf(
+  volume: EngineVolume,
+): Promise<Pick<MeasuredVolume, "obstacle" | "isEmpty">> {
+  const obstacle = obstacleOf(volume);
+  try {
+    return { obstacle, isEmpty: obstacle === "" && (await isEmptyFolder(volume.Mountpoint)) };
+  } catch (error) {
+    return { obstacle: `swarmd cannot read its folder (${errorMessage(error)})`, isEmpty: false };
+  }
+}
+
+async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSize> {
+  const [bytes = 0, changedAtS = 0] = await du(
+    ["--block-size=1", "--time", "--time-style=+%s"],
+    dir,
+    signal,
+  );
+  const [files = 0] = await du(["--inodes"], dir, signal);
+  return { bytes, files, changedAtMs: changedAtS * 1000 };
+}
+
+/** `du` fails if a file vanishes while it counts, but prints its sum. */
+async function du(
+  flags: readonly string[],
+  dir: string,
+  signal: AbortSignal,
+): Promise<readonly number[]> {
+  const end = await runProgram(["du", "--summarize", ...flags, dir], { signal });
+  if (end.stdout === "") throw failureOf("du", end);
+  return end.stdout.split("\t").slice(0, -1).map(Number);
+}

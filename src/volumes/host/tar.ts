@@ -1,0 +1,65 @@
+import { SwarmError } from "../../base/errors.ts";
+import { failureOf, flush, outputOf, runProgram } from "./programs.ts";
+import type { Transfer } from "./rsync.ts";
+
+/** Writes and reads archives of volumes with GNU tar. */
+
+const ATTRIBUTES = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
+const CREATE = ["--create", "--format=posix", "--sparse", "--warning=no-file-ignored"];
+const EXTRACT = [
+  "--extract",
+  "--same-owner",
+  "--same-permissions",
+  "--warning=no-timestamp",
+  "--warning=no-unknown-keyword",
+  // Only with this does tar tell whether the archive has its end mark.
+  "--block-number",
+];
+const END_MARK = "** Block of NULs **";
+
+/** The exit code of tar if a file has changed while it was read. */
+const CHANGED_CODE = 1;
+/** The kernel takes the times of files from a clock that lags by up to a tick. */
+const TICK_MS = 20;
+
+/**
+ * Writes the folder as an archive. Fails if anything in it has changed since `startedAtMs`, because a
+ * database in such an archive would start with damaged data.
+ */
+export async function exportFolder(
+  { dir, stream, signal }: Transfer,
+  startedAtMs: number,
+): Promise<void> {
+  await flush(dir, signal);
+  const command = ["tar", ...CREATE, ...ATTRIBUTES, "--file=-", "--directory", dir, "."];
+  const end = await runProgram(["sh", "-c", 'exec "$@" >&3', "sh", ...command], { stream, signal });
+  if (end.code !== 0 && end.code !== CHANGED_CODE) throw failureOf("tar", end);
+  const since = `@${((startedAtMs - TICK_MS) / 1000).toFixed(3)}`;
+  const newer = ["-ignore_readdir_race", "-newerct", since, "-printf", "/%P", "-quit"];
+  const changed = await outputOf(["find", dir, ...newer], signal);
+  if (changed === "" && end.code === 0) return;
+  throw new SwarmError(
+    "failed_precondition",
+    `${changed || "a file"} changed during the export, so the archive is not consistent: ` +
+      "stop the services that write to the volume, and export it again",
+  );
+}
+
+/**
+ * Unpacks an archive into the empty folder. tar keeps all entries inside it, and warns of those that
+ * lead out. Any warning refuses the archive.
+ */
+export async function importFolder({ dir, stream, signal }: Transfer): Promise<void> {
+  const command = ["tar", ...EXTRACT, ...ATTRIBUTES, "--file=-", "--directory", dir];
+  const end = await runProgram(["sh", "-c", 'exec "$@" <&3', "sh", ...command], { stream, signal });
+  if (end.stderr.includes("Archive is compressed")) {
+    throw refusal("it is compressed: unpack it first, for example with gunzip");
+  }
+  if (end.code !== 0 || end.stderr !== "") throw refusal(failureOf("tar", end).message);
+  if (!end.stdout.includes(END_MARK)) throw refusal("its end is missing");
+  await flush(dir, signal);
+}
+
+function refusal(reason: string): SwarmError {
+  return new SwarmError("invalid_argument", `the archive was not imported: ${reason}`);
+}

@@ -1,0 +1,210 @@
+import { sleep } from "../base/clock.ts";
+import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Installation } from "../model/node/volume-work.ts";
+import { type Change, STALE_CODES } from "../model/state/change.ts";
+import type { VolumeMove } from "../model/state/volume-rows.ts";
+import { homesOf } from "../model/volumes/homes.ts";
+import { isUnderWay } from "../model/volumes/moves.ts";
+import { heldTasks, type MoveStep, patchMove } from "../orchestrator/core/move-planner.ts";
+import { untilState } from "../state/on-changes.ts";
+import type { StateStore } from "../state/ports.ts";
+import { announceCopies, commitChanges, forgetChanges } from "./core/move-end.ts";
+import { isReplaceable } from "./core/move-plan.ts";
+import { NodeJobs, type NodeJobsDeps } from "./node-jobs.ts";
+
+export interface MoverDeps extends Omit<NodeJobsDeps, "view"> {
+  readonly store: StateStore;
+  readonly logger: Logger;
+}
+
+/** A copy that took longer is repeated while the tasks run, so that less is left for their pause. */
+const LONG_ROUND_MS = 10_000;
+const LIVE_ROUNDS_MAX = 3;
+/** A copy breaks when one of the daemons restarts. It goes on where it was. */
+const ATTEMPTS_MAX = 3;
+const RETRY_MS = 1_000;
+const CHANGES_MAX = 200;
+
+/** Takes one move from its present phase to its end (docs/design/volumes.md). */
+export class MoveRun {
+  readonly #id: string;
+  readonly #toId: string;
+  readonly #deps: MoverDeps;
+  readonly #jobs: NodeJobs;
+  #copiedBytes: number;
+
+  constructor(move: VolumeMove, deps: MoverDeps) {
+    this.#id = move.id;
+    this.#toId = move.toId;
+    this.#copiedBytes = move.copiedBytes;
+    this.#deps = deps;
+    this.#jobs = new NodeJobs({ ...deps, view: deps.store.view });
+  }
+
+  /**
+   * @param ended - aborts when the move is no longer under way.
+   * @param leading - aborts with the term. The next leader then goes on.
+   */
+  async run(ended: AbortSignal, leading: AbortSignal): Promise<void> {
+    const { logger } = this.#deps;
+    const signal = AbortSignal.any([ended, leading]);
+    try {
+      if (this.#move.phase === "copying") await this.#copyWhileRunning(signal);
+      await this.#until(({ phase }) => phase === "stopped", signal);
+      if (this.#move.kind !== "use") await this.#install(signal);
+      await this.#commit(signal);
+    } catch (error) {
+      if (!signal.aborted) await this.#fail(errorMessage(error), signal);
+    }
+    leading.throwIfAborted();
+    const { names, phase, message } = this.#deps.store.view.table("moves").get(this.#id) ?? {};
+    logger.info("a move of volumes has ended", { volumes: names, phase, message });
+    await this.#jobs
+      .run(this.#toId, { action: "discard", stageId: this.#id }, leading)
+      .catch((error: unknown) => {
+        leading.throwIfAborted();
+        logger.warn("the node removes the rest of a move later", { error: errorMessage(error) });
+      });
+  }
+
+  /** Throws if the move has ended, for example because it was canceled. */
+  get #move(): VolumeMove {
+    const move = this.#deps.store.view.table("moves").get(this.#id);
+    if (move !== undefined && isUnderWay(move)) return move;
+    throw new SwarmError("canceled", "the move has ended");
+  }
+
+  async #copyWhileRunning(signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#deps;
+    const { fromId, names, flushedAtMs: stored } = this.#move;
+    const flushedAtMs =
+      stored ?? (await this.#jobs.run(fromId, { action: "flush", names }, signal)).startedAtMs;
+    await this.#patch({ flushedAtMs }, signal);
+    for (let round = 1; round <= LIVE_ROUNDS_MAX; round += 1) {
+      const startMs = clock.monoMs();
+      await this.#copy(flushedAtMs, signal);
+      if (clock.monoMs() - startMs < LONG_ROUND_MS) break;
+    }
+    // A job that is stopped runs again from its start, which it may not bear.
+    const jobOf = (move: VolumeMove): string | undefined =>
+      heldTasks(store.view, move).find(task => task.desiredState === "complete")?.serviceName;
+    const job = jobOf(this.#move);
+    if (job !== undefined)
+      await this.#patch({ message: `waits for the end of job ${job}` }, signal);
+    await this.#until(move => jobOf(move) === undefined, signal);
+    await this.#patch({ phase: "stopping", message: "" }, signal);
+  }
+
+  async #copy(flushedAtMs: number | null, signal: AbortSignal): Promise<void> {
+    const { clock, store, logger } = this.#deps;
+    const onProgress = (bytes: number): Promise<void> => {
+      const fields = { copiedBytes: this.#copiedBytes + bytes };
+      return store
+        .submit([{ op: "patch", table: "moves", id: this.#id, fields }], signal)
+        .then(() => undefined);
+    };
+    for (const name of this.#move.names) {
+      for (let attempt = 1; ; attempt += 1) {
+        try {
+          this.#copiedBytes += await this.#jobs.copy(
+            { move: this.#move, name, flushedAtMs, onProgress },
+            signal,
+          );
+          break;
+        } catch (error) {
+          if (signal.aborted || attempt === ATTEMPTS_MAX) throw error;
+          logger.info("the copy of a volume is repeated", {
+            volume: name,
+            error: errorMessage(error),
+          });
+        }
+        await sleep(clock, RETRY_MS, signal);
+      }
+    }
+  }
+
+  /** Gives the volumes on the target their new data, unless an earlier leader has had that done. */
+  async #install(signal: AbortSignal): Promise<void> {
+    const { kind, names, needsEmpty = false } = this.#move;
+    const id = `${this.#id}-install`;
+    const { state } = await this.#jobs.ask(this.#toId, { kind: "volume-job", id }, signal);
+    const isCopied = kind === "move" && state === "unknown";
+    const volumes = isCopied
+      ? await this.#copyRest(signal)
+      : names.map(name => ({ name, labels: {}, needsEmpty }));
+    await this.#jobs.run(this.#toId, { action: "install", stageId: this.#id, volumes }, signal, id);
+  }
+
+  async #copyRest(signal: AbortSignal): Promise<readonly Installation[]> {
+    const { view } = this.#deps.store;
+    const { fromId, toId, names } = this.#move;
+    const question = { kind: "measure-volumes", names, waitMs: 0 } as const;
+    const [source, target] = await Promise.all([
+      this.#jobs.ask(fromId, question, signal),
+      this.#jobs.ask(toId, question, signal),
+    ]);
+    // Tasks without a label may have started on other nodes during the copy.
+    const isLeft = (name: string): boolean =>
+      !homesOf(view, name).some(({ nodeId }) => nodeId === fromId);
+    const changed =
+      names.find(isLeft) ??
+      target.volumes.find(copy => !isReplaceable(view, fromId, toId, copy))?.name;
+    if (changed !== undefined) {
+      throw new SwarmError(
+        "failed_precondition",
+        `another copy of volume ${changed} was used meanwhile`,
+      );
+    }
+    await this.#copy(null, signal);
+    await this.#write(() => announceCopies(view, this.#move), signal);
+    return source.volumes.map(({ name, labels }) => ({ name, labels, needsEmpty: false }));
+  }
+
+  async #commit(signal: AbortSignal): Promise<void> {
+    const { view } = this.#deps.store;
+    const marks = (): readonly Change[] => forgetChanges(view, this.#move).slice(0, CHANGES_MAX);
+    while (marks().length > 0) await this.#write(marks, signal);
+    await this.#write(() => commitChanges(view, this.#move), signal);
+  }
+
+  /** The tasks wait until this is written, so it is tried as long as this manager leads. */
+  async #fail(message: string, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#deps;
+    while (!signal.aborted) {
+      try {
+        return await this.#patch({ phase: "failed", message }, signal);
+      } catch (error) {
+        if (isSwarmError(error, "canceled")) return;
+        logger.warn("cannot record that a move has failed", { error: errorMessage(error) });
+      }
+      await sleep(clock, RETRY_MS);
+    }
+  }
+
+  #patch(fields: MoveStep, signal: AbortSignal): Promise<void> {
+    return this.#write(() => [patchMove(this.#move, fields)], signal);
+  }
+
+  /** Makes the changes again if one of their rows has changed meanwhile. */
+  async #write(changes: () => readonly Change[], signal: AbortSignal): Promise<void> {
+    for (;;) {
+      try {
+        await this.#deps.store.submit(changes(), signal);
+        return;
+      } catch (error) {
+        if (!STALE_CODES.some(code => isSwarmError(error, code))) throw error;
+      }
+    }
+  }
+
+  /** Also resolves if the move has ended. */
+  #until(isSo: (move: VolumeMove) => boolean, signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    const isOver = (): boolean => {
+      const move = store.view.table("moves").get(this.#id);
+      return move === undefined || !isUnderWay(move) || isSo(move);
+    };
+    return untilState(store, ["moves", "tasks"], isOver, signal);
+  }
+}

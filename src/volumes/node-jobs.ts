@@ -1,0 +1,130 @@
+import { type Clock, sleep } from "../base/clock.ts";
+import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import type { IdSource } from "../base/ids.ts";
+import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import type { AnswerTo, Question, QuestionName } from "../model/node/questions.ts";
+import type { JobReport, LocalJob } from "../model/node/volume-work.ts";
+import { hostnameOf } from "../model/state/rows.ts";
+import type { StateView } from "../model/state/view.ts";
+import type { VolumeMove } from "../model/state/volume-rows.ts";
+
+const RETRY_MS = 250;
+/** A node connects again within this time, or is marked as down. */
+const PATIENCE_MS = 60_000;
+
+export interface NodeJobsDeps {
+  readonly carrier: QuestionCarrier;
+  readonly view: StateView;
+  readonly clock: Clock;
+  readonly ids: IdSource;
+  /** The leader's own node. */
+  readonly nodeId: string;
+}
+
+/** One pass of rsync over one volume. */
+export interface Round {
+  readonly move: VolumeMove;
+  readonly name: string;
+  /** Null if no task runs. */
+  readonly flushedAtMs: number | null;
+  readonly onProgress: (bytes: number) => Promise<void>;
+}
+
+/** Runs jobs on nodes for the leader, and waits for their end. Errors name the node. */
+export class NodeJobs {
+  readonly #deps: NodeJobsDeps;
+
+  constructor(deps: NodeJobsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Waits for a node that is connecting. The question must be harmless if it is repeated. */
+  async ask<K extends QuestionName>(
+    nodeId: string,
+    question: Question<K>,
+    signal: AbortSignal,
+  ): Promise<AnswerTo<K>> {
+    const { carrier, clock } = this.#deps;
+    const untilMs = clock.monoMs() + PATIENCE_MS;
+    for (;;) {
+      try {
+        return await askNode(carrier, nodeId, question, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        const isPassing =
+          isSwarmError(error, "unavailable") || isSwarmError(error, "deadline_exceeded");
+        if (!isPassing || clock.monoMs() >= untilMs)
+          throw this.#failure(nodeId, errorMessage(error));
+      }
+      await sleep(clock, RETRY_MS, signal);
+    }
+  }
+
+  /** A job with this id that the node knows is not started again. */
+  async run(
+    nodeId: string,
+    start: LocalJob,
+    signal: AbortSignal,
+    id = this.#deps.ids.newId(),
+  ): Promise<JobReport> {
+    for (;;) {
+      const report = await this.ask(nodeId, { kind: "volume-job", id, start }, signal);
+      if (report.state === "done") return report;
+      if (report.state !== "running") throw this.#failure(nodeId, report.error);
+    }
+  }
+
+  /** Returns the number of bytes that were sent. */
+  async copy({ move, name, flushedAtMs, onProgress }: Round, signal: AbortSignal): Promise<number> {
+    const { carrier, ids, view } = this.#deps;
+    const [id, relayId] = [ids.newId(), this.#relayOf(move)];
+    const from = {
+      nodeId: move.fromId,
+      job: { id, name, action: "send", isLast: flushedAtMs === null },
+    } as const;
+    const to = {
+      nodeId: move.toId,
+      job: { id, name, action: "receive", stageId: move.id, flushedAtMs },
+    } as const;
+    // All three have a session with this leader before the copy starts, which cannot be asked for twice.
+    for (const nodeId of new Set([move.fromId, move.toId, relayId])) {
+      await this.ask(nodeId, { kind: "volume-job", id }, signal);
+    }
+    await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
+    for (;;) {
+      const { state, error, bytes } = await this.ask(move.toId, { kind: "volume-job", id }, signal);
+      if (state === "done") return bytes;
+      if (state !== "running") throw this.#failure(move.toId, error || "its daemon has restarted");
+      // The connections of a host that has lost power stay silent.
+      if (view.table("nodes").get(relayId)?.status.state === "down") {
+        throw this.#failure(relayId, "it passed on the data, and is down");
+      }
+      await onProgress(bytes);
+    }
+  }
+
+  /**
+   * One of the two nodes if it is a manager. Else the leader is the last choice, because it has most
+   * to do.
+   */
+  #relayOf({ fromId, toId }: VolumeMove): string {
+    const { view, nodeId: leader } = this.#deps;
+    const managers = view
+      .table("members")
+      .unordered()
+      .map(({ nodeId }) => nodeId);
+    const ready = managers
+      .filter(id => view.table("nodes").get(id)?.status.state === "ready")
+      .sort();
+    const party = [toId, fromId].find(id => managers.includes(id));
+    return party ?? ready.find(id => id !== leader) ?? leader;
+  }
+
+  #failure(nodeId: string, reason: string): SwarmError {
+    const node = this.#deps.view.table("nodes").get(nodeId);
+    return new SwarmError(
+      "failed_precondition",
+      `node ${(node && hostnameOf(node)) || nodeId}: ${reason}`,
+    );
+  }
+}

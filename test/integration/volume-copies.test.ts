@@ -1,0 +1,244 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import koffi from "koffi";
+import t, { type Test } from "tap";
+import { silentLogger } from "../../src/base/logger.ts";
+import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
+import { realClock } from "../../src/system/real.ts";
+import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
+import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { FolderEngine } from "../support/folder-engine.ts";
+import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
+
+/** Copies, exports and imports of volumes, with the real rsync and tar. */
+
+const skip = process.getuid?.() === 0 ? false : "needs root, to keep the owners of files";
+t.setTimeout(NO_TIMEOUT);
+
+const sh = (script: string, dir: string): string =>
+  execFileSync("sh", ["-c", script, "sh", dir], { encoding: "latin1", maxBuffer: 2 ** 28 });
+
+function world(t: Test, root = t.testdir()) {
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  const sockets: Socket[] = [];
+  let ids = 0;
+  /** Connects the caller with a job of the host, as a tunnel does. */
+  const tunnel = async (host: HostVolumes, job: StreamJob): Promise<Socket> => {
+    const end = await host.reach(job, signal);
+    const server = createServer({ allowHalfOpen: true }).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const { port } = server.address() as { port: number };
+    const near = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+    const [far] = await once(server, "connection");
+    server.close();
+    for (const socket of [near, far]) sockets.push(socket.on("error", () => socket.destroy()));
+    end.join(far);
+    return near;
+  };
+  const hostOf = (nodeId: string, disk = new FolderEngine(join(root, nodeId))) => {
+    const openTunnel = (_: string, target: object) =>
+      tunnel(a.host, (target as { job: StreamJob }).job);
+    const deps = { engine: disk.engine, openTunnel, clock: realClock, logger: silentLogger };
+    const host: HostVolumes = new HostVolumes({ nodeId, runDir: join(root, "run") }, deps);
+    const end = async (id: string, start?: LocalJob): Promise<JobReport> => {
+      const report = await host.answers["volume-job"](
+        { kind: "volume-job", id, ...(start && { start }) },
+        signal,
+      );
+      return report.state === "running" ? end(id) : report;
+    };
+    return { disk, host, end, run: (job: LocalJob) => end(`job${ids++}`, job) };
+  };
+  const a: ReturnType<typeof hostOf> = hostOf("a");
+  const b = hostOf("b");
+  t.teardown(() => {
+    stopped.abort();
+    for (const socket of sockets) socket.destroy();
+  });
+  const startCopy = async (flushedAtMs: number | null): Promise<string> => {
+    const job = { id: `job${ids++}`, name: "data" };
+    const from = {
+      nodeId: "a",
+      job: { ...job, action: "send", isLast: flushedAtMs === null },
+    } as const;
+    const to = {
+      nodeId: "b",
+      job: { ...job, action: "receive", stageId: "m", flushedAtMs },
+    } as const;
+    await b.host.answers["relay-volume"]({ kind: "relay-volume", from, to }, signal);
+    return job.id;
+  };
+  const copy = async (flushedAtMs: number | null) => b.end(await startCopy(flushedAtMs));
+  const install = (needsEmpty = false) =>
+    b.run({ action: "install", stageId: "m", volumes: [{ name: "data", labels: {}, needsEmpty }] });
+  /** Moves the volume. `meanwhile` runs between the two copies. */
+  const move = async (meanwhile = (): void => undefined): Promise<readonly string[]> => {
+    const { startedAtMs } = await a.run({ action: "flush", names: ["data"] });
+    const first = await copy(startedAtMs);
+    meanwhile();
+    return [first, await copy(null), await install()].map(({ state, error }) => error || state);
+  };
+  const unpack = async (archive: Buffer): Promise<JobReport> => {
+    const id = `job${ids++}`;
+    (await tunnel(b.host, { action: "import", id, name: "data", stageId: "m" }))
+      .resume()
+      .end(archive);
+    const report = await b.end(id);
+    return report.state === "done" ? install() : report;
+  };
+  const source = a.disk.folder("data");
+  const target = (): string => b.disk.folder("data");
+  return {
+    root,
+    a,
+    b,
+    hostOf,
+    signal,
+    sockets,
+    source,
+    target,
+    tunnel,
+    startCopy,
+    copy,
+    install,
+    move,
+    unpack,
+  };
+}
+
+const DONE = ["done", "done", "done"];
+
+t.test(
+  "a move keeps every kind of file, and what changed during the first copy",
+  { skip },
+  async t => {
+    const { source, target, move } = world(t);
+    sh(MAKE_ODD_FILES, source);
+    sh('cd "$1"; echo one >same-second; echo old >gone; echo both >x; ln x y', source);
+    writeFileSync(join(target(), "stale"), "of an older copy");
+    const changes =
+      'cd "$1"; echo two >same-second; rm gone; rm y; echo else >y; chmod 600 deep/er/file';
+    t.same(await move(() => void sh(changes, source)), DONE);
+    t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
+    t.match(sh(DESCRIBE_FILES, target()), /sparse: 1/);
+  },
+);
+
+t.test("a move finds writes through mapped memory, which change no time", { skip }, async t => {
+  const { source, target, a, copy, install } = world(t);
+  const library = koffi.load(null);
+  const mmap = library.func("void *mmap(void *, size_t, int, int, int, long)");
+  const memset = library.func("void *memset(void *, int, size_t)");
+  const [READ_WRITE, SHARED, SIZE] = [3, 1, 4096];
+  writeFileSync(join(source, "mapped"), Buffer.alloc(SIZE));
+  const fd = openSync(join(source, "mapped"), "r+");
+  const page = mmap(null, SIZE, READ_WRITE, SHARED, fd, 0);
+  closeSync(fd);
+  // The page has been dirty since long ago.
+  memset(page, 1, SIZE);
+  sh('touch -d 2001-01-01 "$1/mapped"', source);
+  const { startedAtMs } = await a.run({ action: "flush", names: ["data"] });
+  memset(page, 2, SIZE);
+  await copy(startedAtMs);
+  memset(page, 3, SIZE);
+  library.func("int munmap(void *, size_t)")(page, SIZE);
+  await copy(null);
+  await install();
+  t.same(readFileSync(join(target(), "mapped")), Buffer.alloc(SIZE, 3));
+});
+
+t.test("100,000 small files arrive", { skip }, async t => {
+  // On a slow disk, making and removing them would take minutes.
+  const root = t.testdir();
+  sh('mount -t tmpfs files "$1"', root);
+  t.teardown(() => void sh('umount -l "$1"', root));
+  const { source, target, move } = world(t, root);
+  sh(
+    'cd "$1"; for d in $(seq 100); do mkdir $d; (cd $d; seq 1000 | split -l 1 -a 3); done',
+    source,
+  );
+  t.same(await move(() => void sh('echo new >"$1/7/xaaa"', source)), DONE);
+  const summary = 'cd "$1"; find . -type f | wc -l; tar --sort=name --mtime=@0 -c . | sha256sum';
+  t.equal(sh(summary, target()), sh(summary, source));
+  t.match(sh(summary, target()), /^100000\n/);
+});
+
+t.test("a copy that breaks off is never installed, and its stage goes", { skip }, async t => {
+  const { source, target, b, hostOf, signal, sockets, startCopy, install, copy, a } = world(t);
+  sh('head -c 200M /dev/zero | tr "\\0" x >"$1/big"', source);
+  writeFileSync(join(target(), "old"), "whole");
+  const id = await startCopy(null);
+  await eventually(() => (sockets[0]?.bytesRead ?? 0) > 1e6, { what: "the copy has begun" });
+  sockets[1]?.destroy();
+  t.match(await b.end(id), { state: "failed", error: /rsync/ });
+  t.match(await install(), { state: "failed", error: /new data of volume data is gone/ });
+  a.disk.containers.set("by-hand", ["data"]);
+  await t.rejects(copy(null), /container by-hand uses volume data/);
+  a.disk.containers.clear();
+  await copy(null);
+  t.match(await install(true), { state: "failed", error: /not empty/ });
+  t.same(readdirSync(target()), ["old"]);
+  const restarted = hostOf("b", b.disk)
+    .host.run(signal)
+    .catch(() => "stopped");
+  t.teardown(() => void restarted);
+  await eventually(() => b.disk.volumes.size === 1, { what: "the next daemon removes the stage" });
+});
+
+t.test("an archive has every kind of file", { skip }, async t => {
+  const { source, target, a, tunnel, unpack } = world(t);
+  sh(MAKE_ODD_FILES, source);
+  // Changes of the last moment count as changes during the export.
+  const changedAtMs = Date.now();
+  await eventually(() => Date.now() > changedAtMs + 50, { what: "the clock moves on" });
+  const archive = await buffer(await tunnel(a.host, { action: "export", id: "e", name: "data" }));
+  t.match(await a.end("e"), { state: "done", bytes: archive.length });
+  t.match(await unpack(archive), { state: "done" });
+  t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
+});
+
+t.test("a damaged or hostile archive changes nothing", { skip }, async t => {
+  const { root, target, b, unpack } = world(t);
+  writeFileSync(join(target(), "old"), "whole");
+  sh('cd "$1"; mkdir outside work; echo secret >outside/file; cd work; echo x >f; echo y >g', root);
+  const tar = (script: string): Buffer =>
+    Buffer.from(sh(`cd "$1/work"; rm -f l; ${script}`, root), "latin1");
+  const whole = tar("tar -c f g");
+  const out = join(root, "outside");
+  const archives = {
+    nothing: Buffer.alloc(0),
+    text: Buffer.from("no archive\n".repeat(200)),
+    compressed: tar("tar -cz f"),
+    "cut in a file": whole.subarray(0, 600),
+    "cut between two files": whole.subarray(0, 1024),
+    "a damaged header": Buffer.concat([
+      whole.subarray(0, 1030),
+      Buffer.from("!"),
+      whole.subarray(1031),
+    ]),
+    "a name with ..": tar("tar -cP --transform 's,^,../../../../outside/new-,' f"),
+    "an absolute name": tar(`tar -cP --transform 's,^,${out}/new-,' f`),
+    "a file behind a link": tar(`ln -s ${out} l; tar -c --transform 's,^f,l/new,' l f`),
+    "a file behind two links": tar(
+      "ln -s ../../../../outside l; ln -sfn l m; tar -c --transform 's,^f,m/new,' l m f",
+    ),
+    "a hard link to the host": tar(`ln f l; tar -cP --transform 's,^f$,${out}/file,RS' f l`),
+  };
+  for (const [what, archive] of Object.entries(archives)) {
+    t.match(
+      await unpack(archive),
+      { state: "failed", error: /^the archive was not imported: \S/ },
+      what,
+    );
+  }
+  t.same(readdirSync(target()), ["old"]);
+  t.equal(sh('cd "$1"; stat -c "%n %h" *; cat file', out), "file 1\nsecret\n");
+  t.same([...b.disk.volumes.keys()], ["data"]);
+  t.match(await unpack(whole), { state: "done" });
+  t.ok(existsSync(join(target(), "g")));
+});

@@ -1,0 +1,191 @@
+import { PassThrough, Readable } from "node:stream";
+import t, { type Test } from "tap";
+import { addHostCommands } from "../../../cli/commands/host.ts";
+import { addNodeCommands } from "../../../cli/commands/node.ts";
+import { GIB } from "../../../src/base/units.ts";
+import type { NodeAsker } from "../../../src/control/ports.ts";
+import type { MeasuredVolume, VolumeReport } from "../../../src/model/node/volume-work.ts";
+import { HOMES_FEATURE } from "../../../src/model/service/options/data.ts";
+import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
+import { runProgram } from "../../support/cli-rig.ts";
+import { anId, create, never, refusal, refused } from "../../support/control-calls.ts";
+import { apiRig, type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { aNode, aStatus, aTask } from "../../support/rows.ts";
+
+/** Everything that can prevent a move is found before a task stops. */
+
+function aVolume(name: string, fields: Partial<MeasuredVolume> = {}): MeasuredVolume {
+  const size = { bytes: GIB, files: 1_000, changedAtMs: 0 };
+  return { name, obstacle: "", isEmpty: false, size, labels: {}, containers: [], ...fields };
+}
+
+interface World extends ControlRig {
+  /** What the nodes answer, where it differs from an empty host with room. */
+  readonly hosts: Record<string, Partial<VolumeReport>>;
+  run(name: string, nodeId: string, form: DataForm): Promise<void>;
+}
+
+/** The workers w1 and w2. `db` runs on w1, and keeps volume `data`. */
+async function world(form: DataForm = { data: "keep" }): Promise<World> {
+  const hosts: World["hosts"] = {};
+  const empty = { volumes: [], room: { bytes: 10 * GIB, files: 1e6 }, hasRsync: true };
+  const asker: NodeAsker = {
+    ask: async nodeId => ({ ...empty, ...hosts[nodeId] }),
+    progress: () => null,
+    expected: () => null,
+  };
+  const rig = controlRig({ asker });
+  const manager = { Role: "manager", Availability: "drain" } as const;
+  const fields = { spec: manager, stateFeatures: [HOMES_FEATURE] };
+  rig.store.put(
+    { op: "patch", table: "nodes", id: SELF_ID, fields },
+    { op: "create", table: "nodes", row: aNode({ id: "w1" }) },
+    { op: "create", table: "nodes", row: aNode({ id: "w2" }) },
+  );
+  const run: World["run"] = async (serviceName, nodeId, { volumes = ["data"], ...rest }) => {
+    const serviceId = await create(rig, dataSpec(serviceName, { volumes, ...rest }));
+    const task = aTask({ id: anId(), serviceId, serviceName, nodeId, status: aStatus("running") });
+    rig.store.put({ op: "create", table: "tasks", row: task });
+    for (const name of volumes) {
+      const kind = rest.data === "keep" ? "kept" : "plain";
+      const place = { id: slotVolumeId(nodeId, name), name, nodeId, releasedTask: null };
+      const row = { ...place, serviceName, slot: 1, kind } as const;
+      rig.store.put({ op: "create", table: "volumes", row });
+      hosts[nodeId] = { volumes: [...(hosts[nodeId]?.volumes ?? []), aVolume(name)] };
+    }
+  };
+  await run("db", "w1", form);
+  return { ...rig, hosts, run };
+}
+
+const MOVE = { node: "w1", name: "data", to: "w2", id: "move", isPlan: false };
+const movesIn = ({ store }: ControlRig) => store.view.table("moves").unordered();
+
+t.test("a plan names size, services and pause, and starts nothing", async t => {
+  const rig = await world();
+  const [offer] = await rig.client.call("volume.move", { ...MOVE, to: "", isPlan: true }, never);
+  t.match(offer, { volumes: ["data"], from: "w1", to: "w2", bytes: GIB, services: ["db"] });
+  t.ok((offer?.lastCopyMs ?? 0) > 0);
+  t.same(movesIn(rig), []);
+});
+
+t.test("a move is refused with its reason", async t => {
+  const cases: readonly [Record<string, Partial<VolumeReport>>, RegExp][] = [
+    [{ w2: { room: { bytes: GIB, files: 1e6 } } }, /w2 has no room: .* needed, 1 ?GiB free/],
+    [{ w2: { room: { bytes: 9 * GIB, files: 10 } } }, /w2 has no room for 1000 more files/],
+    [{ w2: { hasRsync: false } }, /rsync is not installed on node w2/],
+    [{ w1: { volumes: [aVolume("data")], hasRsync: false } }, /rsync is not installed on node w1/],
+    [{ w2: { volumes: [aVolume("data")] } }, /w2 has another volume data with data/],
+    [{ w1: { volumes: [] } }, /does not have volume data/],
+    [{ w1: { volumes: [aVolume("data", { size: null })] } }, /still measuring/],
+    [{ w1: { volumes: [aVolume("data", { containers: ["psql"] })] } }, /container psql uses/],
+  ];
+  for (const [hosts, reason] of cases) {
+    const rig = await world();
+    Object.assign(rig.hosts, hosts);
+    t.match(await refusal(rig, "volume.move", MOVE), reason);
+    t.same(movesIn(rig), []);
+  }
+  const pinned = await world({ data: "keep", host: "==w1" });
+  t.match(await refusal(pinned, "volume.move", MOVE), /w2 cannot run the tasks/);
+  const spread = await world({ replicas: 2 });
+  t.match(await refusal(spread, "volume.move", MOVE), /swarmd.data=keep first/);
+});
+
+t.test("a manager of an earlier release prevents moves", async t => {
+  const rig = await world();
+  rig.store.put({ op: "patch", table: "nodes", id: SELF_ID, fields: { stateFeatures: [] } });
+  t.match(await refusal(rig, "volume.move", MOVE), /runs an older swarmd/);
+});
+
+t.test("of many requests at once one starts a move, and it can be canceled", async t => {
+  const rig = await world();
+  const requests = Array.from({ length: 10 }, () => ({ ...MOVE, id: anId() }));
+  const answers = await Promise.all(requests.map(args => refusal(rig, "volume.move", args)));
+  t.equal(answers.filter(text => /is being moved/.test(text)).length, 9);
+  t.match(await refusal(rig, "volume.remove", { node: "w1", name: "data" }), /^4/);
+  t.equal(await refusal(rig, "move.cancel", { name: "data" }), "done");
+  t.match(movesIn(rig), [{ phase: "failed", message: /canceled by/ }]);
+  t.match(await refusal(rig, "move.cancel", { name: "data" }), /^404/);
+});
+
+t.test("the volumes of a node move together or not at all", async t => {
+  const rig = await world();
+  await rig.run("wiki", "w1", { volumes: ["pages"] });
+  const args = { ref: "w1", id: "move", isPlan: false };
+  rig.hosts["w2"] = { room: { bytes: 2 * GIB, files: 1e6 } };
+  t.match(await refusal(rig, "node.moveData", args), /has no room/, "each alone would fit");
+  t.same(movesIn(rig), []);
+  rig.hosts["w2"] = {};
+  t.equal(await refusal(rig, "node.moveData", args), "done");
+  t.same(
+    movesIn(rig)
+      .flatMap(({ names }) => names)
+      .sort(),
+    ["data", "pages"],
+  );
+});
+
+t.test("another copy is not used while a node that is down may still write", async t => {
+  const rig = await world();
+  const args = { node: "w2", name: "data", id: "use", force: false };
+  t.match(await refusal(rig, "volume.use", args), /w2 has no volume data/);
+  rig.hosts["w2"] = { volumes: [aVolume("data")] };
+  const status = { state: "down", message: "", addr: "" } as const;
+  rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
+  t.match(await refusal(rig, "volume.use", args), /w1 is down and may still run db/);
+  t.equal(await refusal(rig, "volume.use", { ...args, force: true }), "done");
+  t.match(movesIn(rig), [{ kind: "use", toId: "w2", phase: "stopping" }]);
+});
+
+t.test("an import replaces no data of a running service", async t => {
+  const rig = await world();
+  const args = { node: "w1", name: "data", id: "import", force: false };
+  t.match(await refusal(rig, "volume.prepareImport", args), /db is running on the data/);
+  t.match(await refusal(rig, "volume.prepareImport", { ...args, name: "../x" }), /not a valid/);
+  rig.hosts["w1"] = { volumes: [aVolume("data", { isEmpty: true })] };
+  t.equal(await refusal(rig, "volume.finishImport", args), "done");
+  t.match(movesIn(rig), [{ kind: "import", needsEmpty: true }]);
+});
+
+t.test("a service is refused if no node can have all its kept volumes", async t => {
+  const rig = await world({ data: "keep", host: "==w1" });
+  await rig.run("cache", "w2", { data: "keep", volumes: ["keys"] });
+  const both = dataSpec("dump", { volumes: ["data", "keys"] });
+  t.match(await refused(create(rig, both)), /Bring them together first: swarmd volume move/);
+  t.match(await refused(create(rig, dataSpec("dump", { host: "==w2" }))), /exclude each other/);
+});
+
+/** Runs a command at a terminal where the user types `answer`, or in a script. */
+async function command(t: Test, rig: ControlRig, line: string, answer?: string) {
+  const api = await apiRig(rig, "/nonexistent");
+  t.teardown(() => api.close());
+  const stdin = Object.assign(Readable.from([`${answer}\n`]), { isTTY: answer !== undefined });
+  const streams = { stdin, stdout: new PassThrough(), stderr: new PassThrough() };
+  return runProgram(api.socketPath, line.split(" "), (program, context) => {
+    for (const add of [addNodeCommands, addHostCommands]) {
+      add(program, { ...context, streams, stdoutIsTty: stdin.isTTY });
+    }
+  });
+}
+
+t.test("a drain asks at a terminal before it leaves data behind", async t => {
+  for (const [answer, availability] of [
+    ["n", "active"],
+    ["y", "drain"],
+    [undefined, "drain"],
+  ]) {
+    const rig = await world({});
+    const { err } = await command(t, rig, "node drain w1", answer);
+    t.match(err, /volume data stays behind on w1/);
+    t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, availability);
+  }
+});
+
+t.test("a host with a kept volume is not removed", async t => {
+  const rig = await world();
+  const { error } = await command(t, rig, "host rm --yes w1");
+  t.match(error?.message, /w1 has volume data of db\nAdd --move-data/);
+  t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, "active");
+});
