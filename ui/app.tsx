@@ -136,7 +136,16 @@ function Page({ feed, view, sites, route, filter }: PageProps) {
     if (found === undefined) return <Missing what="service" />;
     const tasks = tasksOf(picture, serviceId);
     const networkName = (ref: string): string => picture.tables.network.get(ref)?.name ?? ref;
-    return <ServicePage key={serviceId} {...{ found, tasks, networkName, sites }} {...common} />;
+    return (
+      <ServicePage
+        key={serviceId}
+        found={found}
+        tasks={tasks}
+        networkName={networkName}
+        sites={sites}
+        {...common}
+      />
+    );
   }
   if (taskId) {
     const task = picture.tables.task.get(taskId);

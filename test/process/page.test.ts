@@ -220,7 +220,7 @@ t.test("settings, secrets and events are shown", { skip: browserObstacle() }, as
   t.same(browser.complaints, []);
 
   const json = { message: "there is no leader" };
-  await page.route("**/swarmd/v1/volumes", route => route.fulfill({ status: 503, json }), {
+  await page.route("**/swarmd/v1/volumes?*", route => route.fulfill({ status: 503, json }), {
     times: 1,
   });
   await browser.go("#/storage");

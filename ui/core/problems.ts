@@ -33,6 +33,7 @@ export function problemsOf(
     ...waitingProblems(view),
     ...orderProblems(view),
     ...readinessProblems(view),
+    ...dataProblems(view),
     ...siteProblems(sites),
     ...updateProblems(view),
     ...failureProblems(picture, view, nowMs),
@@ -95,6 +96,16 @@ function readinessProblems({ hosts, services }: ClusterView): Problem[] {
     text: `${plural(some.length, "task")} of ${nameOf(services, serviceId)} not ready`,
     detail: some[0]?.err ?? "",
     link: `#/services/${serviceId}`,
+  }));
+}
+
+function dataProblems({ hosts, services }: ClusterView): Problem[] {
+  const tasks = hosts.flatMap(host => host.tasks).filter(task => task.mayLackData === true);
+  return [...groupBy(tasks, ({ serviceId }) => serviceId)].map(([serviceId, some]) => ({
+    isUrgent: true,
+    text: `${nameOf(services, serviceId)} may run without its data`,
+    detail: some[0]?.err ?? "",
+    link: "#/storage",
   }));
 }
 

@@ -1,6 +1,7 @@
 import type { FeedNamed } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import { byName } from "../core/text.ts";
+import { dataText } from "../../src/model/answers/slot-views.ts";
+import { byName, bytes } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { Commands } from "./parts.tsx";
 
@@ -13,7 +14,7 @@ export function StoragePage({ picture }: { readonly picture: Picture }) {
       <Names title="Secrets" objects={[...secret.values()]} />
       <Names title="Configs" objects={[...config.values()]} />
       <Volumes />
-      <Commands lines={["swarmd secret ls", "swarmd config ls", "swarmd volume ls"]} />
+      <Commands lines={["swarmd secret ls", "swarmd config ls", "swarmd volume ls --all"]} />
     </>
   );
 }
@@ -42,11 +43,11 @@ function Names({ title, objects }: NamesProps) {
 }
 
 function Volumes() {
-  const { value, error } = useOwnAnswer("GET /swarmd/v1/volumes", {});
+  const { value, error } = useOwnAnswer("GET /swarmd/v1/volumes", { query: { all: true } });
   return (
     <section>
       <h2>
-        Volumes of stateful services <small>{value?.length}</small>
+        Volumes <small>{value?.length}</small>
       </h2>
       {error !== "" && <p class="card urgent">{error}</p>}
       {value !== null && value.length > 0 && (
@@ -54,28 +55,32 @@ function Volumes() {
           <thead>
             <tr>
               <th>Volume</th>
-              <th>Replica</th>
               <th>Host</th>
+              <th>Size</th>
+              <th>Services</th>
+              <th>Data</th>
               <th>State</th>
             </tr>
           </thead>
           <tbody>
-            {value.map(({ name, nodeId, hostname, service, slot, state }) => (
+            {value.map(({ name, nodeId, hostname, size, users = [], data = "stateful", state }) => (
               <tr key={`${nodeId} ${name}`}>
                 <td class="first">{name}</td>
                 <td>
-                  {service}.{slot}
-                </td>
-                <td>
                   <a href={`#/hosts/${nodeId}`}>{hostname}</a>
                 </td>
+                <td>{size ? bytes(size.bytes) : ""}</td>
+                <td>{users.join(", ")}</td>
+                <td>{dataText(data)}</td>
                 <td>{state}</td>
               </tr>
             ))}
           </tbody>
         </table>
       )}
-      <p class="quiet">Each host keeps the other volumes by itself: docker volume ls</p>
+      <p class="quiet">
+        A service starts on another host without its data, unless it has the label swarmd.data=keep.
+      </p>
     </section>
   );
 }

@@ -101,6 +101,8 @@ export interface FeedTask {
   readonly exitCode: number;
   /** `notReady` or `unhealthy` while a check of the running task fails; else absent. */
   readonly health?: TaskStatus["health"];
+  /** If `err` says that the task may not have the data of its volumes; else absent. */
+  readonly mayLackData?: true;
 }
 
 export interface FeedNetwork {
@@ -214,6 +216,7 @@ export function feedTask(task: Task): FeedTask {
     containerId: status.containerId,
     exitCode: status.exitCode,
     ...(status.health === undefined ? {} : { health: status.health }),
+    ...(isWanted(task.desiredState) && task.volumeNote ? { mayLackData: true } : {}),
   };
 }
 

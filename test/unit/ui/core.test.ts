@@ -150,6 +150,15 @@ t.test("problems have the texts of the cluster", async t => {
   );
 });
 
+t.test("a task that has left its data behind is a problem until it is replaced", async t => {
+  const volumeNote = "volume data stays behind on node w1 (down)";
+  const task = { id: "a", nodeId: "m1", status: aStatus("running"), volumeNote };
+  const told = (made: Picture) =>
+    problemsOf(made, clusterView(made), [], 0).filter(({ link }) => link === "#/storage");
+  t.match(told(picture([task])), [{ text: "web may run without its data", detail: volumeNote }]);
+  t.same(told(picture([{ ...task, desiredState: "shutdown" }])), []);
+});
+
 t.test("services keep their colours, and share them only if there are too few", async t => {
   const names = Array.from({ length: COLOURS }, (_, i) => `service${i}`);
   t.equal(new Set(serviceColours(names).values()).size, COLOURS);
