@@ -55,7 +55,7 @@ export async function followMoves(context: CliContext, ids: readonly string[]): 
     if (open.length === 0) return tellEnds(context, moves);
     await context.sleep(POLL_MS);
   }
-  context.out("The move goes on in the background. See: swarmd volume moves\n");
+  context.out("The move continues in the background. See: swarmd volume moves\n");
   return false;
 }
 
@@ -99,7 +99,7 @@ export async function moveVolume(
   const offers = await request(node, flags.yes !== true);
   if (offers.length === 0) return context.out(`${params.name} is on ${node} already.\n`);
   for (const offer of offers) context.out(offerText(offer));
-  if (flags.yes !== true) await confirm(context, "Go on?");
+  if (flags.yes !== true) await confirm(context, "Continue?");
   const moves = flags.yes === true ? offers : await request(node || (offers[0]?.to ?? ""), false);
   if (flags.detach !== true)
     await followMoves(

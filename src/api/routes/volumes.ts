@@ -74,14 +74,14 @@ export const VOLUME_ROUTES = [
     pattern: "/swarmd/v1/moves",
     page: "read",
     operation: "move.list",
-    help: "Returns the moves of volumes that are under way, or have ended in the last hour.",
+    help: "Returns the moves of volumes that are in progress, or have ended in the last hour.",
   }),
   operationRoute({
     method: "DELETE",
     pattern: "/swarmd/v1/moves/{name}",
     operation: "move.cancel",
     args: ({ params }) => params,
-    help: "Cancels the move of the volume with this name. Its tasks go on where they were.",
+    help: "Cancels the move of the volume with this name. Its tasks continue where they were.",
   }),
   operationRoute({
     method: "DELETE",

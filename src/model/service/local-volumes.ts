@@ -1,4 +1,4 @@
-import type { Mount } from "../api/service-spec.ts";
+import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { expandName, type PlaceholderFacts, placeholderContext } from "../text/template.ts";
 import type { DockerSettings } from "./docker-settings.ts";
 
@@ -32,6 +32,11 @@ export function localMounts(
   global: readonly string[] | null,
 ): readonly Mount[] {
   return mounts.filter(mount => isLocal(mount, global));
+}
+
+/** Cheaper than `readService`, which reads all settings. */
+export function hasMounts(spec: ServiceSpec): boolean {
+  return (spec.TaskTemplate?.ContainerSpec?.Mounts?.length ?? 0) > 0;
 }
 
 function isTemplate({ Source = "" }: Mount): boolean {

@@ -1,5 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
+import { hasMounts } from "../../model/service/local-volumes.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
@@ -266,8 +267,7 @@ function nonEmpty(key: string): string | null {
 function volumeNamesOf(service: Service): Iterable<string> {
   try {
     // Followers read the settings of no other services.
-    const hasMounts = service.spec.TaskTemplate?.ContainerSpec?.Mounts?.length;
-    return hasMounts ? mountedNames(service).keys() : [];
+    return hasMounts(service.spec) ? mountedNames(service).keys() : [];
   } catch {
     // A malformed spec must not stop all managers. Planners report it.
     return [];

@@ -184,7 +184,7 @@ function demandOfUsers(group: VolumeGroup): Demand {
 }
 
 function lackOfRoom(host: string, { bytes, files }: DiskAmount, room: DiskAmount | null): string {
-  if (room === null) return `swarmd cannot reach the folder of volumes on node ${host}`;
+  if (room === null) return `swarmd cannot reach the directory of volumes on node ${host}`;
   const needed = Math.ceil(bytes * GROWTH) + SPARE_BYTES;
   if (room.bytes < needed) {
     return `node ${host} has no room: ${formatBytes(needed)} needed, ${formatBytes(room.bytes)} free`;

@@ -133,7 +133,10 @@ async function contentOf(
   try {
     return { obstacle, isEmpty: obstacle === "" && (await isEmptyFolder(volume.Mountpoint)) };
   } catch (error) {
-    return { obstacle: `swarmd cannot read its folder (${errorMessage(error)})`, isEmpty: false };
+    return {
+      obstacle: `swarmd cannot read its directory (${errorMessage(error)})`,
+      isEmpty: false,
+    };
   }
 }
 
