@@ -7,6 +7,7 @@ import { importProgram } from "../lab/programs.ts";
 import { must } from "../lab/run.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { eventually } from "../support/eventually.ts";
+import { healthOf, METRICS_ARGS } from "./cluster/health.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 
 const HELP = `usage: npm run bench -- images [--mb N] [--engine RELEASE] [--lab DIR]
@@ -21,7 +22,6 @@ last 5 MB change. Shows the time until the image runs on all hosts.
 `;
 const REGISTRY_PORT = 5000;
 const CHANGED_MB = 5;
-const HTTP_ADDR = "127.0.0.1:9323";
 const MS_PER_S = 1_000;
 const TIMEOUT_MS = 900_000;
 
@@ -48,7 +48,7 @@ export async function benchImages(argv: readonly string[]): Promise<number> {
       managers: 3,
       workers: 2,
       swarmdBin: await buildSwarmd(),
-      daemonArgs: ["--http-addr", HTTP_ADDR],
+      daemonArgs: METRICS_ARGS,
       engineArgs: ["--insecure-registry", "10.0.0.0/8"],
       ...(values.engine && { engine: values.engine }),
     });
@@ -119,25 +119,6 @@ async function runsEverywhere(lab: Lab, service: string, image: string): Promise
     lab.hosts().map(host => host.docker(["ps", "--filter", filter, "--format", "{{.Image}}"])),
   );
   return running.every(images => images.includes(tag));
-}
-
-interface Health {
-  readonly term: number;
-  readonly stalls: number;
-}
-
-/** The highest term, and the long delays of all managers' event loops since their start. */
-async function healthOf(lab: Lab): Promise<Health> {
-  const managers = lab.hosts().filter(({ role }) => role === "manager");
-  const texts = await Promise.all(
-    managers.map(host => host.exec(["curl", "-sS", `http://${HTTP_ADDR}/metrics`])),
-  );
-  const valuesOf = (name: string): readonly number[] =>
-    texts.map(text => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(text)?.[1]));
-  return {
-    term: Math.max(...valuesOf("swarmd_raft_term")),
-    stalls: valuesOf("swarmd_event_loop_stalls_total").reduce((sum, count) => sum + count, 0),
-  };
 }
 
 async function startRegistry(host: LabHost): Promise<void> {

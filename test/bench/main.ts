@@ -52,6 +52,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchImages(process.argv.slice(3));
     },
   },
+  move: {
+    what: "three hosts: a volume of 1 GB moves, by swarmd and with rsync over ssh",
+    load: async () => {
+      const { benchMove } = await import("./move.ts");
+      process.exitCode = await benchMove(process.argv.slice(3));
+    },
+  },
   overlay: {
     what: "two hosts: container to container, VIP, mesh, names, changes ([--peer]: Docker's too)",
     load: async () => {

@@ -9,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { SteadyWriter } from "../support/steady-writer.ts";
 import { call, filtered, type TaskRow } from "./cluster/api.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
-import { kilobytes } from "./cluster/memory.ts";
+import { MemoryWatch } from "./cluster/memory.ts";
 import { quantile } from "./cluster/samples.ts";
 
 const HELP = `usage: npm run bench -- reach [--rounds N] [--mib N] [--lab DIR]
@@ -25,7 +25,6 @@ const MIB = 1024 * 1024;
 const MS_PER_S = 1_000;
 const START_TIMEOUT_MS = 60_000;
 const COPY_TIMEOUT_MS = 600_000;
-const MEMORY_POLL_MS = 100;
 const WRITE_EVERY_MS = 25;
 /** The time of the writes before the copies. They are compared with those during the copies. */
 const QUIET_MS = 5_000;
@@ -205,29 +204,4 @@ function report(what: string, writer: SteadyWriter, sinceMs: number): void {
     .map(({ sentMs, ackMs }) => ackMs - sentMs);
   const [middle, p99] = [0.5, 0.99].map(q => quantile(times, q).toFixed(1));
   console.log(`${what}: ${middle} / ${p99} ms (middle / p99 of ${times.length})`);
-}
-
-/** Samples the memory of a host's daemon. */
-class MemoryWatch {
-  readonly before: number;
-  peak: number;
-  readonly #timer: NodeJS.Timeout;
-
-  private constructor(pid: number) {
-    this.before = Math.round(kilobytes(pid, "status", "VmRSS"));
-    this.peak = this.before;
-    this.#timer = setInterval(() => {
-      this.peak = Math.max(this.peak, Math.round(kilobytes(pid, "status", "VmRSS")));
-    }, MEMORY_POLL_MS);
-  }
-
-  static async of(host: LabHost): Promise<MemoryWatch> {
-    const pid = await host.pid();
-    if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
-    return new MemoryWatch(pid);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
 }

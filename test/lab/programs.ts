@@ -81,6 +81,17 @@ END`,
     packages: ["prometheus-redis-exporter"],
     changes: [`ENTRYPOINT ["prometheus-redis-exporter"]`],
   },
+  sshd: {
+    packages: ["openssh-server", "rsync"],
+    setup: `mkdir -p run/sshd etc/ssh root/.ssh
+echo sshd:x:100:65534::/run/sshd:/bin/false >>etc/passwd
+cat >start <<'END'
+echo "$KEY" >/root/.ssh/authorized_keys
+ssh-keygen -A
+exec /usr/sbin/sshd -D -e -f /dev/null -p "$PORT"
+END`,
+    changes: [`CMD ["sh", "/start"]`],
+  },
 } satisfies Readonly<Record<string, ProgramImage>>;
 
 export type Program = keyof typeof PROGRAMS;
