@@ -183,12 +183,25 @@ t.test(
     await t.test("managers are removed, one of them through a jump host", async t => {
       const route = `swarmd.ssh=root@${manager.privateAddr} via root@${heir.addr}`;
       await swarmd("node", "update", "--label-add", route, manager.name);
-      t.match(await swarmd("host", "rm", manager.name), {
+      await manager.sh(
+        "docker volume create notes; touch /var/lib/docker/volumes/notes/_data/page",
+      );
+      const kept = ["--label", "swarmd.data=keep", "--mount", "source=notes,target=/data"];
+      await swarmd("service", "create", "--name", "notes", ...kept, "swarmd/web:1");
+      t.match(await swarmd("host", "rm", manager.name), { code: 1, stderr: /has volume notes/ });
+      t.match(await swarmd("host", "rm", "--move-data", manager.name), {
         code: 0,
         stdout: /has left the cluster/,
         stderr: /cannot lose a manager now: it has 2, and needs 3. Add a host/,
       });
       t.same(await contextHosts(), [heir.addr, last.addr]);
+      await eventually(
+        async () => (await swarmd("exec", "notes.1", "ls", "/data/page")).code === 0,
+        {
+          what: "the service runs on another host, with its data",
+        },
+      );
+      await swarmd("service", "rm", "notes");
       t.match(await swarmd("node", "demote", heir.name), { code: 0 });
       t.match(await swarmd("host", "rm", last.name), {
         code: 1,

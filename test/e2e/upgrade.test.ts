@@ -129,6 +129,8 @@ async function settle(t: Test, lab: Lab): Promise<void> {
   await create("app", 2, "swarmd/app:1");
   const site = ["--network", "sealed", "--secret", "word", "-p", `${PORT}:80`, "swarmd/web:1"];
   await create("site", 2, ...site);
+  await create("notes", 1, "--mount", "source=notes,target=/data", "swarmd/app:1");
+  await untilRunning(m1, "notes", 1);
   await untilRunning(m1, "app", 2);
   await untilRunning(m1, "site", 2);
   await until("every host answers", async () => {
@@ -201,6 +203,11 @@ async function rollingUpgrade(t: Test, lab: Lab): Promise<void> {
   const load = await requestsDuring(lab, pagesOf(lab), () => upgradeInTurn(t, lab));
   const { sent, received } = await flow.end();
   await writer.stop();
+  const m1 = lab.host("m1");
+  await must(m1, "service", "update", "-d", "--label-add", "swarmd.data=keep", "notes");
+  const home = before.find(({ name }) => name.startsWith("notes."))?.host;
+  const listed = new RegExp(`^notes +${home} .* In use$`, "m");
+  await until("the volume has its home", async () => listed.test(await must(m1, "volume", "ls")));
   t.same(await disturbances(lab, before), [], "the upgrade stops no container");
   t.same([load.failed, load.errors], [0, []], `none of ${load.answers.length} requests fails`);
   t.equal(sent - received, 0, `none of ${sent} datagrams between tasks is lost`);
