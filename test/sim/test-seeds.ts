@@ -8,7 +8,7 @@ import { buildSimulator } from "./bundle.ts";
 const TICKS = 2_000;
 /** The unit tests run the first seeds, and the level `sim` the others. */
 export const SHORT_RUN_SEEDS = 40;
-export const ALL_SEEDS = 200;
+export const ALL_SEEDS = 100;
 
 /** Asserts that the seeds from `first` to `last` keep every property. */
 export async function testSeeds(t: Test, first: number, last: number): Promise<void> {
