@@ -1,11 +1,21 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import koffi from "koffi";
 import t, { type Test } from "tap";
+import { withSignal } from "../../src/base/async.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -188,6 +198,20 @@ t.test("a copy that breaks off is never installed, and its stage goes", { skip }
     .catch(() => "stopped");
   t.teardown(() => void restarted);
   await eventually(() => b.disk.volumes.size === 1, { what: "the next daemon removes the stage" });
+});
+
+t.test("a full disk ends a copy and an import at once", { skip }, async t => {
+  const root = mkdtempSync(join(tmpdir(), "swarmd-full-"));
+  sh('mkdir "$1/b"; mount -t tmpfs -o size=1M files "$1/b"', root);
+  t.teardown(() => void sh('umount -l "$1/b" && rm -r "$1"', root));
+  const { source, b, startCopy, unpack } = world(t, root);
+  sh('yes | head -c 2M >"$1/big"', source);
+  const copying = b.end(await startCopy(null));
+  // rsync's sender would give up after a minute, while the services are stopped.
+  const report = await withSignal(copying, AbortSignal.timeout(30_000));
+  t.match(report, { state: "failed", error: /No space left on device/ });
+  const archive = Buffer.from(sh('tar -cC "$1" .', source), "latin1");
+  t.match(await unpack(archive), { state: "failed", error: /disk is full/ });
 });
 
 t.test("an archive has every kind of file", { skip }, async t => {

@@ -25,7 +25,7 @@ export interface ProgramEnd {
   readonly stderr: string;
 }
 
-/** Resolves when the program and its children have ended. The signal kills them, and then rejects. */
+/** Resolves when the program has ended, and kills its children. The signal kills it, and then rejects. */
 export async function runProgram(
   [program = "", ...args]: readonly string[],
   { signal, env, stream }: ProgramOptions,
@@ -44,6 +44,8 @@ export async function runProgram(
     if (stream !== undefined && child.pid !== undefined)
       joinStreams(stream, child.stdio[3] as Duplex);
     await once(child, "exit");
+    // After an error, rsync leaves a child that holds its outputs open and waits for the stream.
+    kill();
     const [stdout, stderr] = await output;
     signal.throwIfAborted();
     return { code: child.exitCode, stdout, stderr };

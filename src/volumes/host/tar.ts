@@ -1,4 +1,6 @@
+import { statfs } from "node:fs/promises";
 import { SwarmError } from "../../base/errors.ts";
+import { MIB } from "../../base/units.ts";
 import { failureOf, flush, outputOf, runProgram } from "./programs.ts";
 import type { Transfer } from "./rsync.ts";
 
@@ -38,9 +40,10 @@ export async function exportFolder(
   const newer = ["-ignore_readdir_race", "-newerct", since, "-printf", "/%P", "-quit"];
   const changed = await outputOf(["find", dir, ...newer], signal);
   if (changed === "" && end.code === 0) return;
+  const what = changed === "" || changed === "/" ? "a file" : changed;
   throw new SwarmError(
     "failed_precondition",
-    `${changed || "a file"} changed during the export, so the archive is not consistent: ` +
+    `${what} changed during the export, so the archive is not consistent: ` +
       "stop the services that write to the volume, and export it again",
   );
 }
@@ -55,7 +58,12 @@ export async function importFolder({ dir, stream, signal }: Transfer): Promise<v
   if (end.stderr.includes("Archive is compressed")) {
     throw refusal("it is compressed: unpack it first, for example with gunzip");
   }
-  if (end.code !== 0 || end.stderr !== "") throw refusal(failureOf("tar", end).message);
+  if (end.code !== 0 || end.stderr !== "") {
+    // Of a full disk, tar may only say that it has written fewer bytes.
+    const { bavail, bsize } = await statfs(dir);
+    const cause = bavail * bsize < MIB ? "the node's disk is full: " : "";
+    throw refusal(cause + failureOf("tar", end).message);
+  }
   if (!end.stdout.includes(END_MARK)) throw refusal("its end is missing");
   await flush(dir, signal);
 }
