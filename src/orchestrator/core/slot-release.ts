@@ -36,7 +36,10 @@ export function tasksOfSlot(
 
 export function holdOf(view: StateView, service: Service, slot: number): Hold {
   const ties = withCompanions(view, service).flatMap(part => tiesOf(view, part, slot));
-  const volumes = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
+  const kept = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
+  // The user may have restored some of the volumes on another node. The slot keeps those.
+  const away = kept.filter(({ nodeId }) => !keepsTasks(nodeOf(view, nodeId)));
+  const volumes = away.length > 0 ? away : kept;
   // All users of a volume go with it.
   const users = volumes.flatMap(({ nodeId, name }) => tasksMounting(view, nodeId, [name]));
   const sharing = users.filter(task => !readService(specOfTask(view, task)?.spec).isGlobal);

@@ -33,7 +33,11 @@ export function noteOf(
   { home, has }: SearchResult,
 ): string {
   const others = search.nodes.filter(node => node !== home);
-  const copies = others.flatMap(node => copyOn(view, search, answers, node) ?? []);
+  const copiesOf = (isMeant: (name: string) => boolean): readonly string[] =>
+    others.flatMap(node => {
+      const found = foundOn(search, answers, node).map(({ name }) => name);
+      return copyText(view, search, node, found.filter(isMeant)) ?? [];
+    });
   const [anyNode] = view.table("nodes").all();
   const sample = home ?? search.nodes[0] ?? anyNode;
   const names = sample === undefined ? [] : search.namesOn(sample);
@@ -43,10 +47,12 @@ export function noteOf(
     );
   const isComplete = names.every(name => has.includes(name) || isGlobal(name));
   if (isComplete) {
+    const copies = copiesOf(() => true);
     if (copies.length === 0 || home === undefined) return "";
     return `uses ${has.join(", ")} of node ${nameOf(home)}; also found: ${listed(copies)}`;
   }
-  const reasons = [...copies, ...renamed(view, search), ...silent(view, search, answers)];
+  const missed = copiesOf(name => !has.includes(name));
+  const reasons = [...missed, ...renamed(view, search), ...silent(view, search, answers)];
   const gone = (search.task.knownVolumes ?? []).filter(name => !has.includes(name));
   if (reasons.length === 0 && gone.length > 0) {
     reasons.push(`its old volume ${gone.join(", ")} was not found`);
@@ -59,13 +65,12 @@ function nameOf(node: Node): string {
 }
 
 /** Names the slot's volumes on a node where it does not run. Null if there are none. */
-function copyOn(
+function copyText(
   view: StateView,
   search: VolumeSearch,
-  answers: VolumeAnswers,
   node: Node,
+  names: readonly string[],
 ): string | null {
-  const names = foundOn(search, answers, node).map(({ name }) => name);
   if (names.length === 0) return null;
   const { spec } = search.service;
   const replica = replicaName(spec.Name ?? "", search.task.slot);

@@ -1,5 +1,6 @@
 import t from "tap";
 import { nodeRemoval } from "../../../src/control/ops/nodes.ts";
+import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../src/volumes/core/listing.ts";
 import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
 import { aStatus } from "../../support/rows.ts";
@@ -106,6 +107,24 @@ t.test("kept data is awaited until the user releases it", async t => {
   sim.store.put(...nodeRemoval(sim.store.view, "n2", sim.clock.nowMs()));
   t.match(sim.where("db"), /^waits for node n2 \(removed\), because it has volume data \| waits/);
   t.match(sim.release("db").where("db"), /^n1.* \| n1/);
+});
+
+t.test("a release keeps the volumes that the user has restored elsewhere", async t => {
+  const sim = withDb({ data: "keep", volumes: ["data", "conf"] });
+  sim.setNode("n2", "ready", "drain");
+  sim.volumes.set("n3", new Map([["data", 1]]));
+  t.match(sim.move(["data"], "", "n3").where("db"), /^waits, because its data is on several nodes/);
+  sim.release("db");
+  t.same(
+    homesOf(sim.store.view, "data").map(({ nodeId }) => nodeId),
+    ["n3"],
+  );
+  t.equal(sim.where("db"), "n3");
+});
+
+t.test("a further volume is new without doubt, although the first has an old copy", async t => {
+  const sim = withDb({ data: "keep" }).move(["data"], "n2", "n3");
+  t.equal(sim.deploy("db", { data: "keep", volumes: ["data", "conf"] }).where("db"), "n3");
 });
 
 t.test("a host that joins again brings its kept volume back", async t => {
