@@ -66,8 +66,9 @@ function withoutReader(): AbortSignal {
   const gone = new AbortController();
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code !== "EPIPE") throw error;
-      gone.abort();
+      if (error.code === "EPIPE") return gone.abort();
+      process.stderr.write(`cannot write the output: ${error.message}\n`);
+      process.exit(1);
     });
   }
   return gone.signal;
