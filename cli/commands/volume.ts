@@ -94,9 +94,10 @@ async function listMoves(context: CliContext, flags: ListFlags): Promise<void> {
   printList(context, moves, MOVE_COLUMNS, flags, ({ id }) => id);
 }
 
-async function cancel(context: CliContext, name: string): Promise<void> {
+async function cancel(context: CliContext, ref: string): Promise<void> {
+  const name = placeIn(ref)?.name ?? ref;
   await context.client().own("DELETE /swarmd/v1/moves/{name}", { params: { name } });
-  context.out(`${name}\n`);
+  context.out(`${ref}\n`);
 }
 
 async function release(
@@ -162,7 +163,7 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .command("cancel")
     .description("Cancel the move of a volume")
     .argument("<volume>")
-    .action((name: string) => cancel(context, name));
+    .action((ref: string) => cancel(context, ref));
   volume
     .command("use")
     .description("Choose one of several copies of a volume, and restart its services there")

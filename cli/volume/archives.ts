@@ -61,14 +61,11 @@ export async function importVolume(
   const client = context.client();
   const params = (await findVolume(client, ref)) ?? (await newPlace(context, ref));
   const { method, path } = ownRequest(ARCHIVE, { params, query: { force: flags.force } });
-  const options = {
+  // On a connection of its own, the daemon would close it after a refusal, which a write may then hide.
+  const { id } = await client.call<OwnResult<typeof ARCHIVE>>(method, path, {
     stream: stdin,
     headers: { "Content-Type": "application/x-tar" },
     signal: context.interrupt,
-  };
-  const { id } = await client.call<OwnResult<typeof ARCHIVE>>(method, path, {
-    ...options,
-    ownConnection: true,
   });
   await followMoves(context, [id]);
 }

@@ -1,6 +1,6 @@
 import type { VolumeDetails, VolumeView } from "../../src/model/answers/slot-views.ts";
 import { type ApiClient, orNull } from "../client.ts";
-import { CliError } from "../errors.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
 
 /** COMPAT(0.2): a daemon of release 0.2 lists only the volumes of stateful services, without details. */
 export type Volume = VolumeView & Partial<VolumeDetails>;
@@ -31,10 +31,13 @@ export interface VolumePlace {
   readonly name: string;
 }
 
-/** Reads `NODE/NAME`; null for a name alone. */
+/** Reads `NODE/NAME`; null for a name alone. Throws if a part is missing. */
 export function placeIn(ref: string): VolumePlace | null {
-  const at = ref.lastIndexOf("/");
-  return at < 0 ? null : { node: ref.slice(0, at), name: ref.slice(at + 1) };
+  const [first = "", name, ...rest] = ref.split("/");
+  if (first === "" || name === "" || rest.length > 0) {
+    throw new CliError(`invalid volume '${ref}': use NAME or NODE/NAME`, EXIT_USAGE);
+  }
+  return name === undefined ? null : { node: first, name };
 }
 
 export function matches(volume: Volume, ref: string): boolean {

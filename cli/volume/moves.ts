@@ -15,8 +15,11 @@ const namesOf = ({ volumes }: MoveOffer): string => volumes.join(", ");
 
 /** What a move will do, and what it costs. */
 export function offerText(move: PlannedMove): string {
-  const { from, to, bytes, services, lastCopyMs } = move;
-  const what = `Moving ${namesOf(move)} (${formatBytes(bytes)}) from ${from} to ${to}.\n`;
+  const { from, to, bytes, services, lastCopyMs, replaced } = move;
+  const old = replaced.map(name => `${to}/${name}`).join(", ");
+  const what =
+    `Moving ${namesOf(move)} (${formatBytes(bytes)}) from ${from} to ${to}.` +
+    `${old && ` This replaces the old data of ${old}.`}\n`;
   if (services.length === 0) return what;
   const copy = humanDuration(Math.max(1_000, lastCopyMs)).toLowerCase();
   return (
@@ -73,7 +76,8 @@ function tellEnds(context: CliContext, moves: readonly MoveView[]): true {
   const failures = moves
     .filter(({ phase }) => phase === "failed")
     .map(move => {
-      const stays = move.kind === "move" ? `stays on ${move.from}` : "is as it was";
+      const verb = move.volumes.length === 1 ? "stays" : "stay";
+      const stays = move.kind === "move" ? `${verb} on ${move.from}` : `${verb} unchanged`;
       return `${namesOf(move)} ${stays}: ${move.message}`;
     });
   if (failures.length > 0) throw new CliError(failures.join("\n"));

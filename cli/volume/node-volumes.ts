@@ -10,7 +10,7 @@ export function leftBehindText(volume: Volume): string {
   const { name, hostname } = volume;
   return (
     `volume ${name} stays behind on ${hostname}, ` +
-    `and ${usersText(volume)} starts elsewhere without its data. ` +
+    `and ${usersText(volume)} will start elsewhere without its data. ` +
     `Take it along (swarmd node drain --move-data ${hostname}), ` +
     "or let the tasks wait (service label swarmd.data=keep)"
   );

@@ -155,7 +155,11 @@ t.test("local volumes", { skip }, async t => {
     t.match(await shell("swarmd volume export shop_db >db.tar"), { code: 0, stderr: /^$/ });
     t.match(await shell("swarmd volume import m1/shop_copy <db.tar"), { code: 0 });
     t.equal(await inFolder(m1, "shop_copy", DESCRIBE_FILES), files);
-    t.match(await shell("swarmd volume import shop_db <db.tar"), {
+    t.match(await shell("swarmd volume export shop_db >/dev/full"), {
+      code: 1,
+      stderr: /^cannot write the output: ENOSPC.*\n$/,
+    });
+    t.match(await shell("swarmd volume import shop_db </dev/zero"), {
       code: 1,
       stderr: /stop it first/,
     });

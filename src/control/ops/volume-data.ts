@@ -13,6 +13,7 @@ import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { obstacleNow } from "../../volumes/core/move-plan.ts";
+import { splitWarnings } from "../../volumes/core/warnings.ts";
 import { ofVolume, ofVolumeGroup } from "../access/volumes.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
@@ -84,6 +85,7 @@ async function startSwitch(
     givenUp(task, "its volume got another node while this one was down", nowMs),
   );
   await ctx.submit([...ends, { op: "create", table: "moves", row }]);
+  for (const text of splitWarnings(view, row.names, node)) ctx.warn(text);
   return { ...offerOf(view, row), id: row.id };
 }
 

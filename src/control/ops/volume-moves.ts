@@ -11,6 +11,7 @@ import { homesOf, isHome, recordOn } from "../../model/volumes/homes.ts";
 import { moveOf } from "../../model/volumes/moves.ts";
 import { usersOf, type VolumeGroup } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import {
   lastCopyMs,
   MoveTargets,
@@ -26,7 +27,7 @@ import { rpcError } from "../core/errors.ts";
 import { findNode, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 import type { None, Ref } from "../views.ts";
-import { readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
+import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 
 /** A node that needs longer goes on measuring, and knows the size at the next attempt. */
 const MEASURE_WAIT_MS = 10_000;
@@ -80,6 +81,10 @@ function sizeOf({ names }: VolumeGroup, report: VolumeReport): DiskAmount {
   return { bytes: sum("bytes"), files: sum("files") };
 }
 
+function runsOn(view: StateView, service: string, node: Node): boolean {
+  return view.tasksOfNode(node.id).some(task => task.serviceName === service && occupiesNode(task));
+}
+
 interface Moving extends MoveOptions {
   readonly from: Node;
   readonly groups: readonly VolumeGroup[];
@@ -125,10 +130,14 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
     const changes = moves.map(({ row }): Change => ({ op: "create", table: "moves", row }));
     if (!moving.isPlan && changes.length > 0) await ctx.submit(changes);
     return moves.map(({ row, size }) => {
+      const offer = offerOf(view, row);
+      const there = answered(reports).get(row.toId)?.volumes ?? [];
       return {
-        ...offerOf(view, row),
+        ...offer,
+        services: offer.services.filter(name => runsOn(view, name, from)),
         id: moving.isPlan ? "" : row.id,
         lastCopyMs: lastCopyMs(size),
+        replaced: row.names.filter(name => there.some(one => one.name === name && !one.isEmpty)),
       };
     });
   });

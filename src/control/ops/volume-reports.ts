@@ -102,7 +102,9 @@ export async function dataWarnings(
   if (keepsData(service) && readService(before).data !== "keep" && ctx.asker !== null) {
     const reports = await reportsOf(ctx, readyNodes(ctx), names, WARNING_WAIT_MS);
     const volumes = allVolumes(ctx.view, answered(reports));
-    warnings.push(...names.flatMap(name => copiesWarning(name, volumes, ctx.nowMs) ?? []));
+    warnings.push(
+      ...names.flatMap(name => copiesWarning(ctx.view, name, volumes, ctx.nowMs) ?? []),
+    );
   }
   return warnings.length === 0 ? {} : { warnings };
 }

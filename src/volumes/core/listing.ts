@@ -135,6 +135,10 @@ function dataOf(
     .table("nodes")
     .unordered()
     .filter(({ id }) => id !== volume.nodeId);
-  const canLeave = ({ spec }: Service): boolean => others.some(readService(spec).placement.meets);
+  const canLeave = (service: Service): boolean =>
+    others.some(readService(service.spec).placement.meets) &&
+    !tiesOf(view, service, volume.slot).some(
+      ({ nodeId, name }) => nodeId === volume.nodeId && isKept(view, name),
+    );
   return caring.length === 0 || caring.some(canLeave) ? "plain" : "pinned";
 }

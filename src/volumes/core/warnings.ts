@@ -3,12 +3,19 @@ import type { VolumeDetails } from "../../model/answers/slot-views.ts";
 import { DATA_LABEL } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { formatBytes } from "../../model/service/resources.ts";
-import type { Service } from "../../model/state/rows.ts";
+import { hostnameOf, type Node, type Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { formatDuration } from "../../model/text/quantities.ts";
-import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { homesOf, hostOfVolume, recordOn } from "../../model/volumes/homes.ts";
 import { volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
-import { isKept, isRemote, isSpread, mountedNames } from "../../model/volumes/users.ts";
+import {
+  groupOf,
+  isKept,
+  isRemote,
+  isSpread,
+  mountedNames,
+  usersOf,
+} from "../../model/volumes/users.ts";
 import { volumesText } from "../../scheduler/core/home-wait.ts";
 
 /** What the user must know about the volumes of a service that was just written. */
@@ -34,6 +41,25 @@ export function volumeWarnings(view: StateView, service: Service): readonly stri
   ];
 }
 
+/** The kept volumes that the users of these volumes will wait for, because they stay on other nodes. */
+export function splitWarnings(
+  view: StateView,
+  names: readonly string[],
+  node: Node,
+): readonly string[] {
+  const host = hostnameOf(node) || node.id;
+  const isElsewhere = (name: string): boolean =>
+    isKept(view, name) && homesOf(view, name).some(({ nodeId }) => nodeId !== node.id);
+  const others = groupOf(view, names, isElsewhere).names.filter(name => !names.includes(name));
+  return others.map(name => {
+    const users = usersOf(view, name).map(({ service }) => service.spec.Name ?? "");
+    return (
+      `${users.join(", ")} will wait until volume ${name} is on node ${host}, too: ` +
+      `swarmd volume move ${name} ${host}, or swarmd volume import ${host}/${name}`
+    );
+  });
+}
+
 function unlabeled(view: StateView, service: Service): readonly string[] {
   const all = volumesOfSlot(service.spec, 1, service.id).filter(name => !isRemote(view, name));
   // A kept volume ties the tasks to their node, and so their other volumes too.
@@ -48,13 +74,21 @@ function unlabeled(view: StateView, service: Service): readonly string[] {
   ];
 }
 
-/** Names all copies of a volume that has several with data, and how to choose one. */
+/**
+ * Names all copies of a volume if another than the one in use has data, and how to choose one. A copy
+ * that a move has left is known to be old.
+ */
 export function copiesWarning(
+  view: StateView,
   name: string,
   volumes: readonly VolumeDetails[],
   nowMs: number,
 ): string | null {
-  const copies = volumes.filter(one => one.name === name && one.size?.files !== 1);
+  const isRival = ({ nodeId, size }: VolumeDetails): boolean =>
+    size?.files !== 1 && !recordOn(view, nodeId, name)?.lineage;
+  const copies = volumes.filter(
+    one => one.name === name && (one.state === "in use" || isRival(one)),
+  );
   if (copies.length < 2) return null;
   const texts = copies.map(({ hostname, size, state }) => {
     const ageS = Math.max(0, Math.round((nowMs - (size?.changedAtMs ?? 0)) / 1000));

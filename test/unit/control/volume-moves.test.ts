@@ -2,11 +2,14 @@ import { PassThrough, Readable } from "node:stream";
 import t, { type Test } from "tap";
 import { addHostCommands } from "../../../cli/commands/host.ts";
 import { addNodeCommands } from "../../../cli/commands/node.ts";
+import { addVolumeCommands } from "../../../cli/commands/volume.ts";
 import { GIB } from "../../../src/base/units.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { MeasuredVolume, VolumeReport } from "../../../src/model/node/volume-work.ts";
 import { HOMES_FEATURE } from "../../../src/model/service/options/data.ts";
 import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
+import { allVolumes } from "../../../src/volumes/core/listing.ts";
+import { copiesWarning, splitWarnings } from "../../../src/volumes/core/warnings.ts";
 import { runProgram } from "../../support/cli-rig.ts";
 import { anId, create, never, refusal, refused } from "../../support/control-calls.ts";
 import { apiRig, type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
@@ -68,6 +71,43 @@ t.test("a plan names size, services and pause, and starts nothing", async t => {
   t.match(offer, { volumes: ["data"], from: "w1", to: "w2", bytes: GIB, services: ["db"] });
   t.ok((offer?.lastCopyMs ?? 0) > 0);
   t.same(movesIn(rig), []);
+});
+
+/** Gives w2 a copy of `data` that was left, by a move if it has a lineage. */
+function leaveCopy(rig: World, fields: { readonly lineage?: string } = {}): void {
+  const place = { id: slotVolumeId("w2", "data"), name: "data", nodeId: "w2", releasedTask: "" };
+  const row = { ...place, serviceName: "db", slot: 1, kind: "plain", ...fields } as const;
+  rig.store.put(
+    { op: "create", table: "volumes", row },
+    { op: "patch", table: "volumes", id: slotVolumeId("w1", "data"), fields },
+  );
+  rig.hosts["w2"] = { volumes: [aVolume("data")] };
+}
+
+t.test("a move names the old copy that it replaces, and no pause if nothing runs", async t => {
+  const rig = await world();
+  leaveCopy(rig, { lineage: "earlier" });
+  for (const { id } of rig.store.view.tasksOfNode("w1"))
+    rig.store.put({ op: "delete", table: "tasks", id });
+  const { out } = await command(t, rig, "volume move --yes --detach data w2");
+  t.equal(out, "Moving data (1 GiB) from w1 to w2. This replaces the old data of w2/data.\n");
+  t.equal((await command(t, rig, "volume cancel w1/data")).error, null);
+  t.match(movesIn(rig), [{ phase: "failed" }]);
+});
+
+t.test("a copy with data is named if the one in use is empty, unless a move left it", async t => {
+  const warning = async (fields: { readonly lineage?: string }): Promise<string | null> => {
+    const rig = await world();
+    leaveCopy(rig, fields);
+    const empty = aVolume("data", { size: { bytes: 0, files: 1, changedAtMs: 0 } });
+    const reports = new Map([
+      ["w1", { volumes: [empty] }],
+      ["w2", { volumes: [aVolume("data")] }],
+    ]);
+    return copiesWarning(rig.store.view, "data", allVolumes(rig.store.view, reports), 0);
+  };
+  t.match(await warning({}), /w1 \(0 B, .*in use\); w2 \(1 GiB/);
+  t.equal(await warning({ lineage: "earlier" }), null);
 });
 
 t.test("a move is refused with its reason", async t => {
@@ -139,6 +179,25 @@ t.test("another copy is not used while a node that is down may still write", asy
   t.match(movesIn(rig), [{ kind: "use", toId: "w2", phase: "stopping" }]);
 });
 
+t.test(
+  "the choice of a copy names the kept volumes that its users will still wait for",
+  async t => {
+    const rig = await world({ data: "keep", volumes: ["data", "conf"] });
+    const node = rig.store.view.table("nodes").get("w2");
+    t.match(node && splitWarnings(rig.store.view, ["data"], node), [
+      /^db will wait until volume conf is on node w2/,
+    ]);
+    t.same(node && splitWarnings(rig.store.view, ["data", "conf"], node), []);
+  },
+);
+
+t.test("a volume needs a name, and a node before a slash", async t => {
+  const rig = await world();
+  for (const line of ["use w1/", "export /data", "rm w1/a/b", "move w1/"]) {
+    t.match((await command(t, rig, `volume ${line}`)).error?.message, /use NAME or NODE\/NAME/);
+  }
+});
+
 t.test("an import replaces no data of a running service", async t => {
   const rig = await world();
   const args = { node: "w1", name: "data", id: "import", force: false };
@@ -164,7 +223,7 @@ async function command(t: Test, rig: ControlRig, line: string, answer?: string) 
   const stdin = Object.assign(Readable.from([`${answer}\n`]), { isTTY: answer !== undefined });
   const streams = { stdin, stdout: new PassThrough(), stderr: new PassThrough() };
   return runProgram(api.socketPath, line.split(" "), (program, context) => {
-    for (const add of [addNodeCommands, addHostCommands]) {
+    for (const add of [addNodeCommands, addHostCommands, addVolumeCommands]) {
       add(program, { ...context, streams, stdoutIsTty: stdin.isTTY });
     }
   });
@@ -181,6 +240,22 @@ t.test("a drain asks at a terminal before it leaves data behind", async t => {
     t.match(err, /volume data stays behind on w1/);
     t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, availability);
   }
+});
+
+t.test("a drain leaves no volume behind whose users wait for a kept one", async t => {
+  const rig = await world();
+  await create(rig, dataSpec("dump", { volumes: ["data", "dumps"] }));
+  const place = { id: slotVolumeId("w1", "dumps"), name: "dumps", nodeId: "w1" };
+  const row = {
+    ...place,
+    serviceName: "dump",
+    slot: 1,
+    kind: "plain",
+    releasedTask: null,
+  } as const;
+  rig.store.put({ op: "create", table: "volumes", row });
+  const { err } = await command(t, rig, "node drain w1");
+  t.equal(err, "db, dump will wait for this node, which has volume data\n");
 });
 
 t.test("a host with a kept volume is not removed", async t => {
