@@ -84,7 +84,7 @@ t.test("local volumes", { skip }, async t => {
 
   await t.test("a drain says what stays behind, and the user can go back to it", async t => {
     const home = await hostOf("wiki");
-    const named = /volume shop_pages stays behind on \S+, and shop_wiki starts elsewhere/;
+    const named = /volume shop_pages stays behind on \S+, and shop_wiki will start elsewhere/;
     t.match((await swarmd(m1, ["plan", "drain", home.name])).stdout, named);
     t.match(await swarmd(m1, ["node", "drain", home.name]), { code: 0, stderr: named });
     const next = await hostOf("wiki", home);
