@@ -1,7 +1,7 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
-import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { AnswerTo, Question, QuestionName } from "../model/node/questions.ts";
 import type { JobReport, LocalJob } from "../model/node/volume-work.ts";
 import { hostnameOf } from "../model/state/rows.ts";
@@ -76,8 +76,8 @@ export class NodeJobs {
 
   /** Returns the number of bytes that were sent. */
   async copy({ move, name, flushedAtMs, onProgress }: Round, signal: AbortSignal): Promise<number> {
-    const { carrier, ids, view } = this.#deps;
-    const [id, relayId] = [ids.newId(), this.#relayOf(move)];
+    const { carrier, ids, view, nodeId: leader } = this.#deps;
+    const id = ids.newId();
     const from = {
       nodeId: move.fromId,
       job: { id, name, action: "send", isLast: flushedAtMs === null },
@@ -87,16 +87,16 @@ export class NodeJobs {
       job: { id, name, action: "receive", stageId: move.id, flushedAtMs },
     } as const;
     // All three have a session with this leader before the copy starts, which cannot be asked for twice.
-    for (const nodeId of new Set([move.fromId, move.toId, relayId])) {
-      await this.ask(nodeId, { kind: "volume-job", id }, signal);
-    }
+    const probe = { kind: "volume-job", id } as const;
+    for (const nodeId of [move.fromId, move.toId]) await this.ask(nodeId, probe, signal);
+    const relayId = await this.#relayOf(move, probe, signal);
     await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
     for (;;) {
-      const { state, error, bytes } = await this.ask(move.toId, { kind: "volume-job", id }, signal);
+      const { state, error, bytes } = await this.ask(move.toId, probe, signal);
       if (state === "done") return bytes;
       if (state !== "running") throw this.#failure(move.toId, error || "its daemon has restarted");
       // The connections of a host that has lost power stay silent.
-      if (view.table("nodes").get(relayId)?.status.state === "down") {
+      if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
         throw this.#failure(relayId, "it passed on the data, and is down");
       }
       await onProgress(bytes);
@@ -104,20 +104,30 @@ export class NodeJobs {
   }
 
   /**
-   * One of the two nodes if it is a manager. Else the leader is the last choice, because it has most
-   * to do.
+   * One of the two nodes if it is a manager. Else a manager that answers at once, because the tasks may
+   * be waiting. The leader is the last choice, because it has most to do.
    */
-  #relayOf({ fromId, toId }: VolumeMove): string {
-    const { view, nodeId: leader } = this.#deps;
+  async #relayOf(
+    { fromId, toId }: VolumeMove,
+    probe: Question<"volume-job">,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { carrier, view, nodeId: leader } = this.#deps;
     const managers = view
       .table("members")
       .unordered()
       .map(({ nodeId }) => nodeId);
-    const ready = managers
-      .filter(id => view.table("nodes").get(id)?.status.state === "ready")
-      .sort();
     const party = [toId, fromId].find(id => managers.includes(id));
-    return party ?? ready.find(id => id !== leader) ?? leader;
+    if (party !== undefined) return party;
+    const others = managers
+      .filter(id => id !== leader && view.table("nodes").get(id)?.status.state === "ready")
+      .sort();
+    for (const id of others) {
+      const { answers } = await askAll(carrier, [id], probe, signal);
+      if (answers.has(id)) return id;
+    }
+    await this.ask(leader, probe, signal);
+    return leader;
   }
 
   #failure(nodeId: string, reason: string): SwarmError {

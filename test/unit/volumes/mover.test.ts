@@ -1,0 +1,67 @@
+import t, { type Test } from "tap";
+import { SwarmError } from "../../../src/base/errors.ts";
+import { RngIdSource } from "../../../src/base/ids.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
+import { isUnderWay } from "../../../src/model/volumes/moves.ts";
+import { runMoves } from "../../../src/volumes/mover.ts";
+import { DataCluster } from "../../support/data-cluster.ts";
+import { advanceUntil } from "../../support/virtual-run.ts";
+
+const LEADER = "n5";
+const SOURCE = { name: "data", obstacle: "", labels: {} };
+
+/** A move from n1 to n2 whose tasks have stopped. The managers are n3, n4 and n5. */
+function aStoppedMove(t: Test) {
+  const sim = new DataCluster(5).deploy("db", { data: "keep", host: "==n1" }).rest();
+  for (const raftId of [3, 4, 5]) {
+    const row = { id: String(raftId), nodeId: `n${raftId}`, raftId, addr: `n${raftId}:2377` };
+    sim.store.put({ op: "create", table: "members", row });
+  }
+  const id = sim.hold({ kind: "move", names: ["data"], fromId: "n1", toId: "n2" });
+  sim.rest();
+  const move = (): VolumeMove | undefined => sim.store.view.table("moves").get(id);
+
+  /** `onAsk` sees each question before its node, and may throw. */
+  const finish = async (onAsk: (nodeId: string, question: NodeQuestion) => void): Promise<void> => {
+    const started = new Set<string>();
+    const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
+      onAsk(nodeId, question);
+      if (question.kind === "measure-volumes") return { volumes: nodeId === "n1" ? [SOURCE] : [] };
+      if (question.kind === "relay-volume") started.add(question.to.job.id);
+      if (question.kind !== "volume-job") return {};
+      return { state: question.start || started.has(question.id) ? "done" : "unknown" };
+    };
+    const term = new AbortController();
+    t.teardown(() => term.abort());
+    const { store, clock } = sim;
+    const deps = { store, clock, ids: new RngIdSource(sim.rng), logger: silentLogger };
+    runMoves({ ...deps, carrier: { ask }, nodeId: LEADER }, term.signal).catch(() => undefined);
+    await advanceUntil(
+      clock,
+      () => !store.view.table("moves").unordered().some(isUnderWay),
+      "the end",
+    );
+  };
+  return { sim, move, finish };
+}
+
+for (const [dead, relay] of [
+  [[], "n3"],
+  [["n3"], "n4"],
+  [["n3", "n4"], LEADER],
+] as const) {
+  t.test(`${relay} relays at once if ${dead.length} managers have just died`, async t => {
+    const { sim, move, finish } = aStoppedMove(t);
+    const startMs = sim.clock.monoMs();
+    const relays: string[] = [];
+    await finish((nodeId, { kind }) => {
+      if (dead.some(id => id === nodeId)) throw new SwarmError("unavailable", "it has no session");
+      if (kind === "relay-volume") relays.push(nodeId);
+    });
+    t.equal(move()?.phase, "done");
+    t.same(relays, [relay]);
+    t.ok(sim.clock.monoMs() - startMs < 1_000, "the stopped tasks do not wait for them");
+  });
+}
