@@ -27,7 +27,8 @@ export async function call(
   timeoutMs = CALL_TIMEOUT_MS,
 ): Promise<Called> {
   const startMs = Date.now();
-  const { reply, answer } = await send(host, method, `${API}${path}`, body, timeoutMs);
+  const prefix = path.startsWith("/swarmd/") ? "" : API;
+  const { reply, answer } = await send(host, method, `${prefix}${path}`, body, timeoutMs);
   const called = { reply, verdict: judge(reply), startMs, endMs: Date.now() };
   return { ...called, body: answer?.body };
 }

@@ -1,3 +1,4 @@
+import type { MoveView } from "../../src/model/answers/slot-views.ts";
 import type { LabHost } from "../lab/lab.ts";
 import { call, type NodeAnswer, type ServiceAnswer, type TaskAnswer } from "./api.ts";
 import { GENERATION_LABEL } from "./core/container-log.ts";
@@ -16,6 +17,10 @@ export async function listAll<T>(host: LabHost, path: string): Promise<readonly 
   const called = await call(host, "GET", path, undefined, LIST_TIMEOUT_MS);
   if (called.verdict.outcome === "acknowledged") return called.body as readonly T[];
   throw new Error(`GET ${path} on ${host.name}: ${called.reply.text.trim()}`);
+}
+
+export function listMoves(host: LabHost): Promise<readonly MoveView[]> {
+  return listAll(host, "/swarmd/v1/moves");
 }
 
 /** Waits until nothing changes any more. Returns the remaining problems if this takes too long. */
@@ -45,6 +50,10 @@ async function look(hosts: readonly LabHost[], managers: readonly LabHost[]): Pr
   const nodes = await Promise.all(
     managers.map(async host => [host.name, await nodesSeenBy(host)] as const),
   );
+  // Before the tasks, which a move stops until it ends.
+  const moves = await listMoves(first);
+  const open = moves.find(({ phase }) => phase !== "done" && phase !== "failed");
+  if (open !== undefined) throw new Error(`the move to ${open.to} is still ${open.phase}`);
   const services = await listAll<ServiceAnswer>(first, "/services");
   const tasks = await listAll<TaskAnswer>(first, "/tasks");
   const containers = (await Promise.all(hosts.map(listContainers))).flat();

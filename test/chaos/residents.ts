@@ -51,7 +51,7 @@ export class Residents {
     this.#world = deps.world;
   }
 
-  async create(client: Client): Promise<void> {
+  async create(client: Client, receiptsDir: string): Promise<void> {
     await this.#add("datagrams", client, SHAPE);
     await this.#add("schedule", client, {
       ...SHAPE,
@@ -59,6 +59,9 @@ export class Residents {
       replicas: 0,
       restart: "on-failure",
     });
+    // The label comes first, or the other service could start on any host.
+    await this.#add("keeper", client, { ...SHAPE, mode: "kept", replicas: 1, receiptsDir });
+    await this.#add("sharer", client, { ...SHAPE, mode: "sharing", replicas: 1, receiptsDir });
     this.#clients = this.#lab.hosts().map(host => this.#ask(host));
   }
 

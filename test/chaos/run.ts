@@ -9,6 +9,7 @@ import { untilAtRest } from "./converge.ts";
 import { checkContainers } from "./core/check-containers.ts";
 import { checkCopies } from "./core/check-copies.ts";
 import { checkHomes } from "./core/check-homes.ts";
+import { checkWriters } from "./core/check-kept.ts";
 import { checkQuorumLoss, checkReads, checkWrites } from "./core/check-writes.ts";
 import { ContainerLog } from "./core/container-log.ts";
 import { FaultBag, type Situation } from "./core/fault-plan.ts";
@@ -18,6 +19,7 @@ import { downMarks, type SnapshotCounts, sessionMarks, snapshotCounts } from "./
 import { EngineWatch } from "./engine-watch.ts";
 import { FaultRunner } from "./fault-runner.ts";
 import { checkAgreement, readFinal } from "./final-state.ts";
+import { Ledger } from "./ledger.ts";
 import { Membership } from "./membership.ts";
 import { pause } from "./pause.ts";
 import { pulse } from "./pulse.ts";
@@ -30,6 +32,8 @@ const CLIENTS = 3;
 const WARM_UP_MS = 8_000;
 const MIN_BETWEEN_FAULTS_MS = 1_500;
 const MAX_BETWEEN_FAULTS_MS = 7_000;
+/** The last move begins this long before the faults end, so that it does not lengthen the run. */
+const LAST_MOVE_MS = 10_000;
 const NOTHING_FITS_MS = 300;
 /** The time for the last events to arrive. */
 const LAST_EVENTS_MS = 500;
@@ -67,6 +71,7 @@ export class ChaosRun {
   readonly #faults: FaultRunner;
   readonly #watch: ClusterWatch;
   readonly #residents: Residents;
+  readonly #ledger: Ledger;
   readonly #timeline: TimelineEntry[] = [];
   #downs: readonly HostMark[] = [];
   #sessions: readonly HostMark[] = [];
@@ -85,6 +90,7 @@ export class ChaosRun {
     };
     this.#engines = this.#hosts.map(host => new EngineWatch(host, this.#containers));
     this.#residents = new Residents({ lab: deps.lab, world: this.#world });
+    this.#ledger = new Ledger({ lab: deps.lab, rng: new SeededRng(options.seed + 400), say });
     const membership = new Membership({ world: this.#world, managers: this.#managers });
     this.#faults = new FaultRunner({ say }, { lab: deps.lab, membership });
     this.#watch = new ClusterWatch({ say }, { lab: deps.lab, faults: this.#faults });
@@ -99,6 +105,7 @@ export class ChaosRun {
       workers: names("worker"),
       requests: [...this.#world.requests].sort((a, b) => a.startMs - b.startMs || a.id - b.id),
       faults: this.#faults.records,
+      moves: this.#ledger.moves,
       containers: this.#containers.records,
       leaders: this.#watch.leaders,
       downs: this.#downs,
@@ -147,13 +154,15 @@ export class ChaosRun {
   async #underLoad(signal: AbortSignal): Promise<void> {
     await this.#registerNodes();
     await cutLogsOften(this.#managers);
-    await this.#residents.create(this.#client("founder", 300));
+    await this.#ledger.prepare();
+    await this.#residents.create(this.#client("founder", 300), this.#ledger.receiptsDir);
     const calm = new AbortController();
     const working = listened([signal, calm.signal]);
     const clients = [...this.#startPulses(working), ...this.#startClients(working)];
     const failed = Promise.all(clients).then(() => undefined);
     try {
       await Promise.race([this.#warmUp(signal), failed]);
+      clients.push(this.#ledger.keepMoving(this.#options.faultMs - LAST_MOVE_MS, working));
       await Promise.race([this.#inflict(signal), failed]);
     } finally {
       calm.abort();
@@ -206,6 +215,7 @@ export class ChaosRun {
       timeoutMs: PULSES_TIMEOUT_MS,
     });
     await pause(WARM_UP_MS, signal);
+    await this.#ledger.untilRecorded();
   }
 
   async #inflict(signal: AbortSignal): Promise<void> {
@@ -269,6 +279,8 @@ export class ChaosRun {
       ...checkContainers(history),
       ...checkCopies(history),
       ...checkHomes(history),
+      ...checkWriters(history),
+      ...(await this.#ledger.judge(history)),
       ...checkQuorumLoss(history),
       ...(await checkAgreement(this.#managers, signal)),
       ...this.#world.oddAnswers.map(({ atMs, text }) => ({ rule: ANSWER_RULE, text, atMs })),

@@ -1,6 +1,6 @@
 import type { ServiceAnswer } from "./api.ts";
 import { GENERATION_LABEL } from "./core/container-log.ts";
-import { SERVICE_MODES, type ServiceShape } from "./core/history.ts";
+import { LEDGER_MODES, SERVICE_MODES, type ServiceShape } from "./core/history.ts";
 
 /** Converts between the run's objects and those of the API. */
 
@@ -27,6 +27,17 @@ $s = IO::Socket::INET->new(LocalPort => 9000, Proto => "udp") or die;
 while (1) { $from = $s->recv($data, 99); $s->send($data, 0, $from) if $from }`;
 const ECHO = ["chroot", "/host", "perl", "-e", ECHO_SOURCE];
 
+export const LEDGER_VOLUME = "ledger";
+export const LEDGER_FILE = "lines";
+/** Writes a line each second, and one when it is stopped, which only the last copy of a move has. */
+const LEDGER_SOURCE = `
+write() {
+  n=$((n + 1))
+  echo "$TASK $n" >> /data/${LEDGER_FILE} && echo "$TASK $n" >> /receipts/${LEDGER_FILE}
+}
+trap 'write; exit 0' TERM
+while write; do sleep 1 & wait $!; done`;
+
 export function serviceSpec(name: string, value: string, shape: ServiceShape): object {
   const { mode, image, order, restart, workersOnly } = shape;
   return {
@@ -35,6 +46,7 @@ export function serviceSpec(name: string, value: string, shape: ServiceShape): o
       [WRITE_LABEL]: value,
       [MODE_LABEL]: mode,
       ...(mode === "stateful" ? { "swarmd.stateful": "true" } : {}),
+      ...(mode === "kept" ? { "swarmd.data": "keep" } : {}),
       ...(mode === "scheduled" ? { "swarmd.cron": SCHEDULE } : {}),
     },
     TaskTemplate: {
@@ -46,6 +58,7 @@ export function serviceSpec(name: string, value: string, shape: ServiceShape): o
         ...(mode === "scheduled" ? { Command: ["sleep", "1"] } : {}),
         ...(mode === "datagrams" ? { Command: ECHO, Mounts: [HOST_FILES] } : {}),
         ...(mode === "stateful" ? { Mounts: [volumeOf(name)] } : {}),
+        ...(LEDGER_MODES.includes(mode) ? ledgerWriter(shape) : {}),
         ...(shape.secretId === "" ? {} : { Secrets: [secretReference(shape)] }),
       },
       RestartPolicy: { Condition: restart, Delay: RESTART_DELAY_MS * NS_PER_MS },
@@ -75,6 +88,17 @@ function modeOf({ mode, replicas }: ServiceShape): object {
 /** A volume on a node's disk, which ties the replica to that node. */
 function volumeOf(service: string): object {
   return { Type: "volume", Source: `${service}-{{.Task.Slot}}`, Target: "/data" };
+}
+
+function ledgerWriter({ receiptsDir }: ServiceShape): object {
+  return {
+    Command: ["sh", "-c", LEDGER_SOURCE],
+    Env: ["TASK={{.Task.ID}}"],
+    Mounts: [
+      { Type: "volume", Source: LEDGER_VOLUME, Target: "/data" },
+      { Type: "bind", Source: receiptsDir, Target: "/receipts" },
+    ],
+  };
 }
 
 function secretReference({ secretId, secretName }: ServiceShape): object {

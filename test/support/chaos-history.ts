@@ -105,6 +105,7 @@ export function history(given: Partial<ChaosHistory> = {}): ChaosHistory {
     workers: ["w1", "w2"],
     requests: [],
     faults: [],
+    moves: [],
     containers: [],
     leaders: [{ atMs: 0, host: "m1", term: 2 }],
     downs: [],

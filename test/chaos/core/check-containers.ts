@@ -1,13 +1,14 @@
 import { drains, type Interval, losses, RECOVERY_MS, silences } from "./disturbances.ts";
-import type {
-  Blow,
-  ChaosHistory,
-  ContainerEnd,
-  ContainerRecord,
-  FaultRecord,
-  ServiceMode,
-  Violation,
-  WriteRecord,
+import {
+  type Blow,
+  type ChaosHistory,
+  type ContainerEnd,
+  type ContainerRecord,
+  type FaultRecord,
+  LEDGER_MODES,
+  type ServiceMode,
+  type Violation,
+  type WriteRecord,
 } from "./history.ts";
 
 /**
@@ -22,6 +23,7 @@ export type EndCause =
   | "engine or host down"
   | "node lost"
   | "node drained"
+  | "volume moved"
   | "completed elsewhere"
   | "ended by itself";
 
@@ -97,7 +99,7 @@ function causeOf(
   writes: readonly WriteRecord[],
   history: ChaosHistory,
 ): EndCause | null {
-  const { faults, requests } = history;
+  const { faults, requests, moves } = history;
   const { end } = container;
   if (end === null) return null;
   const before = writes.filter(write => write.startMs <= end.toMs + SLACK_MS);
@@ -111,6 +113,11 @@ function causeOf(
   if (drains(container.host, requests).some(span => wasDrained(container, end, span))) {
     return "node drained";
   }
+  const isMoved = moves.some(
+    ({ outcome, startMs }) => outcome !== "refused" && startMs <= end.toMs,
+  );
+  if (isMoved && before.some(({ shape }) => LEDGER_MODES.includes(shape?.mode)))
+    return "volume moved";
   const mayEnd = before.some(({ shape }) => ENDING_MODES.includes(shape?.mode));
   if (mayEnd && !end.asked) return "ended by itself";
   const isJob = before.some(({ shape }) => shape?.mode === "scheduled");

@@ -5,7 +5,7 @@ import type { ChaosHistory, ContainerRecord, Violation, WriteRecord } from "./hi
 export const COPIES_RULE = "G7 no extra copy runs";
 
 /** The clocks are equal. The reports of two Engines may cross. */
-const SLACK_MS = 250;
+export const SLACK_MS = 250;
 
 /**
  * Two containers of a slot never run at the same time. Exceptions are a node that was cut off for
@@ -45,7 +45,7 @@ export function bySlot(
 }
 
 /** A host without power reports the end of its containers only when it is back. */
-function endOf({ host, end, startedMs }: ContainerRecord, { faults }: ChaosHistory): number {
+export function endOf({ host, end, startedMs }: ContainerRecord, { faults }: ChaosHistory): number {
   if (end === null) return Number.POSITIVE_INFINITY;
   const off = faults.filter(
     fault =>

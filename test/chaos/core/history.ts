@@ -15,6 +15,8 @@ export type ObjectKind = "service" | "secret" | "config" | "node";
  * - `mortal`: its tasks run for a while and then fail.
  * - `datagrams`: its tasks answer on a published UDP port.
  * - `scheduled`: it runs a short task every few seconds.
+ * - `kept`: its task writes to a volume that it keeps, and that is moved.
+ * - `sharing`: its task writes to the same volume, without a label.
  */
 export const SERVICE_MODES = [
   "replicated",
@@ -23,9 +25,14 @@ export const SERVICE_MODES = [
   "stateful",
   "datagrams",
   "scheduled",
+  "kept",
+  "sharing",
 ] as const;
 
 export type ServiceMode = (typeof SERVICE_MODES)[number];
+
+/** The services that write to the kept volume. */
+export const LEDGER_MODES: readonly unknown[] = ["kept", "sharing"] satisfies ServiceMode[];
 
 /** The properties of a service that affect its containers. */
 export interface ServiceShape {
@@ -40,6 +47,8 @@ export interface ServiceShape {
   readonly restart: "any" | "on-failure";
   readonly secretId: string;
   readonly secretName: string;
+  /** For `LEDGER_MODES`: the directory on the hosts in which tasks note what they have written. */
+  readonly receiptsDir?: string;
 }
 
 /** Whether a node accepts tasks. */
@@ -135,6 +144,12 @@ export interface FaultRecord {
   readonly endMs: number;
 }
 
+/** A request to move the kept volume. */
+export interface MoveRecord {
+  readonly startMs: number;
+  readonly outcome: Outcome;
+}
+
 /** A container of a task of this run. */
 export interface ContainerRecord {
   readonly host: string;
@@ -181,6 +196,7 @@ export interface ChaosHistory {
   readonly workers: readonly string[];
   readonly requests: readonly RequestRecord[];
   readonly faults: readonly FaultRecord[];
+  readonly moves: readonly MoveRecord[];
   readonly containers: readonly ContainerRecord[];
   readonly leaders: readonly LeaderSighting[];
   /** The times at which a leader marked a node as down. */

@@ -1,4 +1,5 @@
 import { explainEnds } from "./check-containers.ts";
+import { ledgerWriters } from "./check-kept.ts";
 import { withoutQuorum } from "./disturbances.ts";
 import type { ChaosHistory, FaultKind, Outcome, Violation } from "./history.ts";
 
@@ -50,6 +51,7 @@ export function summary(history: ChaosHistory, facts: RunFacts): string {
     ...requestLines(history),
     ...leaderLines(history),
     ...containerLines(history),
+    `the kept volume changed its host ${hostChanges(history)} times`,
     `snapshots: ${facts.snapshots.taken} taken, ${facts.snapshots.received} received`,
     convergence(facts),
   ];
@@ -120,6 +122,11 @@ function containerLines(history: ChaosHistory): string[] {
     `containers: ${history.containers.length} started, ${running} run at the end`,
     ...[...causes].map(([cause, count]) => `  ${cause.padEnd(22)} ${String(count).padStart(3)}`),
   ];
+}
+
+function hostChanges(history: ChaosHistory): number {
+  const hosts = ledgerWriters(history).map(({ host }) => host);
+  return hosts.slice(1).filter((host, i) => host !== hosts[i]).length;
 }
 
 function countBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K, number> {
