@@ -8,6 +8,7 @@ import type { Service } from "../../src/model/state/rows.ts";
 import type { Chance } from "./chance.ts";
 import type { Cluster } from "./cluster.ts";
 import type { SimManager } from "./manager.ts";
+import { createService, removeService, updateService } from "./service-calls.ts";
 
 const MAX_REPLICAS = 4;
 /** Few fixed ports, so that services request the same one. */
@@ -75,61 +76,42 @@ export class Admin {
   }
 
   async #act(manager: SimManager): Promise<void> {
-    const services = [...manager.store.view.table("services").all()].filter(
-      service =>
-        !service.pendingDelete && !isScheduled(service) && readService(service.spec).main === null,
-    );
+    const services = ownServices(manager).filter(({ spec }) => readService(spec).main === null);
     if (services.length < this.#cluster.plan.services) {
       this.#names += 1;
-      return this.#create(manager, this.#spec(`service-${this.#names}`));
+      return createService(manager, this.#ids.newId(), this.#spec(`service-${this.#names}`));
     }
     const service = this.#chance.pick(services);
     if (readService(service.spec).updateCanaryMs > 0 && this.#canaries.is(SCALING_SHARE)) {
       const Mode = { Replicated: { Replicas: this.#canaries.int(1, MAX_REPLICAS) } };
-      await this.#update(manager, service, { ...service.spec, Mode });
+      await updateService(manager, service, { ...service.spec, Mode });
     } else if (this.#chance.is(0.25)) {
-      await manager.control.call("service.remove", { ref: service.id }, never());
-    } else await this.#update(manager, service, this.#spec(service.spec.Name ?? ""));
+      await removeService(manager, service);
+    } else await updateService(manager, service, this.#spec(service.spec.Name ?? ""));
   }
 
   /** Creates, updates or removes the companion of a service. */
   async #actOnCompanion(manager: SimManager): Promise<void> {
-    const services = [...manager.store.view.table("services").all()].filter(
-      service => !service.pendingDelete && !isScheduled(service),
-    );
+    const services = ownServices(manager);
     const { spec, ...service } = this.#companions.pick(services);
     if (readService(spec).main === null) {
       this.#names += 1;
-      await this.#create(manager, this.#companionOf(spec.Name ?? "", `companion-${this.#names}`));
+      await createService(
+        manager,
+        this.#ids.newId(),
+        this.#companionOf(spec.Name ?? "", `companion-${this.#names}`),
+      );
     } else if (this.#companions.is(0.5)) {
-      await manager.control.call("service.remove", { ref: service.id }, never());
+      await removeService(manager, service);
     } else {
       const next = this.#companionOf(readService(spec).main ?? "", spec.Name ?? "");
-      await this.#update(manager, { spec, ...service }, next);
+      await updateService(manager, { spec, ...service }, next);
     }
   }
 
   #companionOf(main: string, Name: string): ServiceSpec {
     const { TaskTemplate } = this.#specOf(Name, this.#companions);
     return { Name, Labels: { [WITH_LABEL]: main }, ...(TaskTemplate && { TaskTemplate }) };
-  }
-
-  async #create(manager: SimManager, spec: ServiceSpec): Promise<void> {
-    const args = { id: this.#ids.newId(), spec, fallbackName: "", registryAuth: "" };
-    await manager.control.call("service.create", args, never());
-  }
-
-  async #update(manager: SimManager, service: Service, spec: ServiceSpec): Promise<void> {
-    const args = {
-      ref: service.id,
-      version: service.version,
-      spec,
-      fallbackName: "",
-      registryAuth: "",
-      registryAuthFrom: "",
-      rollback: "",
-    };
-    await manager.control.call("service.update", args, never());
   }
 
   /** Some services start after the one that was created before them, if it still exists. */
@@ -181,6 +163,8 @@ export class Admin {
   }
 }
 
-function never(): AbortSignal {
-  return new AbortController().signal;
+function ownServices({ store }: SimManager): readonly Service[] {
+  return [...store.view.table("services").all()].filter(
+    service => !service.pendingDelete && !isScheduled(service),
+  );
 }

@@ -11,6 +11,7 @@ import type { SimManager } from "./manager.ts";
 import { type HostId, Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import type { SimProcess } from "./process.ts";
+import { withRelay } from "./relay.ts";
 import { SessionLink } from "./session-link.ts";
 import { Reports } from "./silences.ts";
 import { Trace } from "./trace.ts";
@@ -39,6 +40,8 @@ const STREAMS = {
   orders: 19,
   volumes: 20,
   canaries: 21,
+  keeper: 22,
+  jobs: 23,
 } as const;
 
 export interface ClusterOptions {
@@ -75,6 +78,7 @@ export class Cluster {
     const hosts = Array.from({ length: plan.managers + plan.spares }, (_, i) => i + 1);
     this.managers = hosts.map(id => this.#newHost(id));
     const volumes = new SimVolumes();
+    const jobTimes = this.chance("jobs");
     this.workers = Array.from({ length: plan.workers }, (_, i) => {
       const id = FIRST_WORKER + i;
       return new WorkerHost(
@@ -83,6 +87,7 @@ export class Cluster {
           world,
           witness,
           volumes,
+          jobTimes,
           logger: trace.logger(`w${id}`),
           managers: () => this.managers.filter(inUse).map(host => host.addr),
           dial: (worker, process, addr) => this.#dial(worker, process, addr),
@@ -137,6 +142,8 @@ export class Cluster {
       chance: new Chance(new SeededRng(this.#options.seed * 4_096 + id)),
       newTransport: (host, process) => this.#newTransport(host, process),
       forward: (host, process) => this.#forward(host, process),
+      carrier: (host, process) => sessions =>
+        withRelay(sessions, { host, process, network: this.network, workers: this.workers }),
       onEnd: (host, transport, kind) => {
         if (kind === "kill") this.#closeStreams(host, transport);
       },

@@ -45,6 +45,7 @@ export interface HostDeps {
   readonly clusterId: string;
   readonly newTransport: (host: ManagerHost, process: SimProcess) => SimTransport;
   readonly forward: (host: ManagerHost, process: SimProcess) => ManagerDeps["forward"];
+  readonly carrier: (host: ManagerHost, process: SimProcess) => ManagerDeps["carrier"];
   /** Called when the process of the host has ended for any reason. */
   readonly onEnd: (host: ManagerHost, transport: SimTransport, kind: CrashKind) => void;
 }
@@ -131,6 +132,7 @@ export class ManagerHost {
       disk: this.disk,
       transport,
       forward: this.#deps.forward(this, process),
+      carrier: this.#deps.carrier(this, process),
       witness,
       silences: new Silences(world, this.#deps.reports),
       logger: trace.logger(this.name),

@@ -2,6 +2,7 @@ import { readService } from "../../src/model/service/read-service.ts";
 import { isScheduled } from "../../src/model/service/schedule-state.ts";
 import type { Task } from "../../src/model/state/rows.ts";
 import { isWanted } from "../../src/model/state/task-state.ts";
+import { isUnderWay } from "../../src/model/volumes/moves.ts";
 import { waitText } from "../../src/orchestrator/core/start-conditions.ts";
 import type { Chance } from "./chance.ts";
 import type { Clients } from "./clients.ts";
@@ -152,6 +153,8 @@ export class Liveness {
 
   #missingInServices(leader: SimManager): string {
     const { view } = leader.store;
+    const move = view.table("moves").unordered().find(isUnderWay);
+    if (move !== undefined) return `the end of move ${move.id}, which is ${move.phase}`;
     const running = new Map(
       this.#cluster.workers.map(({ nodeId, executor }) => [nodeId, executor.runningTasks()]),
     );

@@ -8,6 +8,7 @@ import type { LeaderTransport } from "../../src/control/ports.ts";
 import { ControlService } from "../../src/control/service.ts";
 import { Leadership } from "../../src/daemon/leader/leadership.ts";
 import type { Dispatcher } from "../../src/dispatcher/dispatcher.ts";
+import type { QuestionCarrier } from "../../src/model/node/ask.ts";
 import { newPlanners } from "../../src/orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
 import { RaftCore } from "../../src/raft/core/raft-core.ts";
@@ -51,6 +52,7 @@ export interface ManagerDeps {
   readonly disk: SimDisk;
   readonly transport: SimTransport;
   readonly forward: LeaderTransport;
+  readonly carrier: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly witness: Witness;
   readonly silences: Silences;
   readonly logger: Logger;
@@ -97,6 +99,7 @@ export class SimManager {
         ids,
         logger,
         onBroken,
+        carrier: deps.carrier,
       },
     );
     this.service = new ControlService(

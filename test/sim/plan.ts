@@ -53,6 +53,8 @@ export interface Plan {
   readonly services: number;
   readonly adminMs: number;
   readonly weather: WeatherPlan;
+  /** The mean time between two actions of the keeper. Null: the admin works instead. */
+  readonly keeperMs: number | null;
 }
 
 const MIN_FAULT_MS = 2_000;
@@ -65,6 +67,8 @@ const ALL_STORM = 0.04;
 /** Damage costs a manager each time, so it is rare. */
 const RARE: ReadonlySet<FaultKind> = new Set<FaultKind>(["disk-damage"]);
 const RARITY = 3;
+/** The share of seeds with a kept volume, among those with several workers. */
+const KEEPER_SHARE = 0.3;
 
 function drawNetwork(chance: Chance): NetworkFaults {
   const bad = chance.is(0.6);
@@ -103,10 +107,11 @@ function drawFaults(chance: Chance): ReadonlyMap<FaultKind, number> {
  */
 export function drawPlan(chance: Chance): Plan {
   const managers = chance.pick([3, 3, 3, 5, 5, 7]);
+  const [spares, workers] = [chance.int(0, 2), chance.int(1, 3)];
   return {
     managers,
-    spares: chance.int(0, 2),
-    workers: chance.int(1, 3),
+    spares,
+    workers,
     tuning: {
       tickMs: chance.pick(TICKS_MS),
       electionTicks: 10,
@@ -129,5 +134,6 @@ export function drawPlan(chance: Chance): Plan {
       stormMs: chance.logUniform(5_000, 60_000),
       stormShare: chance.is(ALL_STORM) ? 1 : chance.logUniform(0.05, 0.5),
     },
+    keeperMs: workers > 1 && chance.is(KEEPER_SHARE) ? chance.logUniform(500, 4_000) : null,
   };
 }

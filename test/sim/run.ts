@@ -5,6 +5,7 @@ import { Admin } from "./admin.ts";
 import { Chance } from "./chance.ts";
 import { Clients } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
+import { Keeper } from "./keeper.ts";
 import { CHECK_EVERY_MS, CONVERGE_MS, Liveness } from "./liveness.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Operator } from "./operator.ts";
@@ -57,7 +58,7 @@ export class Run {
   readonly #operator: Operator;
   readonly #nemesis: Nemesis;
   readonly #clients: Clients;
-  readonly #admin: Admin;
+  readonly #admin: Admin | Keeper;
   #healed = true;
 
   constructor(options: RunOptions) {
@@ -69,7 +70,8 @@ export class Run {
     this.#operator = new Operator(this.#cluster);
     this.#nemesis = new Nemesis(this.#cluster, this.#operator);
     this.#clients = new Clients(this.#cluster);
-    this.#admin = new Admin(this.#cluster);
+    this.#admin =
+      plan.keeperMs === null ? new Admin(this.#cluster) : new Keeper(this.#cluster, plan.keeperMs);
   }
 
   async run(): Promise<RunResult> {

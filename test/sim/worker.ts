@@ -13,9 +13,11 @@ import { ATTEMPT_MS } from "../../src/worker/session/reach.ts";
 import { StatusOutbox } from "../../src/worker/session/status-outbox.ts";
 import { MemoryLocalStore } from "../support/memory-local-store.ts";
 import { SimExecutor } from "../support/sim-executor.ts";
+import type { Chance } from "./chance.ts";
 import { GatedExecutor } from "./gated-executor.ts";
 import type { HostId } from "./network.ts";
 import { SimProcess } from "./process.ts";
+import { VolumeJobs } from "./volume-jobs.ts";
 import type { SimVolumes } from "./volumes.ts";
 import type { Witness } from "./witness.ts";
 import type { World } from "./world.ts";
@@ -38,6 +40,7 @@ export interface WorkerHostDeps {
   readonly witness: Witness;
   readonly logger: Logger;
   readonly volumes: SimVolumes;
+  readonly jobTimes: Chance;
   readonly managers: () => readonly string[];
   readonly reaches: (worker: WorkerHost, addr: string) => boolean;
   readonly dial: (worker: WorkerHost, process: SimProcess, addr: string) => DispatcherClient;
@@ -49,6 +52,8 @@ export class WorkerHost {
   readonly nodeId: string;
   readonly addr: string;
   readonly executor: SimExecutor;
+  /** Null while swarmd does not run. */
+  volumeJobs: VolumeJobs | null = null;
   readonly #options: WorkerHostOptions;
   readonly #deps: WorkerHostDeps;
   readonly #store = new MemoryLocalStore();
@@ -79,6 +84,10 @@ export class WorkerHost {
           const fault = deps.volumes.mount(work, engine.clock.nowMs());
           if (fault !== "") deps.witness.fail("no-silent-empty-start", fault);
         },
+        onRunning: (work, isRunning) => {
+          const fault = deps.volumes.write(work, isRunning, engine.clock.nowMs());
+          if (fault !== "") deps.witness.fail("kept-data-is-whole", fault);
+        },
       },
       { clock: engine.clock },
     );
@@ -91,7 +100,7 @@ export class WorkerHost {
   start(): void {
     if (this.#process !== null) return;
     this.#starts += 1;
-    const { world, logger, managers, dial, witness } = this.#deps;
+    const { world, logger, managers, dial, witness, volumes, jobTimes } = this.#deps;
     const process = new SimProcess({ name: this.nodeId, skewMs: 0, rate: 1 }, world);
     this.#process = process;
     const { clock } = process;
@@ -100,6 +109,8 @@ export class WorkerHost {
     const executor = new GatedExecutor(this.executor, process);
     const { nodeId } = this;
     const { clusterId } = this.#options;
+    const jobs = new VolumeJobs(nodeId, { process, engine: executor, volumes, chance: jobTimes });
+    this.volumeJobs = jobs;
     const networks = new NoNetworks("a simulated host has none");
     const agent = new Agent(
       { nodeId, clusterId, hostname: nodeId, bootedAtMs: 0 },
@@ -110,7 +121,7 @@ export class WorkerHost {
       {
         agent,
         outbox,
-        answer: question => this.#answer(question, process),
+        answer: question => this.#answer(question, process, jobs),
         dial: addr => dial(this, process, addr),
         toError: error => toSwarmError(error, "unavailable"),
         managers,
@@ -130,10 +141,12 @@ export class WorkerHost {
     session.run(signal).catch(died);
   }
 
-  async #answer(question: NodeQuestion, process: SimProcess): Promise<object> {
+  async #answer(question: NodeQuestion, process: SimProcess, jobs: VolumeJobs): Promise<object> {
     if (question.kind === "find-volumes") {
       return { volumes: this.#deps.volumes.find(this.nodeId, question.names) };
     }
+    if (question.kind === "measure-volumes") return jobs.measure(question.names);
+    if (question.kind === "volume-job") return jobs.ask(question);
     if (question.kind !== "reach") throw new SwarmError("unimplemented", "there is no data path");
     for (let leftMs = question.timeoutMs; leftMs > 0; leftMs -= ATTEMPT_MS) {
       if (this.#deps.reaches(this, question.addr)) return { reached: true };
@@ -146,6 +159,7 @@ export class WorkerHost {
   kill(): void {
     this.#process?.kill();
     this.#process = null;
+    this.volumeJobs = null;
   }
 
   get clock(): Clock | null {

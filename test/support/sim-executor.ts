@@ -75,6 +75,7 @@ const CALL_MS = 1;
 
 interface SimContainer {
   readonly taskId: string;
+  readonly work: TaskWork;
   readonly name: string;
   readonly behaviour: SimBehaviour;
   readonly log: LogRecord[];
@@ -91,6 +92,8 @@ export interface SimExecutorOptions {
   readonly behaviour: (work: TaskWork) => Partial<SimBehaviour>;
   /** Called after each new container. */
   readonly onCreated?: (work: TaskWork) => void;
+  /** Called when a container starts or ends. */
+  readonly onRunning?: (work: TaskWork, isRunning: boolean) => void;
 }
 
 /**
@@ -232,6 +235,7 @@ export class SimExecutor implements Executor {
     this.#names.set(name, id);
     this.#containers.set(id, {
       taskId: work.assigned.task.id,
+      work,
       name,
       behaviour,
       log: [],
@@ -390,7 +394,10 @@ export class SimExecutor implements Executor {
   }
 
   #change(container: SimContainer, change: Partial<ContainerView>): void {
+    const wasRunning = container.view.phase === "running";
     container.view = { ...container.view, ...change };
+    const isRunning = container.view.phase === "running";
+    if (isRunning !== wasRunning) this.#options.onRunning?.(container.work, isRunning);
   }
 
   #setHealth(container: SimContainer, health: ContainerHealth): void {
@@ -407,6 +414,7 @@ export class SimExecutor implements Executor {
   }
 
   #delete(id: string, container: SimContainer): void {
+    if (container.view.phase === "running") this.#options.onRunning?.(container.work, false);
     this.#containers.delete(id);
     this.#names.delete(container.name);
     this.#silence(container);

@@ -5,6 +5,7 @@ import type { Logger } from "../../base/logger.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
 import { lookAtName } from "../../edge/acme/look.ts";
+import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
@@ -24,6 +25,8 @@ export interface LeaderDeps {
   readonly store: StateStore;
   readonly raft: RaftNode;
   readonly planners: () => readonly Planner[];
+  /** Carries the questions about volumes. If absent, the sessions of the nodes do. */
+  readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly clock: Clock;
   readonly ids: IdSource;
   readonly logger: Logger;
@@ -62,7 +65,8 @@ export class LeaderDuties {
     const onNotes = (planner: string, notes: readonly PlanNote[]): void =>
       logNotes(logger, planner, notes);
     const loop = new PlannerLoop({}, { planners: planners(), store, clock, ids, logger, onNotes });
-    const volumes = { ...options, carrier: dispatcher, store, clock, ids, logger };
+    const carrier = this.#deps.carrier?.(dispatcher) ?? dispatcher;
+    const volumes = { ...options, carrier, store, clock, ids, logger };
     const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
     const roles = new RoleManager({ store, raft, clock, logger });
     group.start("dispatcher", inner => dispatcher.run(inner));

@@ -1,6 +1,7 @@
 import type { Edit } from "./copy.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
 import { STORAGE_MUTANTS } from "./storage.ts";
+import { VOLUME_MUTANTS } from "./volumes.ts";
 
 /**
  * A possible bug, as a change of the source for one build. The product itself contains no trace of
@@ -18,4 +19,4 @@ export interface Mutant {
   readonly foundBy: number | null;
 }
 
-export const MUTANTS: readonly Mutant[] = [...STORAGE_MUTANTS, ...RAFT_MUTANTS];
+export const MUTANTS: readonly Mutant[] = [...STORAGE_MUTANTS, ...RAFT_MUTANTS, ...VOLUME_MUTANTS];

@@ -102,7 +102,7 @@ const REPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: "other-term-accepted",
     what: "entries match if their index is equal, whatever their term",
-    foundBy: 3,
+    foundBy: 4,
     edits: [
       {
         file: LOG,
@@ -229,7 +229,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   {
     name: "read-before-apply",
     what: "a confirmed read does not wait for its index to be applied",
-    foundBy: 10,
+    foundBy: 17,
     edits: [
       {
         file: "src/raft/driver/reads.ts",

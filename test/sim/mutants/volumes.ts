@@ -1,0 +1,29 @@
+import type { Mutant } from "./catalog.ts";
+
+/** Bugs in the moves of volumes. */
+export const VOLUME_MUTANTS: readonly Mutant[] = [
+  {
+    name: "move-without-install",
+    what: "the target of a move becomes the home before it has the data",
+    foundBy: 13,
+    edits: [
+      {
+        file: "src/volumes/move-run.ts",
+        from: 'if (this.#move.kind !== "use") await this.#install(signal);',
+        to: "",
+      },
+    ],
+  },
+  {
+    name: "start-during-move",
+    what: "tasks start again on the source during the last copy of a move",
+    foundBy: 13,
+    edits: [
+      {
+        file: "src/model/volumes/moves.ts",
+        from: 'return phase === "stopping" || phase === "stopped";',
+        to: 'return phase === "stopping";',
+      },
+    ],
+  },
+];
