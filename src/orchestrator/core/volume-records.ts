@@ -214,6 +214,8 @@ function withKind(view: StateView, service: Service, volume: SlotVolume): readon
   const { version, createdAtMs, updatedAtMs, kind, ...row } = volume;
   const isOwn = row.serviceName === service.spec.Name && kind !== "remote";
   const isRemoved = view.table("nodes").get(row.nodeId) === undefined;
-  if (!isOwn || isRemoved || kind === kindOf(service).kind) return [];
+  // Scripts remove kept volumes that are left, and this one may have the only data.
+  const isLeftBehind = kind === "plain" && !isHome(volume);
+  if (!isOwn || isRemoved || isLeftBehind || kind === kindOf(service).kind) return [];
   return [putVolume(view, { ...row, ...kindOf(service) })];
 }

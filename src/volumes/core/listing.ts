@@ -33,7 +33,7 @@ function isKeptRecord(view: StateView, { kind, name }: VolumeFields): boolean {
 
 function viewOf(view: StateView, volume: VolumeFields): VolumeView {
   const { name, nodeId, serviceName: service, slot, lineage } = volume;
-  const isBehind = !isHome(volume) && !lineage && !isKeptRecord(view, volume);
+  const isBehind = !isHome(volume) && !lineage && volume.kind === "plain";
   const state = isInUse(view, volume) ? "in use" : isBehind ? "left behind" : "left";
   return { name, nodeId, hostname: hostOfVolume(view, volume), service, slot, state };
 }

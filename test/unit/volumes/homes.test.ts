@@ -46,6 +46,17 @@ t.test("without a label, a task starts elsewhere and says so", async t => {
   t.same(sim.listing(), ["n1/data left", "n2/data in use"]);
 });
 
+t.test("a label that comes too late does not offer the old data for removal", async t => {
+  for (const data of ["keep", "stateful"] as const) {
+    const sim = new DataCluster(2).deploy("db");
+    const first = sim.where("db");
+    sim.setNode(first, "ready", "drain");
+    sim.rest().deploy("db", { data });
+    t.ok(sim.listing().includes(`${first}/data left behind`), data);
+    t.match(keptVolumes(sim.store.view), { length: 1, 0: { state: "in use" } });
+  }
+});
+
 t.test("a home is no reason to refuse a task without a label", async t => {
   const full = withDb({ cpus: 3 });
   full.deploy("db", { replicas: 0 }).rest().deploy("big", { volumes: [], host: "==n2", cpus: 2 });
