@@ -35,6 +35,7 @@ export async function removeHost(
   const isDown = node.Status.State === "down";
   const cluster = await seeCluster(context.client());
   const successor = successorOf(node, cluster, flags.promote === true);
+  if (successor === null) checkQuorumWithout(node, await context.client().get<ApiNode[]>("/nodes"));
   if (flags.moveData !== true && flags.force !== true) await refuseKeptData(context, node.ID);
   const remove = async (host: RemoteHost | null): Promise<void> => {
     // A successor is only restarted while all managers work, so a dead one goes first.
@@ -135,6 +136,17 @@ async function withOtherManager(
 
 function isWorkingManager({ Spec, ManagerStatus }: ApiNode): boolean {
   return Spec.Role === "manager" && ManagerStatus?.Reachability === "reachable";
+}
+
+/** The leader would refuse the demotion too, but only after the node was drained. */
+export function checkQuorumWithout({ ID }: ApiNode, nodes: readonly ApiNode[]): void {
+  const others = nodes.filter(node => node.ID !== ID && node.Spec.Role === "manager");
+  const away = others.filter(node => !isWorkingManager(node)).map(nameOf);
+  if (away.length < others.length / 2 || away.length === 0) return;
+  throw new CliError(
+    `the other managers would have no quorum without ${away.join(", ")}: ` +
+      `start that host, or remove it first with swarmd host rm --force ${away[0]}`,
+  );
 }
 
 /** Null if the cluster can lose a manager. */

@@ -238,7 +238,8 @@ t.test(
         what: "its node is down",
       });
       t.match(await swarmd("host", "rm", last.name), { code: 1, stderr: /host rm --force/ });
-      t.match(await swarmd("host", "rm", "--force", heir.name), { code: 1, stderr: /not down/ });
+      t.match(await swarmd("host", "rm", "--force", heir.name), { code: 1, stderr: /no quorum/ });
+      t.notMatch((await swarmd("node", "ls")).stdout, /Drain/);
       t.match(await swarmd("host", "rm", "--force", last.name), { code: 0, stdout: /is removed/ });
       t.same(await contextHosts(), [manager.addr, heir.addr]);
     });

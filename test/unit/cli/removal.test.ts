@@ -1,7 +1,12 @@
 import t, { type Test } from "tap";
 import { ApiClient } from "../../../cli/client.ts";
 import type { SeenCluster } from "../../../cli/hosts/core/facts.ts";
-import { quorumWarning, removeNode, successorOf } from "../../../cli/hosts/removal.ts";
+import {
+  checkQuorumWithout,
+  quorumWarning,
+  removeNode,
+  successorOf,
+} from "../../../cli/hosts/removal.ts";
 import type { ApiNode } from "../../../cli/types.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
@@ -85,18 +90,25 @@ t.test("--promote replaces a manager by a worker that is ready", async t => {
   t.throws(() => successorOf(NODE, clusterOf("m"), false), /only manager w1. Add a host/);
 });
 
+function nodesOf(letters: string): readonly ApiNode[] {
+  return clusterOf(letters).nodes.map(({ id, role, isUsable }) => ({
+    ...NODE,
+    ID: id,
+    Description: { Hostname: id },
+    Spec: { ...NODE.Spec, Role: role },
+    ManagerStatus: { Reachability: isUsable ? "reachable" : "unreachable" },
+  }));
+}
+
+t.test("a manager stays if the others need its vote", async t => {
+  t.throws(() => checkQuorumWithout(NODE, nodesOf("mmM")), /no quorum.* host rm --force n3$/);
+  for (const letters of ["mm", "mmm", "Mmm", "mmmM", "MmmmM", "wmmM"]) {
+    t.doesNotThrow(() => checkQuorumWithout(NODE, nodesOf(letters)), letters);
+  }
+});
+
 t.test("a cluster that cannot lose a manager is told so", async t => {
-  const warning = (letters: string): string | null =>
-    quorumWarning(
-      clusterOf(letters).nodes.map(
-        ({ id, role, isUsable }): ApiNode => ({
-          ...NODE,
-          Description: { Hostname: id },
-          Spec: { ...NODE.Spec, Role: role },
-          ManagerStatus: { Reachability: isUsable ? "reachable" : "unreachable" },
-        }),
-      ),
-    );
+  const warning = (letters: string): string | null => quorumWarning(nodesOf(letters));
   t.equal(warning("mmm"), null);
   t.equal(warning("mmmm"), null);
   t.match(warning("mmw"), /it has 2, and needs 3. Promote a worker: swarmd node promote n3$/);
