@@ -219,7 +219,8 @@ export class VolumeFinder {
   /** Tells users which nodes the tasks wait for. */
   async #explain(ids: readonly string[], err: string, signal: AbortSignal): Promise<void> {
     const timestampMs = this.#deps.clock.nowMs();
-    const changes = this.#seeking(ids).map(({ id, status }): Change => {
+    const pending = this.#seeking(ids).filter(({ status }) => status.state === "pending");
+    const changes = pending.map(({ id, status }): Change => {
       return { op: "taskStatus", id, status: { ...status, timestampMs, err } };
     });
     await this.#submit(changes, signal);

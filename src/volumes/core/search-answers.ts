@@ -65,6 +65,8 @@ export function searchEnd(
   task: Task,
   result: Pick<Partial<Task>, "nodeId" | "knownVolumes" | "volumeNote">,
 ): Change {
-  const fields = { ...result, seeksVolumes: false, status: { ...task.status, err: "" } };
+  // A new task may wait for other services or for an address, and then says so.
+  const err = task.status.state === "new" ? task.status.err : "";
+  const fields = { ...result, seeksVolumes: false, status: { ...task.status, err } };
   return { op: "patch", table: "tasks", id: task.id, fields, ifVersion: task.version };
 }

@@ -2,7 +2,7 @@ import t from "tap";
 import { nodeRemoval } from "../../../src/control/ops/nodes.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../src/volumes/core/listing.ts";
-import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
+import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { aStatus } from "../../support/rows.ts";
 
 /** The table of docs/data.md, with the real planners. */
@@ -55,6 +55,12 @@ t.test("a label that comes too late does not offer the old data for removal", as
     t.ok(sim.listing().includes(`${first}/data left behind`), data);
     t.match(keptVolumes(sim.store.view), { length: 1, 0: { state: "in use" } });
   }
+});
+
+t.test("a task with a volume says for which service it waits", async t => {
+  const sim = new DataCluster();
+  sim.addService("s1", { ...dataSpec("app"), Labels: { "swarmd.after": "db" } });
+  t.match(sim.where("app"), /^waits for service db/);
 });
 
 t.test("a home is no reason to refuse a task without a label", async t => {
