@@ -37,9 +37,10 @@ async function removeEnded(engine: Engine, name: string, signal: AbortSignal): P
   const docker = engine.docker(signal);
   const filters = { volume: [name], label: [CLUSTER_LABEL], status: ["exited"] };
   for (const { Id } of await docker.listContainers({ all: true, filters })) {
-    // The agent may be removing it too.
+    // The agent may be removing it too, or somebody has started it. The next attempt tells.
     await orNull(docker.getContainer(Id).remove()).catch((error: unknown) => {
-      if (!isSwarmError(error, "already_exists")) throw error;
+      if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "already_exists"))
+        throw error;
     });
   }
 }

@@ -1,0 +1,26 @@
+import t from "tap";
+import { refusalError } from "../../../src/engine/engine-error.ts";
+import { realClock } from "../../../src/system/real.ts";
+import type { Engine } from "../../../src/volumes/host/folders.ts";
+import { removeVolume } from "../../../src/volumes/host/removal.ts";
+import { never } from "../../support/control-calls.ts";
+
+t.test("a volume is removed although the agent removes its container at the same time", async t => {
+  const answers = [refusalError(409, "volume is in use"), null];
+  const docker = {
+    getVolume: () => ({
+      remove: async () => {
+        const error = answers.shift();
+        if (error) throw error;
+      },
+    }),
+    listContainers: async () => [{ Id: "c" }],
+    getContainer: () => ({
+      remove: () =>
+        Promise.reject(refusalError(409, "removal of container c is already in progress")),
+    }),
+  };
+  const engine = { docker: () => docker } as unknown as Engine;
+  await removeVolume({ kind: "remove-volume", name: "data" }, { engine, clock: realClock }, never);
+  t.same(answers, []);
+});
