@@ -7,6 +7,7 @@ import { add, describeLeftOut, failuresIn, NOTHING, type Outcome } from "./test-
 import { Progress } from "./test-runner/progress.ts";
 import { type Selection, select } from "./test-runner/selection.ts";
 import { allStages, IS_CI, preparation, type Stage, type Step } from "./test-runner/stages.ts";
+import { withinTimeLimit } from "./test-runner/time-limit.ts";
 import { expectedMinutes, saveTimes, secondsOf } from "./test-runner/times.ts";
 
 /**
@@ -52,7 +53,7 @@ async function runStep(step: Step): Promise<Outcome> {
   progress.ended(step.name, results);
   for (const { name, outcome, finished } of results) {
     if (outcome.failed > 0) progress.print(failuresIn(finished.output));
-    else measured[name] = Math.ceil(finished.ms / MS_PER_S);
+    else if (outcome.passed > 0) measured[name] = Math.ceil(finished.ms / MS_PER_S);
   }
   return results.map(({ outcome }) => outcome).reduce(add, NOTHING);
 }
@@ -76,7 +77,9 @@ const args = process.argv.slice(2);
 const { stages: wanted, isShort } = selection(args.filter(word => word !== SAVE_TIMES));
 const signal = interruption();
 const preparing = preparation(wanted);
-const queues = queuesOf(wanted);
+const queues = IS_CI
+  ? withinTimeLimit(queuesOf(wanted), () => performance.now())
+  : queuesOf(wanted);
 const steps = [...preparing, ...queues.busy, ...queues.waiting];
 const progress = new Progress(steps, process.stdout);
 const lanes = new MachineLanes();

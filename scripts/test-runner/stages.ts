@@ -40,7 +40,7 @@ const FILE_RUNNER = "test/support/run-files.ts";
 const MAX_FILES = 10;
 const LONG_S = 15;
 /** The end-to-end tests that also run with the newest Engine, and the name of that Engine. */
-const ENGINE_TESTS = [
+export const ENGINE_TESTS = [
   { name: "cluster", engine: `${NEWEST_RELEASE}:29` },
   { name: "overlay-encrypted", engine: NEWEST_RELEASE },
   { name: "overlay-names", engine: NEWEST_RELEASE },
@@ -207,7 +207,7 @@ function engineTests(): readonly Step[] {
   return [{ name, files: [], run: async () => [leftOut(name, reason)] }];
 }
 
-function leftOut(name: string, reason: string): Result {
+export function leftOut(name: string, reason: string): Result {
   const finished = { code: 0, output: "", ms: 0 };
   return { name, outcome: { ...NOTHING, leftOut: [{ name, reason }] }, finished };
 }

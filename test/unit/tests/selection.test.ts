@@ -1,6 +1,7 @@
 import t from "tap";
 import { SHORT_E2E, select } from "../../../scripts/test-runner/selection.ts";
 import { allStages, type Stage } from "../../../scripts/test-runner/stages.ts";
+import { withinTimeLimit } from "../../../scripts/test-runner/time-limit.ts";
 
 const STAGES = allStages();
 
@@ -29,4 +30,27 @@ t.test("other arguments are refused", async t => {
   for (const args of [["--al"], ["--only"], ["--only", "e3e"], ["--all", "--only", "unit"]]) {
     t.equal(select(STAGES, args, true), null, args.join(" "));
   }
+});
+
+t.test("a slow machine leaves out repetitions, and says so", async t => {
+  const names = [
+    "test/sim/more-seeds.test.ts",
+    "test/e2e/cluster.test.ts",
+    "test/e2e/data.test.ts",
+  ];
+  const [seeds, ...labs] = names.map(name => ({ name, files: [], run: async () => [] }));
+  let minutes = 39;
+  const queues = { busy: seeds === undefined ? [] : [seeds], waiting: labs };
+  const { busy, waiting } = withinTimeLimit(queues, () => minutes * 60_000);
+  const leftOut = async () => {
+    const results = await Promise.all(waiting.map(step => step.run(new AbortController().signal)));
+    return results.flat().flatMap(({ outcome }) => outcome.leftOut.map(({ name }) => name));
+  };
+  t.same(
+    [...busy, ...waiting].map(({ name }) => name),
+    [names[2], names[0], names[1]],
+  );
+  t.same(await leftOut(), []);
+  minutes = 41;
+  t.same(await leftOut(), names.slice(0, 2));
 });
