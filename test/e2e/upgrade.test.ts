@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import t, { type Test } from "tap";
+import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { RootCa } from "../../src/pki/ca.ts";
 import { formCluster } from "../lab/cluster.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
@@ -206,8 +207,10 @@ async function rollingUpgrade(t: Test, lab: Lab): Promise<void> {
   const m1 = lab.host("m1");
   await must(m1, "service", "update", "-d", "--label-add", "swarmd.data=keep", "notes");
   const home = before.find(({ name }) => name.startsWith("notes."))?.host;
-  const listed = new RegExp(`^notes +${home} .* In use$`, "m");
-  await until("the volume has its home", async () => listed.test(await must(m1, "volume", "ls")));
+  await until("the volume has its home", async () => {
+    const [volume] = await api<VolumeView[]>(m1, "GET", "/swarmd/v1/volumes");
+    return volume?.hostname === home && volume?.state === "in use";
+  });
   t.same(await disturbances(lab, before), [], "the upgrade stops no container");
   t.same([load.failed, load.errors], [0, []], `none of ${load.answers.length} requests fails`);
   t.equal(sent - received, 0, `none of ${sent} datagrams between tasks is lost`);

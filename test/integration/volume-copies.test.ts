@@ -121,6 +121,14 @@ function world(t: Test, root = t.testdir()) {
   };
 }
 
+/** Returns a new directory, whose `part` is a tmpfs. tap would remove its own before the unmount. */
+function inMemory(t: Test, part: string, size: string): string {
+  const root = mkdtempSync(join(tmpdir(), "swarmd-copies-"));
+  sh(`mkdir -p "$1"; mount -t tmpfs -o size=${size} files "$1"`, join(root, part));
+  t.teardown(() => void sh(`umount -l "${join(root, part)}" && rm -r "$1"`, root));
+  return root;
+}
+
 const DONE = ["done", "done", "done"];
 
 t.test(
@@ -164,10 +172,7 @@ t.test("a move finds writes through mapped memory, which change no time", { skip
 
 t.test("100,000 small files arrive", { skip }, async t => {
   // On a slow disk, making and removing them would take minutes.
-  const root = t.testdir();
-  sh('mount -t tmpfs files "$1"', root);
-  t.teardown(() => void sh('umount -l "$1"', root));
-  const { source, target, move } = world(t, root);
+  const { source, target, move } = world(t, inMemory(t, ".", "2G"));
   sh(
     'cd "$1"; for d in $(seq 100); do mkdir $d; (cd $d; seq 1000 | split -l 1 -a 3); done',
     source,
@@ -201,10 +206,7 @@ t.test("a copy that breaks off is never installed, and its stage goes", { skip }
 });
 
 t.test("a full disk ends a copy and an import at once", { skip }, async t => {
-  const root = mkdtempSync(join(tmpdir(), "swarmd-full-"));
-  sh('mkdir "$1/b"; mount -t tmpfs -o size=1M files "$1/b"', root);
-  t.teardown(() => void sh('umount -l "$1/b" && rm -r "$1"', root));
-  const { source, b, startCopy, unpack } = world(t, root);
+  const { source, b, startCopy, unpack } = world(t, inMemory(t, "b", "1M"));
   sh('yes | head -c 2M >"$1/big"', source);
   const copying = b.end(await startCopy(null));
   // rsync's sender would give up after a minute, while the services are stopped.

@@ -33,6 +33,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /nodes/w1": node("w1", "worker"),
   "GET /nodes/guest": node("guest", "worker"),
   "GET /nodes/away": node("away", "worker"),
+  "GET /swarmd/v1/volumes": [],
   "HEAD /containers/web.1/archive": "",
   "POST /containers/web.1/exec": { Id: "e" },
 };
