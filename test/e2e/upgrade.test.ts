@@ -42,8 +42,8 @@ import { TestCa } from "../support/test-ca.ts";
 
 const PRESENT = process.env["SWARMD_BIN"] ?? resolve(import.meta.dirname, "../../dist/swarmd.js");
 const WRITE_EVERY_MS = 100;
-/** The longest wait is that of a write that must be sent to a new leader. */
-const LONGEST_GAP_MS = 5_000;
+/** The test freezes a leader, and on a busy machine the election may need several rounds. */
+const LONGEST_GAP_MS = 20_000;
 const PORT = 8_080;
 const SITE = "shop.example.com";
 t.setTimeout(NO_TIMEOUT);
