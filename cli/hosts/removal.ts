@@ -139,7 +139,8 @@ function isWorkingManager({ Spec, ManagerStatus }: ApiNode): boolean {
 }
 
 /** The leader would refuse the demotion too, but only after the node was drained. */
-export function checkQuorumWithout({ ID }: ApiNode, nodes: readonly ApiNode[]): void {
+export function checkQuorumWithout({ ID, Spec }: ApiNode, nodes: readonly ApiNode[]): void {
+  if (Spec.Role !== "manager") return;
   const others = nodes.filter(node => node.ID !== ID && node.Spec.Role === "manager");
   const away = others.filter(node => !isWorkingManager(node)).map(nameOf);
   if (away.length < others.length / 2 || away.length === 0) return;

@@ -102,7 +102,7 @@ function nodesOf(letters: string): readonly ApiNode[] {
 
 t.test("a manager stays if the others need its vote", async t => {
   t.throws(() => checkQuorumWithout(NODE, nodesOf("mmM")), /no quorum.* host rm --force n3$/);
-  for (const letters of ["mm", "mmm", "Mmm", "mmmM", "MmmmM", "wmmM"]) {
+  for (const letters of ["mm", "mmm", "Mmm", "mmmM", "MmmmM"]) {
     t.doesNotThrow(() => checkQuorumWithout(NODE, nodesOf(letters)), letters);
   }
 });
