@@ -1,3 +1,4 @@
+import { MS_PER_MINUTE } from "../../src/base/units.ts";
 import type { Queues } from "./lanes.ts";
 import { ENGINE_TESTS, leftOut, type Step } from "./stages.ts";
 
@@ -6,12 +7,11 @@ import { ENGINE_TESTS, leftOut, type Step } from "./stages.ts";
  * not start after this time.
  */
 const LAST_START_MINUTES = 40;
-const MS_PER_MINUTE = 60_000;
 
 /** More seeds, the test of the simulator itself, and files that also run with the newest Engine. */
 const DISPENSABLE: readonly string[] = [
   "test/sim/more-seeds.test.ts",
-  "test/unit/tests/sim-mutants.test.ts",
+  "test/sim/mutants.test.ts",
   ...ENGINE_TESTS.map(({ name }) => `test/e2e/${name}.test.ts`),
 ];
 

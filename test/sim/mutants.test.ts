@@ -1,9 +1,9 @@
 import t, { type Test } from "tap";
-import { buildSimulator } from "../../sim/bundle.ts";
-import { MUTANTS, type Mutant } from "../../sim/mutants/catalog.ts";
-import { edited, editedFiles } from "../../sim/mutants/copy.ts";
-import { bySimulator } from "../../sim/mutants/suites.ts";
-import { NO_TIMEOUT } from "../../support/eventually.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { buildSimulator } from "./bundle.ts";
+import { MUTANTS, type Mutant } from "./mutants/catalog.ts";
+import { edited, editedFiles } from "./mutants/copy.ts";
+import { bySimulator } from "./mutants/suites.ts";
 
 /**
  * Tests the simulator: it must find bugs that are put into the source on purpose

@@ -23,7 +23,7 @@ t.test("--all and CI=true run everything, and --only whole levels", async t => {
   t.same(stepsOf(select(STAGES, ["--all"], false)?.stages), stepsOf(STAGES));
   t.same(stepsOf(select(STAGES, [], true)?.stages), stepsOf(STAGES));
   t.same(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
-  t.same(levels("sim"), ["test/sim/more-seeds.test.ts"]);
+  t.same(levels("sim"), ["test/sim/more-seeds.test.ts", "test/sim/mutants.test.ts"]);
 });
 
 t.test("other arguments are refused", async t => {
