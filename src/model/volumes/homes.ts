@@ -80,7 +80,7 @@ export function forgetRuns(
     .map(({ id }) => ({ op: "patch", table: "tasks", id, fields: { hasLeftVolumes: true } }));
 }
 
-/** The changes after which the node is no home of the volume. The data stays there. */
+/** The changes after which the node is not a home of the volume. The data stays there. */
 export function leaveChanges(
   view: StateView,
   volume: SlotVolume,
