@@ -20,13 +20,15 @@ import { silentLogger } from "../../src/base/logger.ts";
 import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
 import { realClock } from "../../src/system/real.ts";
 import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
+import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
 import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
 
 /** Copies, exports and imports of volumes, with the real rsync and tar. */
 
-const skip = process.getuid?.() === 0 ? false : "needs root, to keep the owners of files";
+// The tests keep the owners of files and mount file systems, which needs the rights of a lab.
+const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
 const sh = (script: string, dir: string): string =>
