@@ -13,6 +13,8 @@ const ABILITY_FLAGS = [
   "takesImages",
   // Knows digests of images that are equal on all Engines.
   "contentDigests",
+  // Runs the services of compose projects, with their files.
+  "compose",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

@@ -5,6 +5,7 @@ import type { DockerSettings } from "../docker-settings.ts";
 import { CHECKS } from "./checks.ts";
 import { CLUSTER_IMAGE_OPTION } from "./cluster-image.ts";
 import { COMPANION } from "./companion.ts";
+import { COMPOSE } from "./compose.ts";
 import { CONTAINER_OPTIONS } from "./container-options.ts";
 import { DATA } from "./data.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
@@ -37,6 +38,7 @@ const OPTIONS = {
   updateDeadlineMs: UPDATE_DEADLINE,
   updateCanaryMs: UPDATE_CANARY,
   checks: CHECKS,
+  isCompose: COMPOSE,
   hostOptions: CONTAINER_OPTIONS,
   main: COMPANION,
   isClusterImage: CLUSTER_IMAGE_OPTION,

@@ -1,0 +1,30 @@
+import {
+  CONFIG_SPEC_SHAPE,
+  NETWORK_SPEC_SHAPE,
+  SECRET_SPEC_SHAPE,
+  SERVICE_SPEC_SHAPE,
+} from "../api/api-shapes.ts";
+import { list, STRING_MAP, STRINGS, struct, type TypeOf } from "../api/shape.ts";
+
+/** A whole project, as `swarmd compose` sends it. */
+export const STACK_REQUEST_SHAPE = struct("stack", {
+  /** Those that exist stay as they are. */
+  Networks: list(NETWORK_SPEC_SHAPE),
+  /** With their content. A changed one gets a new version. */
+  Secrets: list(SECRET_SPEC_SHAPE),
+  Configs: list(CONFIG_SPEC_SHAPE),
+  /** Each comes after its main service. They name secrets and configs, and the cluster adds the ids. */
+  Services: list(SERVICE_SPEC_SHAPE),
+  /** Docker's X-Registry-Auth, by service. */
+  RegistryAuth: STRING_MAP,
+  /** Services of the stack that are to be removed. */
+  Remove: STRINGS,
+  /** Services that mean "this host". The cluster chooses one host for all of them. */
+  OnOneHost: STRINGS,
+  /** Their paths with data. The host that has one is chosen, and new ones are created as directories. */
+  HostPaths: STRINGS,
+  /** Volumes that must exist already. */
+  ExternalVolumes: STRINGS,
+});
+
+export type StackRequest = TypeOf<typeof STACK_REQUEST_SHAPE>;

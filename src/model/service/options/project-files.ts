@@ -1,0 +1,22 @@
+import type { Mount } from "../../api/service-spec.ts";
+import { isClusterImage } from "./cluster-image.ts";
+
+/**
+ * Files of a compose project travel as images without a registry, one for each mounted path. A mount of
+ * type `image` with such a source gives a container the files, read-only. A volume with this label is
+ * filled from the image that the label names.
+ */
+export const FILES_LABEL = "swarmd.files";
+
+/** The place of the file or directory in its image. */
+export const FILES_PATH = "/files";
+
+/** The tags of the images that `swarmd compose` makes. No registry is asked for them. */
+export const BUILD_TAG = "swarmd-build";
+export const FILES_TAG = "swarmd-files";
+
+/** The image with the mount's files; null if it has no files of a project. */
+export function filesOf({ Type, Source = "", VolumeOptions }: Mount): string | null {
+  const image = Type === "image" ? Source : (VolumeOptions?.Labels?.[FILES_LABEL] ?? "");
+  return isClusterImage(image) && image.includes(`:${FILES_TAG}@`) ? image : null;
+}
