@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
-import type { Command } from "commander";
+import { Argument, type Command } from "commander";
 import type { EdgeView, SiteView } from "../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
+import { errorShare, TRAFFIC_MINUTES } from "../../src/model/node/edge-traffic.ts";
+import { NO_FRONT } from "../../src/model/state/edge.ts";
 import { collect } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -9,6 +11,7 @@ import { humanDuration } from "../format/human.ts";
 import { type Column, printList } from "../format/list.ts";
 import { visibleCell } from "../format/visible.ts";
 import { parseCount } from "../service/parse.ts";
+import { addFrontFlags, type FrontFlags, frontSettings, frontText } from "./edge-front.ts";
 import { addListFlags, type FilterFlags, selectRows } from "./shared.ts";
 
 function certificateText(nowMs: number, { expiresAtMs, nextTryMs }: SiteView): string {
@@ -18,13 +21,31 @@ function certificateText(nowMs: number, { expiresAtMs, nextTryMs }: SiteView): s
   return nextTryMs > nowMs ? `next try in ${humanDuration(nextTryMs - nowMs)}` : "";
 }
 
+function destinationText({ service, target, redirect }: SiteView): string {
+  return redirect === undefined ? `${service}:${target}` : `${service} -> ${redirect}`;
+}
+
+function problemText({ isInMaintenance, problem }: SiteView): string {
+  return [isInMaintenance ? "in maintenance" : "", problem].filter(text => text !== "").join("; ");
+}
+
 function columns(nowMs: number): readonly Column<SiteView>[] {
   return [
     { name: "Host", title: "HOST", of: site => `https://${site.host}${site.path}` },
-    { name: "Service", title: "SERVICE", of: site => `${site.service}:${site.target}` },
+    { name: "Service", title: "SERVICE", of: destinationText },
     { name: "Tasks", title: "TASKS", of: site => `${site.running}/${site.wanted}` },
     { name: "Certificate", title: "CERTIFICATE", of: site => certificateText(nowMs, site) },
-    { name: "Problem", title: "PROBLEM", of: site => site.problem, isLong: true },
+    {
+      name: "Requests",
+      title: `REQUESTS/${TRAFFIC_MINUTES}M`,
+      of: site => `${site.traffic?.requests ?? ""}`,
+    },
+    {
+      name: "Errors",
+      title: "5XX",
+      of: ({ traffic }) => (traffic?.requests ? errorShare(traffic) : ""),
+    },
+    { name: "Problem", title: "PROBLEM", of: problemText, isLong: true },
   ];
 }
 
@@ -36,6 +57,9 @@ async function list(context: CliContext, flags: FilterFlags): Promise<void> {
   });
   printList(context, shown, columns(context.nowMs()), flags, site => site.host);
   if (!view.isOn && view.sites.length === 0) context.warn("The edge is off: run swarmd edge on");
+  for (const { host, path, warning } of shown) {
+    if (warning !== undefined) context.warn(`${host}${path}: ${warning}`);
+  }
   printProblems(context, view);
 }
 
@@ -47,7 +71,7 @@ function printProblems(context: CliContext, { nodes, isOn, traefikNote }: EdgeVi
   if (isOn && nodes.length === 0) context.warn("No node satisfies the constraints of the edge.");
 }
 
-interface StartFlags {
+interface StartFlags extends FrontFlags {
   readonly ca?: string;
   readonly caRoot?: string;
   readonly email?: string;
@@ -59,8 +83,10 @@ interface StartFlags {
 async function start(context: CliContext, flags: StartFlags): Promise<void> {
   const { ca, caRoot, email, nodes } = flags;
   const binding = await readBinding(context, flags);
+  const front = await frontSettings(context, flags);
   const body = {
     ...binding,
+    ...front,
     ...(ca !== undefined && { Authority: ca, AuthorityRoot: "" }),
     ...(caRoot !== undefined && { AuthorityRoot: readText(caRoot) }),
     ...(email !== undefined && { Email: email }),
@@ -75,7 +101,11 @@ async function start(context: CliContext, flags: StartFlags): Promise<void> {
   }
   const hosts = view.nodes.filter(({ problem }) => problem === "").map(node => node.hostname);
   context.out(`The edge is on${hosts.length === 0 ? "" : `: ${hosts.join(", ")}`}\n`);
-  context.out(`Certificates come from ${view.authority}\n`);
+  const { noCertificates } = view.front ?? NO_FRONT;
+  context.out(
+    noCertificates ? "No certificates are ordered\n" : `Certificates come from ${view.authority}\n`,
+  );
+  context.out(frontText(view.front ?? NO_FRONT));
   if (view.warning) context.warn(`No certificates can be ordered yet: ${view.warning}`);
   printProblems(context, view);
 }
@@ -105,6 +135,20 @@ async function importCertificate(
   await context
     .client()
     .own("POST /swarmd/v1/edge/certificates/{name}", { params: { name }, body });
+  context.out(`${name}\n`);
+}
+
+async function setMaintenance(
+  context: CliContext,
+  name: string,
+  state: string,
+  { page }: { readonly page?: string },
+): Promise<void> {
+  const body = {
+    On: state === "on",
+    ...(page !== undefined && { Page: page === "" ? "" : readText(page) }),
+  };
+  await context.client().own("POST /swarmd/v1/edge/maintenance/{name}", { params: { name }, body });
   context.out(`${name}\n`);
 }
 
@@ -186,7 +230,7 @@ function requestText(request: SeenRequest): string {
   return visibleCell(problem === "" ? text : `${text} (${problem})`);
 }
 
-/** `edge on|off|ls|logs|retry|import`. */
+/** `edge on|off|ls|logs|maintenance|retry|import`. */
 export function addEdgeCommands(program: Command, context: CliContext): void {
   const edge = program
     .command("edge")
@@ -194,8 +238,7 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
   addListFlags(edge.command("ls").alias("list"))
     .description("List host names, and say why one does not work")
     .action((flags: FilterFlags) => list(context, flags));
-  edge
-    .command("on")
+  addFrontFlags(edge.command("on"))
     .description(
       "Serve host names on ports 80 and 443. You accept the certificate authority's terms",
     )
@@ -225,6 +268,15 @@ export function addEdgeCommands(program: Command, context: CliContext): void {
     .option("-f, --follow", "follow new requests")
     .option("-n, --tail <n>", "number of requests to show from the end", "100")
     .action((name: string, flags: LogFlags) => printRequests(context, name, flags));
+  edge
+    .command("maintenance")
+    .description("Answer all requests to a name with 503 and a page. The service keeps running")
+    .argument("<name>")
+    .addArgument(new Argument("<state>", "on or off").choices(["on", "off"]))
+    .option("--page <file>", "HTML page, also shown while no task is ready; '' for the default")
+    .action((name: string, state: string, flags: { readonly page?: string }) =>
+      setMaintenance(context, name, state, flags),
+    );
   edge
     .command("retry")
     .description("Order the certificate of a name now")

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { updateEncryption } from "../network/encrypt-all.ts";
 import { type ExternalCa, parseExternalCa, readPem } from "../service/external-ca.ts";
 import { parseCount, parseDuration, parseInteger } from "../service/parse.ts";
 import type { ApiNode } from "../types.ts";
@@ -108,6 +109,9 @@ type UpdateFlags = SpecFlags & {
   readonly foreignLabels?: string;
   readonly allowPrivileged?: boolean;
   readonly allowPrivilegedOff?: boolean;
+  readonly encryptAll?: boolean;
+  readonly encryptAllOff?: boolean;
+  readonly yes?: boolean;
 };
 
 export async function updateSwarm(
@@ -128,13 +132,15 @@ function isSomethingSaid(flags: UpdateFlags): boolean {
   return Object.values(flags).some(value => !Array.isArray(value) || value.length > 0);
 }
 
-async function update(context: CliContext, flags: UpdateFlags): Promise<void> {
+async function update(context: CliContext, { yes = false, ...flags }: UpdateFlags): Promise<void> {
   if (!isSomethingSaid(flags)) {
     throw new CliError("nothing to update: no flag given (see swarmd update --help)", EXIT_USAGE);
   }
-  const { foreignLabels, allowPrivileged, allowPrivilegedOff, ...settings } = flags;
+  const { foreignLabels, allowPrivileged, allowPrivilegedOff, ...others } = flags;
+  const { encryptAll, encryptAllOff, ...settings } = others;
   // An invalid value must be found before the first of several requests.
   withFlags({}, settings);
+  if (encryptAll || encryptAllOff) await updateEncryption(context, !encryptAllOff, yes);
   if (foreignLabels !== undefined) await understandLabels(context, foreignLabels);
   if (allowPrivilegedOff === true) await setPrivileged(context, false);
   else if (allowPrivileged === true) await setPrivileged(context, true);
@@ -296,6 +302,9 @@ export function addSettingsCommands(program: Command, context: CliContext): void
       "allow privileged services and the host's PID and IPC namespaces; =false refuses new ones",
     )
     .addOption(offSwitch("allow-privileged"))
+    .option("--encrypt-all", "encrypt all networks between the hosts with WireGuard (true|false)")
+    .addOption(offSwitch("encrypt-all"))
+    .option("-y, --yes", "do not ask before --encrypt-all interrupts connections")
     .option(
       "--foreign-labels <names>",
       "labels of other tools to support: cronjob,traefik, or none",

@@ -42,6 +42,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "edge off": "swarmd edge off",
   "edge ls": "swarmd edge ls",
   "edge logs": "swarmd edge logs --follow shop.example.com",
+  "edge maintenance": "swarmd edge maintenance shop.example.com on --page back-soon.html",
   "edge retry": "swarmd edge retry shop.example.com",
   "edge import": "swarmd edge import '*.example.com' --cert chain.pem --key key.pem",
   "image ls": "swarmd image ls",

@@ -21,6 +21,7 @@ import {
 } from "./core/plan.ts";
 import { formatRoute, SSH_LABEL } from "./core/ssh-label.ts";
 import { apiText, isIdle, planRows, programText } from "./core/words.ts";
+import { encryptIfPublic } from "./encryption.ts";
 import { type Fleet, someHost } from "./fleet.ts";
 import { joinAll } from "./joining.ts";
 import { labelNode } from "./labels.ts";
@@ -77,6 +78,7 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     await upgradeAll(context, fleet, joined, upgradeOrder(plan, ready, joined.seen), packages);
     await recordRoutes(context, fleet, joined, options);
     await openApiPorts(context, fleet, joined, plan);
+    if (cluster === null) await encryptIfPublic(context, joined.manager);
     const isBlocked = await checkNetwork(context, joined.manager);
     context.out(`\nThe cluster is the Docker context '${options.contextName}': swarmd node ls\n`);
     if (wish.apiAddr !== null) context.out(ACCESS_HINT);

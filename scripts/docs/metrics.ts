@@ -3,6 +3,7 @@ import type { Family } from "../../src/metrics/core/exposition.ts";
 import { nodeFamilies } from "../../src/metrics/core/node-families.ts";
 import { raftFamilies } from "../../src/metrics/core/raft-families.ts";
 import { siteFamily, stateFamilies } from "../../src/metrics/core/state-families.ts";
+import { trafficFamilies } from "../../src/metrics/core/traffic-families.ts";
 import type { RaftStatus } from "../../src/raft/core/types.ts";
 import { MemoryStore } from "../../test/support/memory-store.ts";
 import { aNode, aService, aTask, createService } from "../../test/support/rows.ts";
@@ -14,6 +15,7 @@ export function allFamilies(): readonly Family[] {
     ...logFamilies(),
     ...new ManagerRecord().families(1),
     ...ownFamilies(),
+    ...trafficFamilies([{ site: "s.example.com", requests: 0, errors: 0 }]),
   ];
 }
 

@@ -3,6 +3,7 @@ import { SERVICE_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { rawImage } from "../model/api/raw-spec.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { fieldsOf } from "../model/api/untrusted.ts";
+import { publishedBypass } from "../model/service/host-routes.ts";
 import { isClusterImage } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
 import { unusedFields } from "../model/validation/decode.ts";
@@ -39,7 +40,8 @@ export async function writeService(
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
   const newTasks = present === null ? [] : ingressNote(present, spec);
   const copies = await copiesOf(exchange, spec);
-  return [...warnings, ...unused, ...newTasks, ...copies, ...(written.warnings ?? [])];
+  const bypass = [publishedBypass(spec)].filter(text => text !== "");
+  return [...warnings, ...unused, ...newTasks, ...bypass, ...copies, ...(written.warnings ?? [])];
 }
 
 /** Docker's X-Registry-Auth: credentials for the image in base64. They are stored unchanged. */

@@ -5,6 +5,7 @@ import { AUDIT_LOG_OPERATIONS } from "./ops/audit-log.ts";
 import { CRON_OPERATIONS } from "./ops/cron.ts";
 import { DATA_PATH_OPERATIONS } from "./ops/data-path.ts";
 import { EDGE_OPERATIONS } from "./ops/edge.ts";
+import { EDGE_MAINTENANCE_OPERATIONS } from "./ops/edge-maintenance.ts";
 import { EDGE_REQUEST_OPERATIONS } from "./ops/edge-requests.ts";
 import { EDGE_SETTINGS_OPERATIONS } from "./ops/edge-settings.ts";
 import { FOREIGN_LABEL_OPERATIONS } from "./ops/foreign-labels.ts";
@@ -31,6 +32,7 @@ const DECLARED = {
   ...CRON_OPERATIONS,
   ...DATA_PATH_OPERATIONS,
   ...EDGE_OPERATIONS,
+  ...EDGE_MAINTENANCE_OPERATIONS,
   ...EDGE_REQUEST_OPERATIONS,
   ...EDGE_SETTINGS_OPERATIONS,
   ...FOREIGN_LABEL_OPERATIONS,

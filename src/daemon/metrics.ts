@@ -5,6 +5,7 @@ import { type Health, healthOf } from "../metrics/core/health.ts";
 import { nodeFamilies, type ProcessFacts } from "../metrics/core/node-families.ts";
 import { raftFamilies } from "../metrics/core/raft-families.ts";
 import { siteFamily, stateFamilies } from "../metrics/core/state-families.ts";
+import { trafficFamilies } from "../metrics/core/traffic-families.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Manager } from "./node/manager.ts";
@@ -58,6 +59,7 @@ export class DaemonMetrics {
   async families(): Promise<readonly Family[]> {
     const { lifecycle, loopHealth, engineAnswers, version } = this.#deps;
     const hasEngine = await engineAnswers();
+    const traffic = (await lifecycle.node?.worker?.siteTraffic()) ?? [];
     const { node } = lifecycle;
     const { nodeId, isManager } = lifecycle.state();
     const manager = node?.manager ?? null;
@@ -72,7 +74,11 @@ export class DaemonMetrics {
       loop: loopHealth(),
       process: processFacts(),
     });
-    return manager === null ? own : [...own, ...this.#ofManager(manager)];
+    return [
+      ...own,
+      ...trafficFamilies(traffic),
+      ...(manager === null ? [] : this.#ofManager(manager)),
+    ];
   }
 
   async health(): Promise<Health> {

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { aborted } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
@@ -59,7 +60,7 @@ export class Dispatcher {
   readonly #sessions = new Map<string, NodeSession>();
   readonly #presence: NodePresence;
   readonly #tables = new NetworkTables();
-  readonly #sites = new EdgeSites();
+  readonly #sites = new EdgeSites(text => createHash("sha256").update(text).digest("hex"));
   readonly #encoder = new ChangeEncoder();
   readonly #ends: TaskEnds;
   readonly #feed: AssignmentFeed;

@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Commands } from "../base/commands.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Site } from "../model/state/edge.ts";
+import type { EdgeSettings, Site } from "../model/state/edge.ts";
 import { AdminSocket } from "./admin-socket.ts";
 import {
   ADMIN_SOCKET,
@@ -14,7 +14,14 @@ import {
 } from "./core/haproxy.ts";
 import { refusedCertificate, unknownKeywords } from "./core/haproxy-errors.ts";
 import { LOG_NAME } from "./core/request-log.ts";
-import { planSites, type SitePlan, siteCommands, siteFiles } from "./core/site-plan.ts";
+import {
+  planSites,
+  type SitePlan,
+  siteCommands,
+  siteFiles,
+  usableCertificates,
+} from "./core/site-plan.ts";
+import { TRAFFIC_TABLE } from "./core/traffic.ts";
 import { ProxyFiles } from "./proxy-files.ts";
 import { ProxyProcess } from "./proxy-process.ts";
 
@@ -34,7 +41,7 @@ interface Loaded {
   readonly plan: SitePlan;
 }
 
-/** The HAProxy of this host. Its methods must not run at the same time, except for `log`. */
+/** The HAProxy of this host. Its methods must not run at the same time, except for `log` and `traffic`. */
 export class Haproxy {
   readonly #host: ProxyHost;
   readonly #logger: Logger;
@@ -61,7 +68,7 @@ export class Haproxy {
   /** The names that have a certificate which HAProxy refuses. */
   refusedIn(sites: readonly Site[]): readonly string[] {
     const suspects = sites.filter(({ id }) => this.#refused.has(id));
-    const { certificates } = planSites(suspects, this.#refused);
+    const certificates = usableCertificates(suspects, this.#refused);
     return suspects
       .filter(({ id, pem }) => pem !== "" && !certificates.has(id))
       .map(({ id }) => id);
@@ -78,12 +85,12 @@ export class Haproxy {
   }
 
   /** Changes the running proxy by commands. It is reloaded or started only if that is not enough. */
-  async serve(sites: readonly Site[], thumbprint: string): Promise<void> {
+  async serve(settings: EdgeSettings, sites: readonly Site[]): Promise<void> {
     const loaded = (await this.isCurrent()) ? this.#loaded : null;
     this.#loaded = null;
-    const plan = planSites(sites, this.#refused);
-    if (loaded?.thumbprint !== thumbprint || !(await this.#change(loaded.plan, plan))) {
-      await this.#load(sites, thumbprint);
+    const plan = planSites(settings, sites, this.#refused);
+    if (loaded?.thumbprint !== settings.thumbprint || !(await this.#change(loaded.plan, plan))) {
+      await this.#load(settings, sites);
       return;
     }
     this.#loaded = { ...loaded, plan };
@@ -97,10 +104,17 @@ export class Haproxy {
   }
 
   /** The log of requests; empty if the proxy does not run. */
-  async log(): Promise<string> {
-    return (await this.#socket.workerPid()) === 0
-      ? ""
-      : this.#socket.ask(`show events ${LOG_NAME}`);
+  log(): Promise<string> {
+    return this.#show(`events ${LOG_NAME}`);
+  }
+
+  /** The table with the counts of requests; empty if the proxy does not run. */
+  traffic(): Promise<string> {
+    return this.#show(`table ${TRAFFIC_TABLE}`);
+  }
+
+  async #show(what: string): Promise<string> {
+    return (await this.#socket.workerPid()) === 0 ? "" : this.#socket.ask(`show ${what}`);
   }
 
   async #change(before: SitePlan, after: SitePlan): Promise<boolean> {
@@ -116,12 +130,13 @@ export class Haproxy {
   }
 
   /** Leaves out what HAProxy refuses, so that a bad certificate concerns only its own name. */
-  async #load(sites: readonly Site[], thumbprint: string): Promise<void> {
+  async #load(settings: EdgeSettings, sites: readonly Site[]): Promise<void> {
+    const { thumbprint } = settings;
     const installedMs = await this.#process.installedMs();
     const keywords = new Set<string>();
     this.#refused.clear();
     for (;;) {
-      const plan = planSites(sites, this.#refused);
+      const plan = planSites(settings, sites, this.#refused);
       const config = configText(this.#host, thumbprint, keywords);
       await this.#files.writeAll(
         new Map([...siteFiles(this.#host.dir, plan), [CONFIG_FILE, config]]),

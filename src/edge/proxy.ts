@@ -3,6 +3,7 @@ import { sleep } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../model/node/edge-requests.ts";
+import type { SiteTraffic } from "../model/node/edge-traffic.ts";
 import {
   destinationOf,
   EDGE_ID,
@@ -13,6 +14,7 @@ import {
 import type { SiteFault } from "../model/state/rows.ts";
 import { startProblem } from "./core/haproxy-errors.ts";
 import { readRequests } from "./core/request-log.ts";
+import { readTraffic, recentTraffic } from "./core/traffic.ts";
 import { Haproxy, type HaproxyDeps } from "./haproxy.ts";
 import { PortCheck } from "./port-check.ts";
 
@@ -101,6 +103,22 @@ export class EdgeProxy {
     return { requests: readRequests(await this.#haproxy.log(), question) };
   }
 
+  async recentTraffic(): Promise<{ readonly sites: readonly SiteTraffic[] }> {
+    return { sites: recentTraffic(await this.#haproxy.traffic()) };
+  }
+
+  /** The counts of the present sites since HAProxy's last reload. None if it does not answer. */
+  async totalTraffic(): Promise<readonly SiteTraffic[]> {
+    if (this.#settings === null) return [];
+    try {
+      const all = readTraffic(await this.#haproxy.traffic(), "cnt");
+      return all.filter(({ site }) => this.#sites.has(site.split("/", 1)[0] ?? ""));
+    } catch (error) {
+      this.#deps.logger.warn("cannot count requests", { error: errorMessage(error) });
+      return [];
+    }
+  }
+
   /** Ends the proxy, because the node leaves the cluster. */
   async clear(): Promise<void> {
     this.apply([{ action: "remove", kind: "edge", id: EDGE_ID }], true);
@@ -115,7 +133,7 @@ export class EdgeProxy {
       this.#isBehind = false;
       try {
         if (this.#settings === null) await this.#haproxy.stop();
-        else await this.#haproxy.serve([...this.#sites.values()], this.#settings.thumbprint);
+        else await this.#haproxy.serve(this.#settings, [...this.#sites.values()]);
         this.#say("");
       } catch (error) {
         this.#isBehind = true;

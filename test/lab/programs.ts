@@ -49,6 +49,7 @@ const PROGRAMS = {
     changes: [`CMD ["etcd"]`],
   },
   haproxy: { packages: ["haproxy"], changes: [] },
+  lego: { packages: ["lego", "libstdc++6"], changes: [] },
   nodejs: { packages: ["nodejs"], changes: [] },
   postgres: {
     packages: ["postgresql"],

@@ -193,8 +193,13 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /networks/{ref}/disconnect": p => ({ params: [`${p}_net`], json: { Container: "c" } }),
   "GET /swarmd/v1/networks/{ref}": p => ({ params: [`${p}_net`] }),
   "DELETE /swarmd/v1/leases/{ref}": () => ({ params: ["lease"] }),
+  "POST /swarmd/v1/mesh/encrypt-all": () => ({ json: { On: false } }),
   "POST /swarmd/v1/edge/on": () => ({ json: {} }),
   "GET /swarmd/v1/edge/requests/{name}": p => ({ params: [`${p}.example.com`] }),
+  "POST /swarmd/v1/edge/maintenance/{name}": p => ({
+    params: [`${p}.example.com`],
+    json: { On: false },
+  }),
   "POST /swarmd/v1/edge/certificates/{name}/retry": p => ({ params: [`${p}.example.com`] }),
   "POST /swarmd/v1/edge/certificates/{name}": p => ({
     params: [`${p}.example.com`],

@@ -54,7 +54,7 @@ export class PageBrowser {
     const mayWrite = options.mayWrite === true;
     const server = new UiServer({ port: 0, token: TOKEN, files, mayWrite }, client);
     const port = await server.listen();
-    const browser = await startBrowser();
+    const browser = await launchBrowser();
     const page = await browser.newPage(context);
     const opened = new PageBrowser(cluster, page, async () => {
       await browser.close();
@@ -77,12 +77,12 @@ export class PageBrowser {
   }
 }
 
-function startBrowser(): Promise<Browser> {
+export function launchBrowser(names = "EXCLUDE 127.0.0.1"): Promise<Browser> {
   const executablePath = browserPath();
   return chromium.launch({
     ...(executablePath !== undefined && { executablePath }),
-    // The browser resolves no host names.
-    args: ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+    // The browser resolves no other host names.
+    args: [`--host-resolver-rules=${names}, MAP * ~NOTFOUND`],
     timeout: TIMEOUT_MS,
   });
 }

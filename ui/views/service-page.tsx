@@ -8,6 +8,7 @@ import { mayWrite } from "../access.ts";
 import { type ClusterView, isJob, type ServiceView, taskLook } from "../core/cluster.ts";
 import { failureText } from "../core/problems.ts";
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
+import { siteText } from "../core/site-text.ts";
 import { bytes, duration, imageName, portText, rounded, time } from "../core/text.ts";
 import { useAnswer } from "../use-answer.ts";
 import { ChangeTable } from "./change-table.tsx";
@@ -56,10 +57,14 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
           </Fact>
         )}
         {sites
-          .filter(({ serviceId, problem }) => serviceId === service.id && problem !== "")
-          .map(({ host, path: below, problem }) => (
-            <Fact key={host + below} name={`${host}${below}`} isBad={true}>
-              {problem}
+          .filter(({ serviceId }) => serviceId === service.id)
+          .map(site => (
+            <Fact
+              key={site.host + site.path}
+              name={`${site.host}${site.path}`}
+              isBad={site.problem !== ""}
+            >
+              {siteText(site)}
             </Fact>
           ))}
         <Fact name="Ports">{service.ports.map(portText).join(", ") || "none"}</Fact>

@@ -3,9 +3,13 @@ export function SiteLinks({ sites }: { readonly sites: readonly string[] }) {
   return sites.map((site, i) => (
     <span key={site}>
       {i === 0 ? "" : ", "}
-      <a href={`https://${site}`} target="_blank" rel="noreferrer">
-        {site}
-      </a>
+      {site.startsWith("*") ? (
+        site
+      ) : (
+        <a href={`https://${site}`} target="_blank" rel="noreferrer">
+          {site}
+        </a>
+      )}
     </span>
   ));
 }

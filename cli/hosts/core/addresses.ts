@@ -17,7 +17,7 @@ export function ownAddresses(addresses: readonly HostAddress[]): HostAddress[] {
   return addresses.filter(({ device }) => !VIRTUAL.test(device));
 }
 
-function isPrivate(address: string): boolean {
+export function isPrivate(address: string): boolean {
   return PRIVATE.some(range => isWithin(address, range));
 }
 

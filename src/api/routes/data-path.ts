@@ -1,4 +1,5 @@
-import { type ApiRoute, operationRoute } from "../route.ts";
+import { BOOL, struct } from "../../model/api/shape.ts";
+import { type ApiRoute, operationRoute, required } from "../route.ts";
 
 /**
  * Routes of swarmd for the state of networks on all nodes, tests between nodes, and encryption
@@ -33,5 +34,15 @@ export const DATA_PATH_ROUTES = [
     operation: "mesh.rotate",
     status: 202,
     help: "Starts a rotation of the keys of encrypted networks and returns the new generation.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/mesh/encrypt-all",
+    operation: "mesh.encrypt",
+    body: struct("setting", { On: BOOL }),
+    args: ({ body }) => ({ isOn: required(body.On, "On") }),
+    help:
+      'Encrypts all networks (`{"On": true}`), or only those that ask for it. It does not test ' +
+      "whether firewalls let WireGuard pass.",
   }),
 ] as const satisfies readonly ApiRoute[];

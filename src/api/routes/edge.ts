@@ -1,6 +1,6 @@
-import { STRING, STRINGS, struct } from "../../model/api/shape.ts";
+import { BOOL, STRING, STRINGS, struct } from "../../model/api/shape.ts";
 import { countParam } from "../http/query.ts";
-import { type ApiRoute, operationRoute } from "../route.ts";
+import { type ApiRoute, operationRoute, required } from "../route.ts";
 
 /** Routes of swarmd for host names of services. */
 export const EDGE_ROUTES = [
@@ -9,7 +9,9 @@ export const EDGE_ROUTES = [
     pattern: "/swarmd/v1/edge",
     page: "read",
     operation: "edge.get",
-    help: "Returns the host names of services with their certificates, and the nodes that serve them.",
+    help:
+      "Returns the host names of services with their certificates and recent traffic, and the nodes " +
+      "that serve them.",
   }),
   operationRoute({
     method: "GET",
@@ -32,8 +34,14 @@ export const EDGE_ROUTES = [
       Constraints: STRINGS,
       EabKeyID: STRING,
       EabKey: STRING,
+      Trusted: STRINGS,
+      ProxyProtocol: BOOL,
+      TrustedOnly: BOOL,
+      NoCertificates: BOOL,
     }),
-    args: ({ body: { Authority, AuthorityRoot, Email, Constraints, EabKeyID, EabKey } }) => ({
+    args: ({
+      body: { Authority, AuthorityRoot, Email, Constraints, EabKeyID, EabKey, ...front },
+    }) => ({
       ...(Authority !== undefined && { authority: Authority }),
       ...(AuthorityRoot !== undefined && { authorityRootPem: AuthorityRoot }),
       ...(Email !== undefined && { email: Email }),
@@ -41,11 +49,32 @@ export const EDGE_ROUTES = [
       ...((EabKeyID ?? EabKey) !== undefined && {
         binding: { id: EabKeyID ?? "", key: EabKey ?? "" },
       }),
+      front: {
+        ...(front.Trusted !== undefined && { trusted: front.Trusted }),
+        ...(front.ProxyProtocol !== undefined && { proxyProtocol: front.ProxyProtocol }),
+        ...(front.TrustedOnly !== undefined && { trustedOnly: front.TrustedOnly }),
+        ...(front.NoCertificates !== undefined && { noCertificates: front.NoCertificates }),
+      },
     }),
     help:
       "Starts serving host names, or changes the given settings: `Authority` (URL of an ACME " +
       "directory), `AuthorityRoot` (PEM), `Email`, `Constraints` for the nodes, and `EabKeyID` " +
-      "with `EabKey` (external account binding).",
+      "with `EabKey` (external account binding). For a proxy in front: `Trusted` (its networks, or " +
+      "`cloudflare`), `ProxyProtocol`, `TrustedOnly` and `NoCertificates`.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/edge/maintenance/{name}",
+    operation: "edge.maintenance",
+    body: struct("maintenance", { On: BOOL, Page: STRING }),
+    args: ({ params, body: { On, Page } }) => ({
+      ...params,
+      isOn: required(On, "On"),
+      ...(Page !== undefined && { page: Page }),
+    }),
+    help:
+      "Begins (`On`) or ends the maintenance of a host name. `Page` is the HTML for visitors; an empty " +
+      "string restores swarmd's own.",
   }),
   operationRoute({
     method: "POST",

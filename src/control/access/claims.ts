@@ -4,7 +4,9 @@ import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { Claim, ClaimKind } from "../../model/service/claim.ts";
 import { claimsOf, powersOf } from "../../model/service/claims.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { findUsersSecret } from "../../model/service/site-users.ts";
 import { findDependency } from "../../model/service/start-order.ts";
+import { isWildcard } from "../../model/state/edge.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { visibleServices } from "../core/lookup.ts";
@@ -29,6 +31,9 @@ export function checkClaims(
     added.filter(claim => claim.kind === kind).map(claim => claim.name);
   const foreign = added.find(claim => !isOwn(asked, claim, spec, least));
   if (foreign !== undefined) throw outside(person, `${foreign.kind} ${foreign.name}`);
+  // A wildcard takes the names of all projects.
+  const wildcards = namesOf("host name").filter(isWildcard);
+  if (wildcards.length > 0) throw needsAdmin(`service ${name} would get`, wildcards);
   checkRoutes(asked, namesOf("host name"), least);
   const shared = namesOf("volume").find(volume => isOfPowerful(view, volume));
   if (shared !== undefined) throw volumeOfAdmins(shared);
@@ -50,6 +55,11 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
       const found = findDependency(one => view.serviceByName(one), spec, name);
       if (found !== undefined) return ownsOne([found.spec.Name ?? ""]);
       // The services of a stack come in any order.
+      return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
+    }
+    case "secret of users": {
+      const found = findUsersSecret(view, spec, name);
+      if (found !== undefined) return ownsOne([found.spec.Name]);
       return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
     }
     default:

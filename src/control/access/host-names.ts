@@ -1,8 +1,14 @@
 import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast, roleOn } from "../../model/access/projects.ts";
-import { mostSpecific } from "../../model/service/host-routes.ts";
-import { type HostRoute, hostName, routeKey } from "../../model/service/options/host-names.ts";
+import { mostSpecific, routesAt } from "../../model/service/host-routes.ts";
+import {
+  type HostRoute,
+  hostName,
+  routeKey,
+  siteName,
+} from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { wildcardOf } from "../../model/state/edge.ts";
 import { visibleServices } from "../core/lookup.ts";
 import type { Asked } from "./powers.ts";
 import { hostInUse, hostOutside } from "./refusals.ts";
@@ -45,7 +51,7 @@ export function checkRoutes(asked: Asked, keys: readonly string[], least: Role):
   const used = keys.length === 0 ? [] : usedRoutes(asked, least);
   for (const key of keys) {
     const [host = ""] = key.split("/", 1);
-    const atHost = used.filter(route => route.host === host);
+    const atHost = routesAt(used, host);
     const present = mostSpecific(atHost, key.slice(host.length));
     const rivals = atHost.filter(route => routeKey(route) === (present && routeKey(present)));
     if (rivals.length > 0 && rivals.every(({ isOwn }) => isOwn)) continue;
@@ -62,8 +68,7 @@ export function checkImport<Args extends { readonly name: string }>(
   const { person } = asked;
   const name = args.name.toLowerCase().replace(/\.$/, "");
   if (!suitsPerson(person, name, "deploy")) throw hostOutside(person, args.name);
-  const isCovered = ({ host }: HostRoute): boolean =>
-    name === host || name === host.replace(/^[^.]+/, "*");
+  const isCovered = ({ host }: HostRoute): boolean => name === host || name === wildcardOf(host);
   const covered = usedRoutes(asked, "deploy").filter(isCovered);
   const isContested = covered.length === 0 && otherProjects(person).some(one => suits(one, name));
   if (isContested || covered.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
@@ -80,10 +85,22 @@ export function checkRetry<Args extends { readonly name: string }>(asked: Asked,
   return args;
 }
 
+/** Maintenance closes all services of a name. */
+export function checkMaintenance<Args extends { readonly name: string }>(
+  asked: Asked,
+  args: Args,
+): Args {
+  const host = siteName(args.name) ?? args.name;
+  const atHost = routesAt(usedRoutes(asked, "deploy"), host);
+  if (!atHost.some(({ isOwn }) => isOwn)) checkImport(asked, args);
+  if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
+  return args;
+}
+
 /** Whether the name is a site of others, or suits only their projects. */
 export function takesHostName(asked: Asked, name: string): boolean {
   if (!name.includes(".")) return false;
-  const atHost = usedRoutes(asked, "deploy").filter(({ host }) => host === name);
+  const atHost = routesAt(usedRoutes(asked, "deploy"), name);
   if (atHost.length > 0) return atHost.some(({ isOwn }) => !isOwn);
   const { person } = asked;
   return (

@@ -1,7 +1,7 @@
 import type { SwarmError } from "../../base/errors.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import { HostRoutes } from "../../model/service/host-routes.ts";
-import { hostName, routeKey } from "../../model/service/options/host-names.ts";
+import { HostRoutes, routesAt } from "../../model/service/host-routes.ts";
+import { type HostRoute, routeKey, siteName } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { EDGE_ID } from "../../model/state/edge.ts";
 import type { Service } from "../../model/state/rows.ts";
@@ -38,11 +38,19 @@ export function noHostName(name: string): SwarmError {
   return rpcError("not_found", `no service has the host name ${name}: see \`swarmd edge ls\``);
 }
 
-/** The services that have a host name, each for some of its paths. */
-export function servicesAt(view: StateView, name: string): readonly Service[] {
-  const host = hostName(name);
+/** The routes that get the requests to a name, each with its service. */
+export function routesOfName(
+  view: StateView,
+  name: string,
+): readonly (HostRoute & { readonly service: Service })[] {
   const routes = new HostRoutes(view);
-  return [...visibleServices(view)].filter(({ spec }) =>
-    routes.served(spec).some(route => route.host === host),
+  const all = [...visibleServices(view)].flatMap(service =>
+    routes.served(service.spec).map(route => ({ ...route, service })),
   );
+  return routesAt(all, siteName(name) ?? "");
+}
+
+/** The services that get the requests to a name, each for some of its paths. */
+export function servicesAt(view: StateView, name: string): readonly Service[] {
+  return [...new Set(routesOfName(view, name).map(({ service }) => service))];
 }

@@ -52,7 +52,7 @@ interface Requested {
 
 /** The settings and networks that decide about subnets. */
 export interface AddressPools
-  extends Pick<Cluster, "id" | "defaultAddrPool" | "subnetSize" | "lastVni"> {
+  extends Pick<Cluster, "id" | "defaultAddrPool" | "subnetSize" | "lastVni" | "encryptsAll"> {
   /** Networks of a host that is not in the state yet. */
   readonly hostNetworks?: readonly string[];
 }
@@ -89,7 +89,8 @@ export function createNetworkChanges(
   { id, spec }: Pick<Network, "id" | "spec">,
 ): readonly Change[] {
   const plan = planNetwork(view, cluster, spec);
-  const create: Change = { op: "create", table: "networks", row: { id, spec, ...plan } };
+  const row = { id, spec, ...plan, ...(cluster.encryptsAll && { isEncryptedByCluster: true }) };
+  const create: Change = { op: "create", table: "networks", row };
   if (askedVni([], spec) !== null) return [create];
   const fields = { lastVni: plan.vni };
   return [create, { op: "patch", table: "cluster", id: cluster.id, fields }];

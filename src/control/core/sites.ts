@@ -1,10 +1,23 @@
 import type { EdgeNodeView, EdgeView, SiteView } from "../../model/answers/edge-view.ts";
 import { readConstraints, testOf } from "../../model/service/constraint.ts";
-import { type EdgeRoute, HostRoutes, whyNoTraefik } from "../../model/service/host-routes.ts";
+import {
+  type EdgeRoute,
+  HostRoutes,
+  publishedBypass,
+  whyNoTraefik,
+} from "../../model/service/host-routes.ts";
+import { isGuarded } from "../../model/service/options/host-guard.ts";
 import { type HostRoute, routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { certificateFor, EDGE_ID } from "../../model/state/edge.ts";
-import { hostnameOf, type Service, type SiteFault, taskError } from "../../model/state/rows.ts";
+import { findUsersSecret, readUsers } from "../../model/service/site-users.ts";
+import { EDGE_ID, frontOf, isWildcard, servedCertificate } from "../../model/state/edge.ts";
+import {
+  hostnameOf,
+  type Node,
+  type Service,
+  type SiteFault,
+  taskError,
+} from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -29,6 +42,7 @@ export function edgeView(view: StateView, nowMs: number): EdgeView {
     authority: edge?.authority ?? "",
     email: edge?.email ?? "",
     constraints: edge?.constraints ?? [],
+    front: frontOf(view),
     sites: new Sites(view, nowMs).all(),
     nodes: edgeNodes(view),
     traefikNote: hasTraefikLabels(view) ? whyNoTraefik(view) : "",
@@ -39,16 +53,25 @@ function hasTraefikLabels(view: StateView): boolean {
   return [...visibleServices(view)].some(({ spec }) => readService(spec).traefikRoutes.length > 0);
 }
 
-function edgeNodes(view: StateView): readonly EdgeNodeView[] {
+function nodesOnEdge(view: StateView): readonly Node[] {
   const edge = view.table("edge").get(EDGE_ID);
   if (edge === undefined) return [];
-  const isOnEdge = testOf(readConstraints(edge.constraints));
-  return [...view.table("nodes").all()].filter(isOnEdge).map(node => {
+  return [...view.table("nodes").all()].filter(testOf(readConstraints(edge.constraints)));
+}
+
+function edgeNodes(view: StateView): readonly EdgeNodeView[] {
+  return nodesOnEdge(view).map(node => {
     const { edge: ownProblem } = node.description ?? {};
     const isDown = node.status.state !== "ready";
     const problem = isDown ? "the node is down" : (ownProblem ?? "its swarmd is too old");
-    return { hostname: hostnameOf(node), problem };
+    return { hostname: hostnameOf(node), problem: problem || frontProblem(view, node) };
   });
+}
+
+/** COMPAT(0.2): a node of release 0.2 knows no proxies in front. */
+function frontProblem(view: StateView, { description }: Node): string {
+  const hasFront = (view.table("edge").get(EDGE_ID)?.front ?? null) !== null;
+  return hasFront && !description?.siteRules ? "its swarmd is too old for a proxy in front" : "";
 }
 
 export class Sites {
@@ -58,6 +81,8 @@ export class Sites {
   readonly #trouble: string;
   readonly #routes: HostRoutes;
   #owners: ReadonlyMap<string, Service> | null = null;
+  /** The hosts of the edge that know no rules for sites. Null until a site has some. */
+  #oldHosts: string | null = null;
   readonly #faults: ReadonlyMap<string, SiteFault>;
 
   constructor(view: StateView, nowMs: number) {
@@ -79,13 +104,17 @@ export class Sites {
     const { running, desired: wanted } = serviceStatus(this.#view, service);
     return routes.map(route => {
       const { host, path, target } = route;
-      const certificate = certificateFor(this.#view.table("certificates"), host);
+      const certificate = servedCertificate(this.#view, host);
+      const isInMaintenance = this.#view.table("maintenance").get(host)?.isOn === true;
+      const warning = this.#bypass(service, route);
       const hasCertificate = (certificate?.certificatePem ?? "") !== "";
       const refusal = this.#refusal(service, route);
       const texts = refusal
         ? [`not served: ${refusal}`]
         : [
             this.#trouble || this.#certificateProblem(host),
+            this.#usersProblem(service, route),
+            this.#oldHostsProblem(route, isInMaintenance),
             wanted === 0 ? "the service has no replicas" : this.#taskProblem(service, route),
           ];
       return {
@@ -99,6 +128,9 @@ export class Sites {
         expiresAtMs: certificate?.expiresAtMs ?? 0,
         nextTryMs: hasCertificate ? 0 : (certificate?.orderAtMs ?? 0),
         problem: texts.filter(text => text !== "").join("; "),
+        ...(route.redirect !== undefined && { redirect: route.redirect }),
+        ...(isInMaintenance && { isInMaintenance }),
+        ...(warning !== "" && { warning }),
       };
     });
   }
@@ -112,8 +144,45 @@ export class Sites {
       : `the name belongs to service ${owner.spec.Name}`;
   }
 
+  #usersProblem({ spec }: Service, { users, redirect }: EdgeRoute): string {
+    if (users === undefined || redirect !== undefined) return "";
+    const secret = findUsersSecret(this.#view, spec, users);
+    const problem =
+      secret === undefined
+        ? `secret ${users} does not exist: create it with a line user:password for each user`
+        : readUsers(secret).problem;
+    return problem === "" ? "" : `closed, because ${problem}`;
+  }
+
+  /** COMPAT(0.2): hosts of release 0.2 do not get routes that have rules. */
+  #oldHostsProblem(route: EdgeRoute, isInMaintenance: boolean): string {
+    const { host, redirect } = route;
+    if (!isGuarded(route) && !isInMaintenance && !isWildcard(host) && redirect === undefined)
+      return "";
+    this.#oldHosts ??= nodesOnEdge(this.#view)
+      .filter(({ description }) => description?.edge !== undefined && !description.siteRules)
+      .map(hostnameOf)
+      .join(", ");
+    return this.#oldHosts === "" ? "" : `closed on ${this.#oldHosts}: upgrade swarmd there`;
+  }
+
+  /** Says how visitors get around a password or an allow-list. */
+  #bypass(service: Service, route: EdgeRoute): string {
+    if (!isGuarded(route) || route.redirect !== undefined) return "";
+    this.#owners ??= this.#routes.owners();
+    const open = [...this.#owners]
+      .filter(([key]) => key.startsWith(`${routeKey(route)}/`))
+      .filter(([, { spec }]) => !this.#routes.served(spec).some(isGuarded))
+      .map(([key]) => `${key} belongs to another service, and is not protected`);
+    return [publishedBypass(service.spec), ...open].filter(text => text !== "").join("; ");
+  }
+
   #certificateProblem(host: string): string {
-    const row = certificateFor(this.#view.table("certificates"), host);
+    const row = servedCertificate(this.#view, host);
+    if (row === undefined && frontOf(this.#view).noCertificates) return "";
+    if (row === undefined && isWildcard(host)) {
+      return `swarmd orders no wildcard certificates: swarmd edge import '${host}' stores your own`;
+    }
     if (row === undefined) return "the certificate is being ordered";
     const { certificatePem, expiresAtMs, imported, problem } = row;
     if (certificatePem === "") return problem || "the certificate is being ordered";

@@ -1,11 +1,13 @@
 import { EDGE_REQUESTS_MAX, type SeenRequest } from "../../model/node/edge-requests.ts";
 import { HostRoutes, mostSpecific } from "../../model/service/host-routes.ts";
-import { hostName } from "../../model/service/options/host-names.ts";
+import { hostName, routeKey } from "../../model/service/options/host-names.ts";
+import { isWildcard } from "../../model/state/edge.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { sees } from "../access/sight.ts";
 import { ofAnyProject } from "../access/subjects.ts";
 import { askNodes, type OperationContext } from "../context.ts";
-import { noHostName, servicesAt } from "../core/host-names.ts";
+import { rpcError } from "../core/errors.ts";
+import { noHostName, routesOfName, servicesAt } from "../core/host-names.ts";
 import { hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 
@@ -21,6 +23,9 @@ async function readEdgeRequests(
   ctx: OperationContext,
   args: ReadEdgeRequestsArgs,
 ): Promise<readonly SeenRequest[]> {
+  if (isWildcard(args.name)) {
+    throw rpcError("invalid_argument", `name one of the hosts that ${args.name} stands for`);
+  }
   const host = hostName(args.name) ?? "";
   if (servicesAt(ctx.view, host).length === 0) throw noHostName(args.name);
   const count = Math.min(args.count, EDGE_REQUESTS_MAX);
@@ -47,9 +52,11 @@ function requestsTo(
   serviceIds: readonly string[],
   requests: readonly SeenRequest[],
 ): SeenRequest[] {
-  const routes = [...new HostRoutes(view).owners()]
-    .filter(([key]) => `${key}/`.startsWith(`${host}/`))
-    .map(([key, { id }]) => ({ path: key.slice(host.length), id }));
+  const owners = new HostRoutes(view).owners();
+  const routes = routesOfName(view, host).map(route => ({
+    path: route.path,
+    id: owners.get(routeKey(route))?.id,
+  }));
   return requests.filter(({ path }) => serviceIds.includes(mostSpecific(routes, path)?.id ?? ""));
 }
 

@@ -1,11 +1,14 @@
+import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { AccountKey } from "../../edge/acme/account.ts";
 import { PublicTrust } from "../../edge/acme/public-trust.ts";
 import type { EdgeView, StartedEdge } from "../../model/answers/edge-view.ts";
 import { parseConstraints } from "../../model/service/constraint.ts";
 import type { Change } from "../../model/state/change.ts";
-import { type AccountBinding, EDGE_ID } from "../../model/state/edge.ts";
-import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
+import { type AccountBinding, EDGE_ID, NO_FRONT } from "../../model/state/edge.ts";
+import type { Edge, EdgeFront, SiteCertificate } from "../../model/state/rows.ts";
+import { CLOUDFLARE } from "../../model/state/trusted-proxies.ts";
+import { networkText } from "../../model/text/address-list.ts";
 import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkEdgePorts } from "../core/cluster-ports.ts";
@@ -18,6 +21,7 @@ const ACCOUNT_TIMEOUT_MS = 60_000;
 
 /** Held while the authority is asked, for which no deployment should wait. */
 const SETTINGS_LOCK = "edge settings";
+const TRUSTED_MAX = 1_000;
 const ROOT_BYTES_MAX = 64 * 1024;
 /** The hosts need this time until they answer the challenges of another account. */
 const NEW_ACCOUNT_MS = 15_000;
@@ -37,6 +41,7 @@ type StartEdgeArgs = Partial<
   Pick<Edge, "authority" | "authorityRootPem" | "email" | "constraints">
 > & {
   readonly binding?: AccountBinding;
+  readonly front?: Partial<EdgeFront>;
 };
 
 /**
@@ -45,7 +50,7 @@ type StartEdgeArgs = Partial<
  */
 function startEdge(
   ctx: OperationContext,
-  { binding, ...given }: StartEdgeArgs,
+  { binding, front: givenFront, ...given }: StartEdgeArgs,
 ): Promise<StartedEdge> {
   return ctx.exclusive([SETTINGS_LOCK], async () => {
     const present = ctx.view.table("edge").get(EDGE_ID);
@@ -55,20 +60,30 @@ function startEdge(
     };
     const settings = { authority, authorityRootPem, email, constraints };
     checkSettings(settings, binding);
+    const before = present?.front ?? NO_FRONT;
+    const front = checkedFront({ ...before, ...givenFront });
+    if (front.noCertificates && binding !== undefined) {
+      throw invalid("an external account binding cannot be used with --no-certificates");
+    }
     // Also before the registration, because Google accepts a binding only once.
     if (present === undefined) checkEdgePorts(ctx.view);
     const isKept =
       present?.authority === authority &&
       (binding === undefined || binding.id === present.bindingId);
     const account = isKept ? accountOf(present) : await newAccount(binding);
-    const isTried = binding !== undefined || Object.keys(given).some(key => key !== "constraints");
+    const isChanged =
+      binding !== undefined ||
+      before.noCertificates ||
+      Object.keys(given).some(key => key !== "constraints");
+    const isTried = isChanged && !front.noCertificates;
     const { accountUrl, warning } = isTried
       ? await openAccount(ctx, settings, account, binding)
       : { accountUrl: account.accountUrl, warning: "" };
     if (warning !== "" && !mayWait(present, settings, binding)) {
       throw new SwarmError("failed_precondition", `${warning}. Nothing was changed`);
     }
-    const fields = { ...settings, ...account, accountUrl };
+    const stored = deepEqual(front, NO_FRONT) ? null : front;
+    const fields = { ...settings, ...account, accountUrl, front: stored };
     await ctx.exclusive(["host names", "ports"], async () => {
       if (present === undefined) checkEdgePorts(ctx.view);
       const change: Change =
@@ -115,6 +130,24 @@ function checkSettings(
   if (!/^[\w+/-]{1,1024}={0,2}$/.test(binding.key)) {
     throw invalid("the HMAC key of the external account binding must be one line of base64");
   }
+}
+
+/** Returns the settings with the networks as they are stored. */
+function checkedFront(front: EdgeFront): EdgeFront {
+  if (front.trusted.length > TRUSTED_MAX)
+    throw invalid(`at most ${TRUSTED_MAX} networks can be trusted`);
+  const trusted = front.trusted.map(entry => {
+    const network = entry === CLOUDFLARE ? entry : networkText(entry);
+    if (network !== null) return network;
+    throw invalid(
+      `'${entry}' is not an IP address, a network such as 10.0.0.0/24, or ${CLOUDFLARE}`,
+    );
+  });
+  if (trusted.length === 0 && (front.proxyProtocol || front.trustedOnly)) {
+    const flag = front.proxyProtocol ? "--proxy-protocol" : "--trusted-only";
+    throw invalid(`${flag} needs the proxy's addresses: add --trusted, or ${flag}=false`);
+  }
+  return { ...front, trusted: [...new Set(trusted)] };
 }
 
 function invalid(message: string): SwarmError {

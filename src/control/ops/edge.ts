@@ -2,8 +2,9 @@ import { X509Certificate } from "node:crypto";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { splitChain } from "../../edge/acme/public-trust.ts";
 import type { EdgeView } from "../../model/answers/edge-view.ts";
-import { hostName } from "../../model/service/options/host-names.ts";
+import { hostName, siteName } from "../../model/service/options/host-names.ts";
 import type { Change } from "../../model/state/change.ts";
+import { frontOf, isWildcard } from "../../model/state/edge.ts";
 import { validityOf } from "../../pki/certificate.ts";
 import { loadCaKey } from "../../pki/keys.ts";
 import { checkImport, checkRetry } from "../access/host-names.ts";
@@ -11,6 +12,7 @@ import { shownEdge } from "../access/sight.ts";
 import { ofAnyProject } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
+import { askTraffic, withTraffic } from "../core/site-traffic.ts";
 import { edgeView } from "../core/sites.ts";
 import { operation } from "../operation.ts";
 import type { None } from "../views.ts";
@@ -18,8 +20,11 @@ import type { None } from "../views.ts";
 /** A new certificate may come from a machine whose clock is ahead. */
 const CLOCK_ERROR_MS = 10 * 60_000;
 
-function getEdge({ view, nowMs }: OperationContext): EdgeView {
-  return edgeView(view, nowMs);
+async function getEdge({ view, nowMs, asker, signal }: OperationContext): Promise<EdgeView> {
+  const edge = edgeView(view, nowMs);
+  if (asker === null || edge.sites.length === 0) return edge;
+  const traffic = await askTraffic(view, asker, signal);
+  return { ...edge, sites: edge.sites.map(site => withTraffic(site, traffic)) };
 }
 
 /**
@@ -30,6 +35,11 @@ async function retryCertificate(
   ctx: OperationContext,
   { name }: { readonly name: string },
 ): Promise<None> {
+  if (isWildcard(name) || frontOf(ctx.view).noCertificates) {
+    const which = isWildcard(name) ? "for wildcards" : "with --no-certificates";
+    const text = `swarmd orders no certificates ${which}: \`swarmd edge import\` stores your own`;
+    throw rpcError("failed_precondition", text);
+  }
   const id = hostName(name) ?? name;
   const row = ctx.view.table("certificates").get(id);
   if (row === undefined) {
@@ -55,10 +65,8 @@ async function importCertificate(
   ctx: OperationContext,
   { name, certificatePem, keyPem }: ImportCertificateArgs,
 ): Promise<{ readonly id: string; readonly expiresAtMs: number }> {
-  const isWildcard = name.startsWith("*.");
-  const host = hostName(isWildcard ? name.slice(2) : name);
-  if (host === null) throw new SwarmError("invalid_argument", `'${name}' is not a valid host name`);
-  const id = isWildcard ? `*.${host}` : host;
+  const id = siteName(name);
+  if (id === null) throw new SwarmError("invalid_argument", `'${name}' is not a valid host name`);
   const certificate = readCertificate(certificatePem, "the certificate");
   for (const one of splitChain(certificatePem)) {
     readCertificate(one, "a certificate of the chain");
@@ -67,7 +75,7 @@ async function importCertificate(
   if (!certificate.checkPrivateKey(key)) {
     throw new SwarmError("invalid_argument", "the key does not match the certificate");
   }
-  if (certificate.checkHost(isWildcard ? `any.${host}` : host) === undefined) {
+  if (certificate.checkHost(id.replace("*", "any")) === undefined) {
     const names = certificate.subjectAltName ?? certificate.subject;
     throw new SwarmError("invalid_argument", `the certificate is for ${names}, not for ${id}`);
   }
@@ -109,9 +117,9 @@ export function readCertificate(pem: string, what: string): X509Certificate {
 }
 
 export const EDGE_OPERATIONS = {
-  /** The host names of services, and the nodes that serve them. */
+  /** The host names of services, and the nodes that serve them. The leader asks for their traffic. */
   "edge.get": operation({
-    kind: "read",
+    kind: "leader",
     access: {
       role: "view",
       on: ofAnyProject,

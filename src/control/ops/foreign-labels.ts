@@ -1,7 +1,12 @@
 import { FOREIGN_LABELS, toolIn } from "../../model/service/foreign-labels.ts";
 import { HostRoutes, whyNoTraefik } from "../../model/service/host-routes.ts";
+import {
+  TRAEFIK_RULES,
+  TRAEFIK_RULES_FEATURE,
+} from "../../model/service/options/traefik-labels.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
 import { readDueTimes } from "../../orchestrator/due-times.ts";
 import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
@@ -27,7 +32,8 @@ async function understandLabels(
   const [hasCron, hasTraefik] = ["cronjob", "traefik"].map(name => args.foreign.includes(name));
   if (hasCron) checkSchedules(ctx.view);
   const { id } = clusterOf(ctx.view);
-  const foreignLabels = [...new Set(args.foreign)].sort();
+  const hasRules = hasTraefik && managerWithout(ctx.view, TRAEFIK_RULES_FEATURE) === null;
+  const foreignLabels = [...new Set(args.foreign), ...(hasRules ? [TRAEFIK_RULES] : [])].sort();
   await ctx.submit([{ op: "patch", table: "cluster", id, fields: { foreignLabels } }]);
   const cron = hasCron ? scheduleNotes(ctx.view) : [];
   const traefik = hasTraefik ? hostNameNotes(ctx.view) : [];

@@ -1,8 +1,11 @@
 import type { MeshStatus } from "../../model/answers/data-path-status.ts";
+import type { Change } from "../../model/state/change.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
+import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { ADMINS, LOOKERS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
+import { checkEncryptionPorts } from "../core/cluster-ports.ts";
 import { rpcError } from "../core/errors.ts";
 import {
   hasEncryptedNetwork,
@@ -47,7 +50,52 @@ async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
 function statusOf(view: StateView, mesh: MeshState): MeshStatus {
   const { generation, settled, startedAtMs } = mesh;
   const waitingFor = settled ? [] : meshLaggards(view, mesh);
-  return { generation, settled, startedAtMs, waitingFor };
+  const { encryptsAll } = clusterOf(view);
+  return { generation, settled, startedAtMs, waitingFor, ...(encryptsAll && { encryptsAll }) };
+}
+
+/** Networks that were created as encrypted stay so. */
+async function encryptAll(
+  ctx: OperationContext,
+  { isOn }: { readonly isOn: boolean },
+): Promise<MeshStatus> {
+  await ctx.exclusive(["networks", "ports"], async () => {
+    if (isOn) {
+      checkEncryptionPorts(ctx.view);
+      checkNodesEncrypt(ctx.view);
+    }
+    const networks = [...ctx.view.table("networks").all()].map(
+      ({ id }): Change => ({
+        op: "patch",
+        table: "networks",
+        id,
+        fields: { isEncryptedByCluster: isOn },
+      }),
+    );
+    const { id } = clusterOf(ctx.view);
+    await ctx.submit([
+      { op: "patch", table: "cluster", id, fields: { encryptsAll: isOn } },
+      ...networks,
+    ]);
+  });
+  return getMesh(ctx);
+}
+
+/** A node without a key would lose all its networks. */
+function checkNodesEncrypt(view: StateView): void {
+  for (const node of view.table("nodes").all()) {
+    const { overlay, siteRules } = node.description ?? {};
+    if (overlay === undefined || overlay.problem !== "") continue;
+    if (overlay.publicKey !== "" && siteRules) continue;
+    // COMPAT(0.2): release 0.2 was not made for networks whose encryption changes.
+    const fix = siteRules
+      ? "install wireguard-tools there, and restart swarmd"
+      : "upgrade swarmd there";
+    throw rpcError(
+      "failed_precondition",
+      `node ${hostnameOf(node)} cannot encrypt all networks: ${fix}`,
+    );
+  }
 }
 
 export const MESH_OPERATIONS = {
@@ -55,4 +103,6 @@ export const MESH_OPERATIONS = {
   "mesh.get": operation({ kind: "leader", access: LOOKERS, run: getMesh }),
   /** Starts a change of keys. Refused while one is going on. */
   "mesh.rotate": operation({ kind: "write", repeatable: false, access: ADMINS, run: rotateMesh }),
+  /** Encrypts all networks, or only those that ask for it. The nodes replace their tunnels. */
+  "mesh.encrypt": operation({ kind: "write", repeatable: true, access: ADMINS, run: encryptAll }),
 };

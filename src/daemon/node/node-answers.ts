@@ -21,7 +21,7 @@ export interface NodeAnswersDeps {
   readonly volumes: Pick<HostVolumes, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
-  readonly edge: Pick<EdgeProxy, "requests">;
+  readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
   readonly usage: Pick<UsageMeter, "read">;
   readonly requests: Pick<AuditLog, "read">;
   readonly session: () => Pick<SessionClient, "wasServedBy">;
@@ -36,6 +36,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     requirements: question => deps.executor.lookFor(question),
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),
+    "edge-traffic": () => deps.edge.recentTraffic(),
     usage: (_, signal) => deps.usage.read(signal),
     requests: (question, signal) => deps.requests.read(question, signal),
     reach: (question, signal) => reach(question, deps, signal),

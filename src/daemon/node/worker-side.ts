@@ -15,6 +15,7 @@ import { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { NodeImages } from "../../images/taker.ts";
 import type { OverlayFacts } from "../../metrics/core/node-families.ts";
+import type { SiteTraffic } from "../../model/node/edge-traffic.ts";
 import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
@@ -231,6 +232,10 @@ export class WorkerSide {
   /** Counters of this node's overlay networks; null if it has none. */
   get overlayFacts(): OverlayFacts | null {
     return this.#dataPath.counts();
+  }
+
+  siteTraffic(): Promise<readonly SiteTraffic[]> {
+    return this.#edge.totalTraffic();
   }
 
   /** Tells the leader at once what has changed on this node. */

@@ -6,37 +6,56 @@ import {
   readConstraints,
 } from "../../model/service/constraint.ts";
 import { concernsTool } from "../../model/service/foreign-labels.ts";
-import { HostRoutes } from "../../model/service/host-routes.ts";
+import { type EdgeRoute, HostRoutes } from "../../model/service/host-routes.ts";
 import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { findUsersSecret, readUsers } from "../../model/service/site-users.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
 import {
-  certificateFor,
   EDGE_ID,
   type EdgeChange,
   type EdgeSettings,
   edgeAddress,
+  encodePage,
+  isWildcard,
   type Site,
+  type SiteLogins,
   type SiteRoute,
+  servedCertificate,
 } from "../../model/state/edge.ts";
-import type { Edge, Node, Service, SiteCertificate } from "../../model/state/rows.ts";
+import type { Edge, Node, Secret, Service, SiteCertificate } from "../../model/state/rows.ts";
+import { trustedNetworks } from "../../model/state/trusted-proxies.ts";
 import type { StateView } from "../../model/state/view.ts";
 
 type Items = ReadonlyMap<string, EdgeSettings | Site>;
 
 const NONE: Items = new Map();
 
+/** SHA-256 of a string, in hexadecimal. */
+export type Digest = (text: string) => string;
+
+const SALT_CHARS = 16;
+const CLOSED: SiteLogins = { salt: "none", hashes: [] };
+
 /** The host names and certificates for the nodes of the edge. The leader derives them from the state. */
 export class EdgeSites {
+  readonly #digest: Digest;
+  readonly #logins = new WeakMap<Secret, SiteLogins>();
   #items: Items = NONE;
+  /** Made from `#items` when a node needs them. */
+  #variants: { drained?: Items; old?: Items } = {};
   #isOnEdge: NodeTest = () => false;
+
+  constructor(digest: Digest) {
+    this.#digest = digest;
+  }
 
   /** Rebuilds everything from the state. */
   reset(view: StateView): void {
     const edge = view.table("edge").get(EDGE_ID);
     this.#isOnEdge = edge === undefined ? () => false : nodeTest(edge);
-    this.#items =
-      edge === undefined ? NONE : withKnown(itemsOf(view, edge, this.#items), this.#items);
+    this.#items = edge === undefined ? NONE : withKnown(this.#itemsOf(view, edge), this.#items);
+    this.#variants = {};
   }
 
   /** Applies a commit. Returns whether it may change what a node serves. */
@@ -48,9 +67,108 @@ export class EdgeSites {
 
   /** Empty for a node that is not on the edge. */
   itemsFor(node: Node | undefined): Items {
-    const canServe = node?.description?.edge !== undefined;
-    return node !== undefined && canServe && this.#isOnEdge(node) ? this.#items : NONE;
+    if (node?.description?.edge === undefined || !this.#isOnEdge(node)) return NONE;
+    if (node.description.siteRules !== true) {
+      this.#variants.old ??= withoutRules(this.#items);
+      return this.#variants.old;
+    }
+    if (node.spec.Availability !== "drain") return this.#items;
+    this.#variants.drained ??= mapItems(this.#items, item =>
+      "thumbprint" in item ? { ...item, isDrained: true } : item,
+    );
+    return this.#variants.drained;
   }
+
+  #itemsOf(view: StateView, { thumbprint, front }: Edge): Map<string, EdgeSettings | Site> {
+    const items = new Map<string, EdgeSettings | Site>();
+    const resolved = front && { front: { ...front, trusted: trustedNetworks(front.trusted) } };
+    items.set(EDGE_ID, { id: EDGE_ID, thumbprint, ...resolved });
+    for (const [id, routes] of this.#routesByName(view)) {
+      const { isOn = false, page = "" } = view.table("maintenance").get(id) ?? {};
+      items.set(id, {
+        id,
+        routes,
+        pem: pemOf(servedCertificate(view, id)),
+        ...(isOn && { isInMaintenance: true }),
+        ...(page !== "" && { page: encodePage(page) }),
+      });
+    }
+    return items;
+  }
+
+  #routesByName(view: StateView): ReadonlyMap<string, readonly SiteRoute[]> {
+    const routes = new Map<string, SiteRoute[]>();
+    const hostRoutes = new HostRoutes(view);
+    const owners = hostRoutes.owners();
+    for (const service of view.table("services").all()) {
+      for (const route of hostRoutes.served(service.spec)) {
+        const { host, path, target, protocol } = route;
+        const port = service.endpoint.edge?.find(one => one.target === target)?.published;
+        if (owners.get(routeKey(route)) !== service) continue;
+        if (port !== undefined) {
+          const address = edgeAddress(service.id, target);
+          addTo(routes, host, {
+            path,
+            address,
+            port,
+            protocol,
+            ...this.#rules(view, service, route),
+          });
+        } else if (!service.allocated) {
+          // The allocator answers in a later commit. Without a route, hosts would drop the certificate.
+          const before = routesOf(this.#items.get(host)).find(one => one.path === path);
+          if (before !== undefined) addTo(routes, host, before);
+        }
+      }
+    }
+    return routes;
+  }
+
+  #rules(
+    view: StateView,
+    { spec }: Service,
+    { redirect, allow, users }: EdgeRoute,
+  ): Pick<SiteRoute, "redirect" | "allow" | "users"> {
+    return {
+      ...(redirect !== undefined && { redirect }),
+      ...(allow !== undefined && { allow }),
+      ...(users !== undefined && { users: this.#loginsOf(findUsersSecret(view, spec, users)) }),
+    };
+  }
+
+  /** The salt comes from the secret's random id, so that every leader sends the same. */
+  #loginsOf(secret: Secret | undefined): SiteLogins {
+    if (secret === undefined) return CLOSED;
+    let logins = this.#logins.get(secret);
+    if (logins === undefined) {
+      const salt = this.#digest(secret.id).slice(0, SALT_CHARS);
+      const hashes = readUsers(secret).logins.map(login => this.#digest(`${salt}:${login}`));
+      logins = { salt, hashes };
+      this.#logins.set(secret, logins);
+    }
+    return logins;
+  }
+}
+
+function mapItems(
+  items: Items,
+  change: (item: EdgeSettings | Site) => EdgeSettings | Site | null,
+): Items {
+  const changed = [...items.values()].flatMap(item => change(item) ?? []);
+  return new Map(changed.map(item => [item.id, item]));
+}
+
+/** COMPAT(0.2): a node of release 0.2 would ignore the rules, so it gets no route that has some. */
+function withoutRules(items: Items): Items {
+  const settings = items.get(EDGE_ID);
+  const isTrustedOnly = settings && "thumbprint" in settings && settings.front?.trustedOnly;
+  return mapItems(items, item => {
+    if ("thumbprint" in item) return item;
+    if (isWildcard(item.id)) return null;
+    const isClosed = isTrustedOnly || item.isInMaintenance;
+    const routes = item.routes.filter(one => !(isClosed || one.redirect || one.allow || one.users));
+    return routes.length === item.routes.length ? item : { ...item, routes };
+  });
 }
 
 function nodeTest({ constraints }: Edge): NodeTest {
@@ -62,7 +180,7 @@ function concernsEdge(event: RowEvent): boolean {
   if (event.table === "cluster") {
     return !deepEqual(event.before?.foreignLabels, event.after?.foreignLabels);
   }
-  if (event.table === "edge") return true;
+  if (["edge", "maintenance", "secrets"].includes(event.table)) return true;
   if (event.table === "certificates") {
     // The other fields change with each try of an order.
     const { before, after } = event;
@@ -70,7 +188,10 @@ function concernsEdge(event: RowEvent): boolean {
   }
   if (event.table === "nodes") {
     const { before, after } = event;
-    return before?.spec !== after?.spec || before?.description?.edge !== after?.description?.edge;
+    const [was, is] = [before?.description, after?.description];
+    return (
+      before?.spec !== after?.spec || was?.edge !== is?.edge || was?.siteRules !== is?.siteRules
+    );
   }
   if (event.table !== "services") return false;
   return [event.before, event.after].some(row => row !== null && mayConcern(row));
@@ -82,39 +203,12 @@ function mayConcern(service: Service): boolean {
   return hostRoutes.length + traefikRoutes.length > 0 || concernsTool(service, "traefik");
 }
 
-function itemsOf(view: StateView, edge: Edge, known: Items): Map<string, EdgeSettings | Site> {
-  const items = new Map<string, EdgeSettings | Site>();
-  items.set(EDGE_ID, { id: EDGE_ID, thumbprint: edge.thumbprint });
-  const routes = new Map<string, SiteRoute[]>();
-  const hostRoutes = new HostRoutes(view);
-  const owners = hostRoutes.owners();
-  for (const service of view.table("services").all()) {
-    for (const route of hostRoutes.served(service.spec)) {
-      const { host, path, target, protocol } = route;
-      const port = service.endpoint.edge?.find(one => one.target === target)?.published;
-      if (owners.get(routeKey(route)) !== service) continue;
-      if (port !== undefined) {
-        addTo(routes, host, { path, address: edgeAddress(service.id, target), port, protocol });
-      } else if (!service.allocated) {
-        // The allocator answers in a later commit. Without a route, hosts would drop the certificate.
-        const before = routesOf(known.get(host)).find(one => one.path === path);
-        if (before !== undefined) addTo(routes, host, before);
-      }
-    }
-  }
-  const certificates = view.table("certificates");
-  for (const [id, of] of routes) {
-    const certificate = certificateFor(certificates, id);
-    items.set(id, { id, routes: of, pem: certificate === undefined ? "" : pemOf(certificate) });
-  }
-  return items;
-}
-
 function routesOf(item: EdgeSettings | Site | undefined): readonly SiteRoute[] {
   return item !== undefined && "routes" in item ? item.routes : [];
 }
 
-function pemOf({ certificatePem, keyPem }: SiteCertificate): string {
+function pemOf(certificate: SiteCertificate | undefined): string {
+  const { certificatePem = "", keyPem = "" } = certificate ?? {};
   return certificatePem === "" ? "" : `${certificatePem.trim()}\n${keyPem.trim()}\n`;
 }
 

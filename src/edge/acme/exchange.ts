@@ -15,7 +15,10 @@ export function exchange(url: string, options: RequestOptions, body = ""): Promi
   return new Promise((resolve, reject) => {
     const target = new URL(url);
     const start = target.protocol === "https:" ? startHttps : startHttp;
-    const request = start(target, { ...options, agent: false });
+    const request = start(target, {
+      ...options,
+      ...(options.createConnection === undefined && { agent: false }),
+    });
     request.on("error", reject);
     request.on("response", response => {
       const { statusCode: status = 0, headers } = response;

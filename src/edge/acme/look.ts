@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns/promises";
-import { errorMessage } from "../../base/errors.ts";
+import { connect, type Socket } from "node:net";
+import { errnoOf, errorMessage } from "../../base/errors.ts";
 import { exchange } from "./exchange.ts";
 
 const ADDRESSES_MAX = 16;
@@ -59,7 +60,17 @@ async function askChallenge(
 ): Promise<string> {
   const place = `${name}/.well-known/acme-challenge/${token}`;
   const options = { hostname: address, headers: { Host: name }, signal };
-  const { text, headers } = await exchange(`http://${place}`, { ...options, port: httpPort });
+  const plain = { ...options, port: httpPort };
+  const { text, headers } = await exchange(`http://${place}`, plain).catch((error: unknown) => {
+    // A host that expects the PROXY protocol from the leader's address closes without a response.
+    if (errnoOf(error) !== "ECONNRESET") throw error;
+    const createConnection = (): Socket => {
+      const socket = connect({ host: address, port: httpPort });
+      socket.write("PROXY UNKNOWN\r\n");
+      return socket;
+    };
+    return exchange(`http://${place}`, { ...plain, createConnection });
+  });
   if (headers.location !== `https://${place}`) return text;
   const secure = { ...options, port: httpsPort, servername: name, rejectUnauthorized: false };
   return (await exchange(headers.location, secure)).text;

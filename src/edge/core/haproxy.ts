@@ -1,4 +1,6 @@
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
+import { RequestRules, route } from "./request-rules.ts";
+import { TRAFFIC_SECTION } from "./traffic.ts";
 
 /**
  * Writes the configuration of HAProxy (2.4 and newer). It names no site and no task: maps lead from a
@@ -21,10 +23,6 @@ export const ADMIN_SOCKET = "admin.sock";
 /** The only folder that the running proxy sees. */
 export const CHROOT = "jail";
 export const CERTIFICATE_LIST = "certificates.txt";
-/** From `NAME/PATH/` to `ADDRESS/PORT/PROTOCOL`. */
-export const ROUTES_MAP = "routes.map";
-/** The names that have a certificate. */
-export const SECURE_MAP = "secure.map";
 const BACK_SOCKET = "back";
 
 /**
@@ -43,12 +41,6 @@ const VISITORS_MAX = 50_000;
 /** A visitor's socket, both ends of the connection to the back, the task's, and a share of port 80. */
 const FILES_PER_VISITOR = 5;
 const OTHER_FILES = 200;
-
-/** The requested name as in the maps: without port, in lower case, without a dot at the end. */
-const HOST = "req.hdr(host),field(1,:),lower,regsub([.]$,)";
-
-/** Many programs read X_Forwarded_For like X-Forwarded-For. */
-const FORWARDING_HEADERS = "^(forwarded|x[^a-z0-9]forwarded[^a-z0-9].*|x[^a-z0-9]real[^a-z0-9]ip)$";
 
 /**
  * Linux gives a source address 28,232 ports for connections to one port. Each further address allows
@@ -92,11 +84,16 @@ export function configText(
   const affordable = Math.floor((host.maxOpenFiles - OTHER_FILES) / FILES_PER_VISITOR);
   const visitors = Math.min(VISITORS_MAX, affordable);
   const plainVisitors = Math.floor(visitors / 2);
+  const rules = new RequestRules(host.dir, thumbprint);
+  const tls = ` ssl crt-list ${host.dir}/${CERTIFICATE_LIST} strict-sni alpn h2,http/1.1`;
   return [
     ...commonLines(host.dir, 2 * visitors + plainVisitors),
-    ...plainFront(host, thumbprint, plainVisitors),
-    ...secureFront(host, thumbprint, visitors),
-    ...back(host.dir, visitors),
+    ...front(host, { port: 80, options: "", visitors: plainVisitors }, rules.front("http")),
+    ...front(host, { port: 443, options: tls, visitors }, rules.front("https")),
+    ...wayToBack("to-back", "  option http-server-close", ""),
+    ...wayToBack("grpc-to-back", "  option http-keep-alive", " proto h2"),
+    ...back(host.dir, visitors, rules.back()),
+    ...TRAFFIC_SECTION,
   ]
     .filter(line => !unknownKeywords.has(line.trim().split(" ")[0] ?? ""))
     .map(line => `${line}\n`)
@@ -135,60 +132,27 @@ function commonLines(dir: string, maxConnections: number): readonly string[] {
   ];
 }
 
-/** What both ports do first. A CDN may send the authority's challenge to either. */
-function entrance(
+interface Listener {
+  readonly port: number;
+  readonly options: string;
+  readonly visitors: number;
+}
+
+function front(
   { hasIpv6 }: ProxyHost,
-  port: number,
-  bindOptions: string,
-  thumbprint: string,
+  { port, options, visitors }: Listener,
+  rules: readonly string[],
 ): readonly string[] {
   return [
     `frontend port${port}`,
-    `  bind 0.0.0.0:${port}${bindOptions}`,
-    ...(hasIpv6 ? [`  bind [::]:${port} v6only${bindOptions}`] : []),
+    `  bind 0.0.0.0:${port}${options}`,
+    ...(hasIpv6 ? [`  bind [::]:${port} v6only${options}`] : []),
+    `  maxconn ${visitors}`,
     ...LOG_LINES,
-    "  http-request set-var(txn.path) path",
-    `  http-request set-var(txn.host) ${HOST}`,
-    "  acl challenge path -m reg ^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$",
-    "  http-request return status 200 content-type text/plain " +
-      `lf-string "%[path,field(4,/)].${thumbprint}" if challenge`,
-  ];
-}
-
-function plainFront(
-  host: ProxyHost,
-  thumbprint: string,
-  maxConnections: number,
-): readonly string[] {
-  return [
-    ...entrance(host, 80, "", thumbprint),
-    `  maxconn ${maxConnections}`,
-    // The redirect repeats the request's name, so it must be a known one.
-    `  acl secure var(txn.host),map_str(${host.dir}/${SECURE_MAP}) -m found`,
-    "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if secure",
-    plainAnswer(503, "there is no certificate for this name yet"),
-  ];
-}
-
-function secureFront(
-  host: ProxyHost,
-  thumbprint: string,
-  maxConnections: number,
-): readonly string[] {
-  const tls = ` ssl crt-list ${host.dir}/${CERTIFICATE_LIST} strict-sni alpn h2,http/1.1`;
-  return [
-    ...entrance(host, 443, tls, thumbprint),
-    `  maxconn ${maxConnections}`,
-    `  http-request del-header ${FORWARDING_HEADERS} -m reg`,
-    "  http-request add-header X-Forwarded-For %[src]",
-    "  http-request add-header X-Real-IP %[src]",
-    "  http-request add-header X-Forwarded-Proto https",
-    "  http-request add-header X-Forwarded-Host %[req.hdr(host)]",
+    ...rules,
     // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
     "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
     "  default_backend to-back",
-    ...wayToBack("to-back", "  option http-server-close", ""),
-    ...wayToBack("grpc-to-back", "  option http-keep-alive", " proto h2"),
   ];
 }
 
@@ -204,27 +168,24 @@ function wayToBack(name: string, connectionMode: string, serverOptions: string):
   ];
 }
 
-function back(dir: string, maxConnections: number): readonly string[] {
+function back(dir: string, maxConnections: number, rules: readonly string[]): readonly string[] {
   return [
     "frontend back",
     `  bind unix@${dir}/${CHROOT}/${BACK_SOCKET} user haproxy mode 600`,
     `  maxconn ${maxConnections}`,
     // The front limits the visitor's time.
     "  timeout client 12m",
-    ...OWN_ANSWER.marked,
-    "  http-request set-var(txn.path) path",
-    `  http-request set-var(txn.to) ${HOST},concat(,txn.path,/),map_beg(${dir}/${ROUTES_MAP})`,
-    `${plainAnswer(404, "no service has this name")} if !{ var(txn.to) -m found }`,
-    "  http-request set-dst var(txn.to),field(1,/)",
-    "  http-request set-dst-port var(txn.to),field(2,/)",
+    ...rules,
+    `  http-request set-dst ${route("address")}`,
+    `  http-request set-dst-port ${route("port")}`,
     `  acl upload req.hdr_val(content-length) gt ${SMALL_BODY_BYTES}`,
     "  acl upload req.hdr(transfer-encoding) -m found",
     "  acl upload req.hdr(upgrade) -m found",
-    "  use_backend %[var(txn.to),field(3,/)]-upload if upload !{ var(txn.to) -m end /h2c }",
-    "  use_backend %[var(txn.to),field(3,/)]",
-    ...Object.entries(BACKENDS).flatMap(([name, { server, rules }]) => [
+    `  use_backend %[${route("protocol")}]-upload if upload !{ ${route("protocol")} -m str h2c }`,
+    `  use_backend %[${route("protocol")}]`,
+    ...Object.entries(BACKENDS).flatMap(([name, { server, rules: own }]) => [
       `backend ${name}`,
-      ...rules,
+      ...own,
       "  option srvtcpka",
       "  srvtcpka-idle 3s",
       "  srvtcpka-intvl 1s",
@@ -245,8 +206,4 @@ function serverLines(options: string): readonly string[] {
     // 0.0.0.0 stands for the address of `set-dst`.
     `  server s${i} 0.0.0.0:0 source ${source} pool-purge-delay 200ms ${options}`,
   ]);
-}
-
-function plainAnswer(status: number, text: string): string {
-  return `  http-request return status ${status} content-type text/plain string "${text}\\n"`;
 }

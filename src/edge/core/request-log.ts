@@ -24,29 +24,40 @@ export const LOG_SECTION = [
 export const LOG_LINES = [
   `  log ring@${LOG_NAME} format raw local0`,
   "  option dontlognull",
-  '  log-format "%[var(txn.own)] %[ssl_fc_sni,lower] > %[date(0,ms)] %ci %ST %B %Ta %ts %HM ' +
-    '%[var(txn.host),url_enc] %[var(txn.path)]"',
+  '  log-format "%[var(txn.own)] %[ssl_fc_sni,lower] > %[date(0,ms)] %ci/%[var(txn.client)] ' +
+    '%ST %B %Ta %ts %HM %[var(txn.host),url_enc] %[var(txn.path)]"',
 ] as const;
 
 /** The answers that the back of the proxy gives in place of a task, with their reasons. */
-const OWN_ANSWERS: Readonly<Record<string, string>> = {
-  502:
+const OWN_ANSWERS = {
+  "502":
     "the task closed the connection without a response, or its headers were invalid, above 15 KB " +
     "or too many",
-  503: "no task accepted the connection",
-  504: "the task did not answer in time",
-};
+  "503": "no task accepted the connection",
+  "504": "the task did not answer in time",
+  address: "the address is not allowed",
+  password: "the password is missing or wrong",
+  closed: "the site is closed, because its users are unknown",
+  maintenance: "maintenance",
+} as const;
+const REASONS: ReadonlyMap<string, string> = new Map(Object.entries(OWN_ANSWERS));
 const OWN_HEADER = "x-swarmd-own";
+
+function mark(answer: keyof typeof OWN_ANSWERS): string {
+  return ` hdr ${OWN_HEADER} ${answer}`;
+}
 
 /** The back marks its own answers, and the front notes the mark for the log. */
 export const OWN_ANSWER = {
-  marked: Object.keys(OWN_ANSWERS).map(
+  mark,
+  failures: (["502", "504"] as const).map(
     status =>
       `  http-error status ${status} content-type text/plain ` +
-      `string "the service did not answer\\n" hdr ${OWN_HEADER} ${status} hdr cache-control no-cache`,
+      `string "the service did not answer\\n"${mark(status)} hdr cache-control no-cache`,
   ),
   noted: [
-    `  http-response set-var(txn.own) res.hdr_val(${OWN_HEADER})`,
+    // A program could send anything in this header, and the log has one word for it.
+    `  http-response set-var(txn.own) res.hdr(${OWN_HEADER}),url_enc`,
     `  http-response del-header ${OWN_HEADER}`,
   ],
 } as const;
@@ -74,19 +85,20 @@ export function readRequests(
 }
 
 function readLine(line: string, wanted: string): EdgeRequest | null {
-  const [, own = "", connected, atMs, client = "", status, ...rest] = LINE.exec(line) ?? [];
+  const [, own = "", connected, atMs, addresses = "", status, ...rest] = LINE.exec(line) ?? [];
   const [bytes, durationMs, end = "", method = "", host, path = ""] = rest;
   if ((host === NONE ? connected : host) !== wanted) return null;
   return {
     atMs: Number(atMs),
-    client,
+    // The connection's address, then the visitor's if the request could be read.
+    client: addresses.split("/").findLast(one => one.length > NONE.length) ?? "",
     method,
     path,
     // Without an answer, HAProxy writes -1.
     status: Math.max(0, Number(status)),
     bytes: Number(bytes),
     durationMs: Math.max(0, Number(durationMs)),
-    problem: OWN_ANSWERS[own] ?? problemOf(end),
+    problem: REASONS.get(own) ?? problemOf(end),
   };
 }
 

@@ -1,10 +1,11 @@
-import { destinationOf, type Site } from "../../model/state/edge.ts";
-import { CERTIFICATE_LIST, ROUTES_MAP, SECURE_MAP } from "./haproxy.ts";
+import type { EdgeSettings, Site } from "../../model/state/edge.ts";
+import { CERTIFICATE_LIST } from "./haproxy.ts";
+import { MAPS, type MapName, setLines, settingLines, siteLines } from "./maps.ts";
 
 /** The sites as HAProxy gets them: in files when it starts, and by commands while it runs. */
 export interface SitePlan {
-  /** The lines of ROUTES_MAP. */
-  readonly routes: readonly string[];
+  /** The lines of each map. */
+  readonly maps: Readonly<Record<MapName, readonly string[]>>;
   /** Certificate and key, by host name. */
   readonly certificates: ReadonlyMap<string, string>;
 }
@@ -20,22 +21,33 @@ const PAYLOAD_BYTES_MAX = 12_000;
 const SILENCE = /^\s*$/;
 const PEM_BLOCKS = /^(-----BEGIN [A-Z0-9 ]+-----)([A-Za-z0-9+/=\s]*)(-----END [A-Z0-9 ]+-----)/gm;
 
+/** A route must find the lists that it needs, so they change first. */
+const BEFORE_CERTIFICATES = ["trusted", "flags", "allowed", "logins", "pages", "routes"] as const;
+/** Each change of one site plans all again. */
+const PLAIN_PEMS = new WeakMap<Site, string>();
+
 /** `refused` has the certificates that HAProxy cannot use, by host name. */
-export function planSites(sites: readonly Site[], refused: ReadonlyMap<string, string>): SitePlan {
-  const certificates = new Map<string, string>();
-  for (const { id, pem: given } of sites) {
-    const pem = plainPem(given);
-    if (pem !== "" && refused.get(id) !== pem) certificates.set(id, pem);
-  }
-  return { routes: sites.flatMap(routeLines).sort(), certificates };
+export function planSites(
+  settings: EdgeSettings,
+  sites: readonly Site[],
+  refused: ReadonlyMap<string, string>,
+): SitePlan {
+  const certificates = usableCertificates(sites, refused);
+  const secure = setLines(certificates.keys());
+  return { maps: { ...settingLines(settings), ...siteLines(sites), secure }, certificates };
 }
 
-/** The slash at the end keeps `/api` from matching `/apiary`. */
-function routeLines({ id, routes }: Site): readonly string[] {
-  return routes.map(route => {
-    const { address, port } = destinationOf(route);
-    return `${id}${route.path}/ ${address}/${port}/${route.protocol}\n`;
-  });
+export function usableCertificates(
+  sites: readonly Site[],
+  refused: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
+  const certificates = new Map<string, string>();
+  for (const site of sites) {
+    const pem = PLAIN_PEMS.get(site) ?? plainPem(site.pem);
+    PLAIN_PEMS.set(site, pem);
+    if (pem !== "" && refused.get(site.id) !== pem) certificates.set(site.id, pem);
+  }
+  return certificates;
 }
 
 /** Only the blocks, without blank lines: HAProxy would read what follows one as the next command. */
@@ -54,18 +66,15 @@ function listLine(dir: string, host: string): string {
   return `${dir}/${certificateFile(host)} ${host}\n`;
 }
 
-function secureLines({ certificates }: SitePlan): readonly string[] {
-  return [...certificates.keys()].sort().map(host => `${host} 1\n`);
-}
-
 /** The files by name. They contain keys. */
 export function siteFiles(dir: string, plan: SitePlan): ReadonlyMap<string, string> {
-  const { routes, certificates } = plan;
+  const { maps, certificates } = plan;
   return new Map([
     ...[...certificates].map(([host, pem]) => [certificateFile(host), pem] as const),
     [CERTIFICATE_LIST, [...certificates.keys()].map(host => listLine(dir, host)).join("")],
-    [SECURE_MAP, secureLines(plan).join("")],
-    [ROUTES_MAP, routes.join("")],
+    ...[...BEFORE_CERTIFICATES, "secure" as const].map(
+      name => [MAPS[name], maps[name].join("")] as const,
+    ),
   ]);
 }
 
@@ -79,7 +88,9 @@ export function* siteCommands(
   after: SitePlan,
 ): Generator<ProxyCommand, void, string> {
   const list = `${dir}/${CERTIFICATE_LIST}`;
-  yield* replaceMap(`${dir}/${ROUTES_MAP}`, before.routes, after.routes);
+  const change = (name: MapName): Generator<ProxyCommand, void, string> =>
+    changeMap(`${dir}/${MAPS[name]}`, before.maps[name], after.maps[name]);
+  for (const name of BEFORE_CERTIFICATES) yield* change(name);
   for (const [host, pem] of after.certificates) {
     const present = before.certificates.get(host);
     if (present === pem) continue;
@@ -90,7 +101,7 @@ export function* siteCommands(
     if (present !== undefined) continue;
     yield { text: `add ssl crt-list ${list} <<\n${listLine(dir, host)}`, success: /Success!/ };
   }
-  yield* replaceMap(`${dir}/${SECURE_MAP}`, secureLines(before), secureLines(after));
+  yield* change("secure");
   for (const host of before.certificates.keys()) {
     if (after.certificates.has(host)) continue;
     const file = `${dir}/${certificateFile(host)}`;
@@ -100,12 +111,19 @@ export function* siteCommands(
 }
 
 /** Requests see the old content or the new one, so a path never falls to another service in between. */
-function* replaceMap(
+function* changeMap(
   file: string,
   before: readonly string[],
   after: readonly string[],
 ): Generator<ProxyCommand, void, string> {
-  if (before.join("") === after.join("")) return;
+  const known = new Set(before);
+  const added = [...inPayloads(after.filter(line => !known.has(line)))];
+  const kept = after.filter(line => known.has(line));
+  // So a new name costs the same, however many there are.
+  if (kept.length === before.length && added.length <= 1) {
+    for (const payload of added) yield { text: `add map ${file} <<\n${payload}`, success: SILENCE };
+    return;
+  }
   const answer = yield { text: `prepare map ${file}`, success: /^New version created: \d+/ };
   const version = `@${/\d+/.exec(answer)?.[0]} ${file}`;
   for (const payload of inPayloads(after)) {

@@ -74,6 +74,8 @@ export interface DoctorFinding {
 
 /** The state of a change of the encryption keys. */
 export interface MeshStatus {
+  /** Present if all networks are encrypted. */
+  readonly encryptsAll?: true;
   readonly generation: number;
   /** Whether every host uses only this generation. */
   readonly settled: boolean;

@@ -1,3 +1,6 @@
+import type { Traffic } from "../node/edge-traffic.ts";
+import type { EdgeFront } from "../state/rows.ts";
+
 /** The edge as users see it. It is JSON of swarmd's own API. */
 
 export interface EdgeView {
@@ -7,6 +10,8 @@ export interface EdgeView {
   readonly email: string;
   /** Placement constraints of the nodes that serve the names. */
   readonly constraints: readonly string[];
+  /** COMPAT(0.2): absent from release 0.2. */
+  readonly front?: EdgeFront;
   readonly sites: readonly SiteView[];
   readonly nodes: readonly EdgeNodeView[];
   /** Why names in labels of Traefik are not served. Empty if they are, or if no service has some. */
@@ -34,6 +39,13 @@ export interface SiteView {
   readonly nextTryMs: number;
   /** Why the name does not work, and what to do. Empty if it works. */
   readonly problem: string;
+  /** The name to which visitors are sent instead. */
+  readonly redirect?: string;
+  readonly isInMaintenance?: true;
+  /** How visitors get around the site's password or allow-list. */
+  readonly warning?: string;
+  /** Of the last minutes, on all hosts. Absent if it is not known. */
+  readonly traffic?: Traffic;
 }
 
 export interface EdgeNodeView {

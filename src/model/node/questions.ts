@@ -8,6 +8,7 @@ import {
   type EdgeRequestsQuestion,
   olderRequests,
 } from "./edge-requests.ts";
+import { decodeTraffic, type SiteTraffic } from "./edge-traffic.ts";
 import type { ConnectQuestion } from "./tunnel.ts";
 import { decodeNodeUsage, type NodeUsage } from "./usage.ts";
 import {
@@ -143,6 +144,11 @@ const KINDS = {
       next: (first, last, all) => olderRequests(first, last.requests, all.requests),
       join: (all, page) => ({ requests: [...page.requests, ...all.requests] }),
     },
+  }),
+  /** The recent requests to each site. */
+  "edge-traffic": kind<Nothing, { readonly sites: readonly SiteTraffic[] }>({
+    timeoutMs: 1_000,
+    decode: value => ({ sites: decodeTraffic(value) }),
   }),
   /** The first answer takes half a second, because a load needs two readings. */
   usage: kind<Nothing, NodeUsage>({ timeoutMs: 3_000, decode: decodeNodeUsage }),

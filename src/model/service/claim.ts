@@ -16,6 +16,8 @@ export type ClaimKind =
   /** An image that no registry has. */
   | "image"
   | "secret"
+  /** As in the label `swarmd.host.users`: in a stack, the secret may lack the name of the stack. */
+  | "secret of users"
   | "config"
   | "volume"
   | "service"

@@ -6,7 +6,8 @@ import type {
   TaskSpec,
 } from "../api/service-spec.ts";
 import { givenName, isClusterImage } from "./options/cluster-image.ts";
-import { HOST_LABEL } from "./options/host-names.ts";
+import { ALLOW_LABEL, USERS_LABEL } from "./options/host-guard.ts";
+import { HOST_LABEL, REDIRECT_LABEL } from "./options/host-names.ts";
 import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
 import { CANARY_LABEL } from "./options/update-canary.ts";
 import { readService } from "./read-service.ts";
@@ -155,8 +156,10 @@ export function withPortsOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec 
   };
 }
 
+/** A name never arrives without its protection. */
 export function withHostNamesOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec {
-  return withLabelOf(spec, other, HOST_LABEL);
+  const keys = [HOST_LABEL, REDIRECT_LABEL, ALLOW_LABEL, USERS_LABEL];
+  return keys.reduce((changed, key) => withLabelOf(changed, other, key), spec);
 }
 
 function withLabelOf(spec: ServiceSpec, other: ServiceSpec, key: string): ServiceSpec {

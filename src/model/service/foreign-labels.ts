@@ -1,6 +1,7 @@
 import { isSharedNetwork } from "../access/projects.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
+import type { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
 
 /** Other tools whose labels a cluster can read, with the images that run them. */
@@ -12,7 +13,10 @@ export type ForeignLabels = keyof typeof TOOLS;
 
 export const FOREIGN_LABELS: readonly string[] = Object.keys(TOOLS);
 
-export function understands(view: StateView, labels: ForeignLabels): boolean {
+export function understands(
+  view: StateView,
+  labels: ForeignLabels | typeof TRAEFIK_RULES,
+): boolean {
   return [...view.table("cluster").all()].some(row => row.foreignLabels?.includes(labels));
 }
 

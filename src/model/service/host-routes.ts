@@ -1,19 +1,23 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
-import type { HostProtocol } from "../state/edge.ts";
+import { type HostProtocol, wildcardOf } from "../state/edge.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import { toolIn, understands } from "./foreign-labels.ts";
+import { type HostGuard, isGuarded } from "./options/host-guard.ts";
 import { type HostRoute, routeKey } from "./options/host-names.ts";
+import { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
 
 /** Requests to a name and path go to a port of a service's containers. */
-export interface EdgeRoute extends HostRoute {
+export interface EdgeRoute extends HostRoute, HostGuard {
   readonly protocol: HostProtocol;
   /** Why the edge does not serve the route. Empty if it does. */
   readonly refusal: string;
 }
 
 const NONE: readonly EdgeRoute[] = [];
+const NEW_RULES =
+  "its middlewares count after you run swarmd update --foreign-labels again, on upgraded managers";
 
 /**
  * Reads the routes of services from swarmd's labels, and from those of Traefik if the cluster
@@ -30,13 +34,17 @@ export class HostRoutes {
 
   /** All routes, with those that are refused. */
   all(spec: ServiceSpec): readonly EdgeRoute[] {
-    const { hostRoutes, hostProtocol: protocol, traefikRoutes } = readService(spec);
+    const { hostRoutes, hostProtocol: protocol, hostGuard, traefikRoutes } = readService(spec);
     if (hostRoutes.length > 0) {
-      return hostRoutes.map(route => ({ ...route, protocol, refusal: "" }));
+      return hostRoutes.map(route => ({ ...route, ...hostGuard, protocol, refusal: "" }));
     }
     if (traefikRoutes.length === 0) return NONE;
     this.#usesTraefik ??= whyNoTraefik(this.#view) === "";
-    return this.#usesTraefik ? traefikRoutes : NONE;
+    if (!this.#usesTraefik) return NONE;
+    return traefikRoutes.map(({ hasRules, ...route }) => {
+      const isTooNew = hasRules === true && !understands(this.#view, TRAEFIK_RULES);
+      return { ...route, ...hostGuard, refusal: route.refusal || (isTooNew ? NEW_RULES : "") };
+    });
   }
 
   served(spec: ServiceSpec): readonly EdgeRoute[] {
@@ -68,11 +76,28 @@ export function usesIngressIn(view: StateView, spec: ServiceSpec): boolean {
   return readService(spec).usesIngress || new HostRoutes(view).served(spec).length > 0;
 }
 
+/** A warning if a published port leads around the service's password or allow-list; else empty. */
+export function publishedBypass(spec: ServiceSpec): string {
+  const { hostGuard, traefikRoutes, ports } = readService(spec);
+  if (ports.length === 0 || ![hostGuard, ...traefikRoutes].some(isGuarded)) return "";
+  const list = [...new Set(ports.map(({ TargetPort }) => TargetPort))].join(", ");
+  return `the service publishes port ${list} of its containers, where no password or allow-list applies`;
+}
+
 /** Why host names in labels of Traefik have no effect. Empty if they do. */
 export function whyNoTraefik(view: StateView): string {
   const tool = toolIn(view, "traefik");
   if (tool !== null) return `handled by service ${tool.spec.Name}, which runs Traefik`;
   return understands(view, "traefik") ? "" : "not in use: swarmd update --foreign-labels traefik";
+}
+
+/** The routes that get the requests to a name: its own, or else those of its wildcard. */
+export function routesAt<Route extends Pick<HostRoute, "host">>(
+  routes: readonly Route[],
+  host: string,
+): readonly Route[] {
+  const own = routes.filter(route => route.host === host);
+  return own.length > 0 ? own : routes.filter(route => route.host === wildcardOf(host));
 }
 
 /** The route that gets requests to a path: the one with the longest path above it. */

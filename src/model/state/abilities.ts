@@ -15,6 +15,8 @@ const ABILITY_FLAGS = [
   "contentDigests",
   // Runs the services of compose projects, with their files.
   "compose",
+  // Its edge knows proxies in front, redirects, passwords, allow-lists, maintenance and wildcards.
+  "siteRules",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

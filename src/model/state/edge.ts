@@ -1,7 +1,7 @@
 import { fnvHash } from "../../base/hash.ts";
 import { PORT_MAX } from "../../base/units.ts";
-import type { SiteCertificate } from "./rows.ts";
-import type { TableView } from "./view.ts";
+import type { EdgeFront, SiteCertificate } from "./rows.ts";
+import type { StateView, TableView } from "./view.ts";
 
 /** What the nodes of the edge need to serve the host names of services. */
 
@@ -49,15 +49,58 @@ export interface SiteRoute {
   readonly address?: string;
   readonly port: number;
   readonly protocol: HostProtocol;
+  /** The name to which visitors are sent instead. */
+  readonly redirect?: string;
+  /** The networks from which visitors may come. Absent: all. */
+  readonly allow?: readonly string[];
+  /** Absent: no password is needed. */
+  readonly users?: SiteLogins;
+}
+
+/** Nodes never get the passwords. */
+export interface SiteLogins {
+  readonly salt: string;
+  /** SHA-256 of each `SALT:USER:PASSWORD`, in hexadecimal. Without any, the site is closed. */
+  readonly hashes: readonly string[];
 }
 
 /** A host name that the edge serves. */
 export interface Site {
-  /** The host name. */
+  /** The host name, or a wildcard such as `*.example.com`. */
   readonly id: string;
   readonly routes: readonly SiteRoute[];
   /** The certificate with its chain, then the key. Empty until there is one. */
   readonly pem: string;
+  readonly isInMaintenance?: true;
+  /** The page for 503, in base64. Absent: swarmd's own. */
+  readonly page?: string;
+}
+
+/** In base64, a page must fit into one command to HAProxy. */
+export const PAGE_BYTES_MAX = 8 * 1024;
+
+/** The form of `Site.page`. HAProxy would write a line break as `%0A`. */
+export function encodePage(html: string): string {
+  return Buffer.from(html.replace(/\p{Cc}/gu, " ")).toString("base64");
+}
+
+/** Load balancers ask here whether a host takes visitors. */
+export const HEALTH_PATH = "/.well-known/swarmd/health";
+
+export const NO_FRONT: EdgeFront = {
+  trusted: [],
+  proxyProtocol: false,
+  trustedOnly: false,
+  noCertificates: false,
+};
+
+export function isWildcard(name: string): boolean {
+  return name.startsWith("*.");
+}
+
+/** The wildcard that covers a name. It stands for one part. */
+export function wildcardOf(host: string): string {
+  return `*.${host.slice(host.indexOf(".") + 1)}`;
 }
 
 export interface EdgeSettings {
@@ -66,6 +109,10 @@ export interface EdgeSettings {
    * The answer to each challenge of the certificate authority ends with it (RFC 8555 section 8.1).
    */
   readonly thumbprint: string;
+  /** Its `trusted` has only networks. */
+  readonly front?: EdgeFront;
+  /** Whether the node that gets the settings is drained. */
+  readonly isDrained?: true;
 }
 
 /** External account binding: what an authority such as ZeroSSL or Google gives its customers. */
@@ -102,9 +149,20 @@ export function certificateFor(
   host: string,
 ): SiteCertificate | undefined {
   const own = certificates.get(host);
-  const shared = certificates.get(`*.${host.slice(host.indexOf(".") + 1)}`);
+  const shared = certificates.get(wildcardOf(host));
   if (own === undefined || shared === undefined) return own ?? shared;
   return own.imported === true || own.expiresAtMs >= shared.expiresAtMs ? own : shared;
+}
+
+export function frontOf(view: StateView): EdgeFront {
+  return view.table("edge").get(EDGE_ID)?.front ?? NO_FRONT;
+}
+
+/** The certificate that hosts get. Where none is renewed, only those of users count. */
+export function servedCertificate(view: StateView, host: string): SiteCertificate | undefined {
+  const certificates = view.table("certificates");
+  if (!frontOf(view).noCertificates) return certificateFor(certificates, host);
+  return [host, wildcardOf(host)].map(id => certificates.get(id)).find(row => row?.imported);
 }
 
 export function isEdgeChange<T extends { readonly kind: string }>(

@@ -446,10 +446,15 @@ export interface Network extends RowMeta {
   /** The VXLAN id and the subnets, chosen when the network is created. */
   readonly vni: number;
   readonly subnets: readonly { readonly subnet: string; readonly gateway: string }[];
+  /** The cluster's `encryptsAll`. */
+  readonly isEncryptedByCluster?: boolean;
 }
 
-export function isEncrypted({ spec }: Pick<Network, "spec">): boolean {
-  return "encrypted" in (spec.Options ?? {});
+export function isEncrypted({
+  spec,
+  isEncryptedByCluster,
+}: Pick<Network, "spec" | "isEncryptedByCluster">): boolean {
+  return isEncryptedByCluster === true || "encrypted" in (spec.Options ?? {});
 }
 
 /** Docker's `SwarmSpec`; durations in nanoseconds. */
@@ -533,6 +538,8 @@ export interface Cluster extends RowMeta {
     readonly settled: boolean;
     readonly startedAtMs: number;
   };
+  /** Whether all overlay networks are encrypted, the ingress network too. */
+  readonly encryptsAll?: boolean;
   /** The labels of other tools that the cluster understands (foreign-labels.ts). Absent: none. */
   readonly foreignLabels?: readonly string[];
   /** Whether services may have power over their hosts (hostAccess in container-options.ts). */
@@ -558,6 +565,27 @@ export interface Edge extends RowMeta {
   readonly accountUrl: string;
   /** The id of the external account binding with which it was registered. */
   readonly bindingId?: string;
+  /** Absent: visitors connect to the hosts themselves. */
+  readonly front?: EdgeFront | null;
+}
+
+/** A load balancer or a CDN in front of the edge. */
+export interface EdgeFront {
+  /** Its networks, or the word `cloudflare`. Only they can name a visitor's address and scheme. */
+  readonly trusted: readonly string[];
+  /** Connections from these networks begin with the PROXY protocol. */
+  readonly proxyProtocol: boolean;
+  /** Requests from all others are refused. */
+  readonly trustedOnly: boolean;
+  /** No certificates are ordered, and names without one are served over HTTP. */
+  readonly noCertificates: boolean;
+}
+
+/** What visitors of a host name see instead of its services. The id is the name. */
+export interface Maintenance extends RowMeta {
+  readonly isOn: boolean;
+  /** HTML. It is also shown while no task is ready. Empty: swarmd's own page. */
+  readonly page: string;
 }
 
 /** The certificate of a host name, or of all names below one (`*.example.com`), which is the id. */
@@ -611,6 +639,7 @@ export interface Tables {
   readonly moves: VolumeMove;
   readonly edge: Edge;
   readonly certificates: SiteCertificate;
+  readonly maintenance: Maintenance;
   readonly access: AccessEntry;
 }
 
@@ -629,6 +658,7 @@ export const TABLE_NAMES: readonly TableName[] = [
   "volumes",
   "edge",
   "certificates",
+  "maintenance",
   "access",
   "moves",
 ];

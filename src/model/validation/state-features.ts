@@ -15,6 +15,17 @@ export const STATE_FEATURES: readonly StateFeature[] = [
     isIn: change => fieldsFor("cluster", change)?.nextRoot?.isGiven === true,
   },
   { name: ACCESS_FEATURE, tables: ["access"] },
+  {
+    // An earlier release would serve everybody, and order certificates.
+    name: "proxies in front of the edge",
+    isIn: change => (fieldsFor("edge", change)?.front ?? null) !== null,
+  },
+  { name: "maintenance of host names", tables: ["maintenance"] },
+  {
+    // An earlier release would tell the nodes to send without encryption.
+    name: "encryption of all networks",
+    isIn: change => fieldsFor("cluster", change)?.encryptsAll === true,
+  },
   ...ALL_OPTIONS.flatMap(({ features }) => features),
 ];
 

@@ -9,6 +9,7 @@ import type {
   Cluster,
   Config,
   Edge,
+  Maintenance,
   Member,
   Network,
   Node,
@@ -210,6 +211,7 @@ function newTables(): TableSet {
     moves: new Table<VolumeMove>(),
     edge: new Table<Edge>(),
     certificates: new Table<SiteCertificate>(),
+    maintenance: new Table<Maintenance>(),
     access: new Table<AccessEntry>(),
   };
 }

@@ -1,7 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { request as requestPlain, type Server } from "node:http";
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  request as requestPlain,
+  type Server,
+} from "node:http";
 import { type RequestOptions, request as requestSecure } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -9,7 +14,12 @@ import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { EdgeProxy } from "../../../src/edge/proxy.ts";
 import type { EdgeRequest } from "../../../src/model/node/edge-requests.ts";
-import { EDGE_ID, type EdgeChange, type SiteRoute } from "../../../src/model/state/edge.ts";
+import {
+  EDGE_ID,
+  type EdgeSettings,
+  type Site,
+  type SiteRoute,
+} from "../../../src/model/state/edge.ts";
 import { HostCommands } from "../../../src/system/host-commands.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually } from "../eventually.ts";
@@ -55,16 +65,17 @@ export class ProxyRig {
     this.#running = this.proxy.run(this.#ending.signal);
   }
 
-  setAccount(thumbprint: string): void {
-    this.proxy.apply(
-      [{ action: "update", kind: "edge", item: { id: EDGE_ID, thumbprint } }],
-      false,
-    );
+  setAccount(thumbprint: string, settings: Partial<EdgeSettings> = {}): void {
+    const item: EdgeSettings = { id: EDGE_ID, thumbprint, ...settings };
+    this.proxy.apply([{ action: "update", kind: "edge", item }], false);
   }
 
   set(id: string, pem: string, ...routes: readonly SiteRoute[]): void {
-    const change: EdgeChange = { action: "update", kind: "site", item: { id, pem, routes } };
-    this.proxy.apply([change], false);
+    this.setSite({ id, pem, routes });
+  }
+
+  setSite(item: Site): void {
+    this.proxy.apply([{ action: "update", kind: "site", item }], false);
   }
 
   remove(id: string): void {
@@ -130,8 +141,26 @@ export async function routeTo(
   return { path: "", address, port, protocol };
 }
 
+/** A program that answers with its name and the request's headers. `/status/N` sets the status. */
+export function echoAt(name: string, last: number): Promise<SiteRoute> {
+  const server = createServer(({ url = "", headers }, response) => {
+    response.statusCode = Number(/\/status\/(\d+)/.exec(url)?.[1] ?? 200);
+    response.end(`${name} ${url} ${JSON.stringify(headers)}`);
+  });
+  return routeTo(server, last);
+}
+
 /** Status 0: there was no answer. */
 export async function visit(url: string, options: RequestOptions = {}, body = ""): Promise<Seen> {
+  const { headers, ...seen } = await visitWithHeaders(url, options, body);
+  return seen;
+}
+
+export async function visitWithHeaders(
+  url: string,
+  options: RequestOptions = {},
+  body = "",
+): Promise<Seen & { readonly headers: IncomingHttpHeaders }> {
   const { protocol, hostname } = new URL(url);
   const request = (protocol === "https:" ? requestSecure : requestPlain)(url, {
     hostname: "127.0.0.1",
@@ -144,16 +173,21 @@ export async function visit(url: string, options: RequestOptions = {}, body = ""
   try {
     const [response] = await once(request.end(body), "response");
     const answer = await text(response);
-    return { status: response.statusCode, text: response.headers.location ?? answer };
+    const { statusCode: status, headers } = response;
+    return { status, text: headers.location ?? answer, headers };
   } catch (error) {
-    return { status: 0, text: String(error) };
+    return { status: 0, text: String(error), headers: {} };
   }
 }
 
-export function answers(url: string, expected: string | number): Promise<unknown> {
+export function answers(
+  url: string,
+  expected: string | number,
+  options: RequestOptions = {},
+): Promise<unknown> {
   return eventually(
     async () => {
-      const { status, text: body } = await visit(url);
+      const { status, text: body } = await visit(url, options);
       return typeof expected === "number" ? status === expected : body.startsWith(expected);
     },
     { what: `${url} answers with ${expected}` },

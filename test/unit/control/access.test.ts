@@ -273,6 +273,26 @@ t.test("a project has the host names with its name as one part", async t => {
   t.equal(await refused(update(colleague, "shop_a", kept)), "done", "what an admin set stays");
 });
 
+t.test("wildcards are for admins, and passwords and maintenance stay in a project", async t => {
+  const rig = controlRig();
+  await rig.client.call("edge.on", {}, never);
+  const shop = as(rig, "deploy shop");
+  const adds = (Labels: Record<string, string>) =>
+    refused(create(shop, aSpec("shop_a", { Labels })));
+  t.match(await adds({ "swarmd.host": "*.shop.example.com" }), /^403 .*admin/);
+  await create(rig, aSpec("blog_any", { Labels: { "swarmd.host": "*.example.com" } }));
+  t.match(await adds({ "swarmd.host": "shop.example.com" }), /^403 .*belongs to another project/);
+  const own = { "swarmd.host": "shop.example.org" };
+  t.match(await adds({ ...own, "swarmd.host.redirect": "blog.example.org" }), /^403/);
+  t.match(await adds({ ...own, "swarmd.host.users": "blog_users" }), /^403/);
+  t.equal(await adds({ ...own, "swarmd.host.users": "shop_users" }), "done");
+  const closes = (name: string) => ask(shop, "edge.maintenance", { name, isOn: true });
+  t.equal(await closes("shop.example.org"), "done");
+  t.match(await closes("*.example.com"), /^403/);
+  await create(rig, aSpec("blog_b", { Labels: { "swarmd.host": "shop.example.org/blog" } }));
+  t.match(await closes("shop.example.org"), /^403/);
+});
+
 t.test("a name that suits two projects stays with the one that has it", async t => {
   const rig = controlRig();
   await rig.client.call("edge.on", {}, never);

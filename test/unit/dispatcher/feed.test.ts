@@ -60,7 +60,7 @@ class Rig {
       view: store.view,
       tables,
       ends,
-      sites: new EdgeSites(),
+      sites: new EdgeSites(String),
     });
     store.onCommit(commit => this.feed.onCommit(commit));
     this.told.length = 0;
@@ -88,7 +88,7 @@ class Rig {
         logger: silentLogger,
         tables,
         draining: () => false,
-        sites: new EdgeSites(),
+        sites: new EdgeSites(String),
         encoder: new ChangeEncoder(),
       },
     );

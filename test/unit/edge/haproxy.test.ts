@@ -1,11 +1,12 @@
 import t from "tap";
 import { configText } from "../../../src/edge/core/haproxy.ts";
 import { planSites, siteCommands, siteFiles } from "../../../src/edge/core/site-plan.ts";
-import type { Site } from "../../../src/model/state/edge.ts";
+import { EDGE_ID, type Site } from "../../../src/model/state/edge.ts";
 
 const DIR = "/run/swarmd/edge";
 const HOST = { dir: DIR, hasIpv6: true, maxOpenFiles: 1_048_576 };
 const PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+const SETTINGS = { id: EDGE_ID, thumbprint: "thumb" } as const;
 const NONE = new Map<string, string>();
 const SITES: readonly Site[] = [
   {
@@ -20,21 +21,24 @@ const SITES: readonly Site[] = [
 ];
 
 t.test("the proxy gets routes and certificates", async t => {
-  t.same(Object.fromEntries(siteFiles(DIR, planSites(SITES, NONE))), {
+  t.same(Object.fromEntries(siteFiles(DIR, planSites(SETTINGS, SITES, NONE))), {
     "shop.example.com.pem": PEM,
     "certificates.txt": `${DIR}/shop.example.com.pem shop.example.com\n`,
     "secure.map": "shop.example.com 1\n",
     "routes.map":
-      "new.example.com/ 127.83.87.1/61002/http\n" +
-      "shop.example.com/ 127.128.0.1/61000/http\n" +
-      "shop.example.com/api/ 127.128.0.2/61001/h2c\n",
+      "shop.example.com/ 127.128.0.1/61000/http/-/-/-/shop.example.com\n" +
+      "shop.example.com/api/ 127.128.0.2/61001/h2c/-/-/-/shop.example.com/api\n" +
+      "new.example.com/ 127.83.87.1/61002/http/-/-/-/new.example.com\n",
+    ...Object.fromEntries(
+      ["trusted", "flags", "allowed", "logins", "pages"].map(name => [`${name}.map`, ""]),
+    ),
   });
   t.match(configText(HOST, "thumb", new Set()), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
 });
 
 t.test("what the installed version refuses is left out", async t => {
   const served = (refused: string) =>
-    planSites(SITES, new Map([["shop.example.com", refused]])).certificates.size;
+    planSites(SETTINGS, SITES, new Map([["shop.example.com", refused]])).certificates.size;
   t.same([served(PEM), served("an earlier one")], [0, 1]);
   const text = configText(HOST, "thumb", new Set(["close-spread-time"]));
   t.notMatch(text, /close-spread-time/);
@@ -52,14 +56,14 @@ t.test("the configuration fits the host", async t => {
 
 t.test("no command is longer than HAProxy's buffer", async t => {
   const sites = Array.from({ length: 2_000 }, (_, i) => ({ ...SITES[1], id: `${i}.example.com` }));
-  const after = planSites(sites as Site[], NONE);
-  const commands = siteCommands(DIR, planSites([], NONE), after);
+  const after = planSites(SETTINGS, sites as Site[], NONE);
+  const commands = siteCommands(DIR, planSites(SETTINGS, [], NONE), after);
   const texts: string[] = [];
   for (let next = commands.next(); !next.done; next = commands.next("New version created: 7")) {
     texts.push(next.value.text);
   }
   t.ok(texts.every(text => text.length < 15_000));
   t.equal(texts.at(-1), `commit map @7 ${DIR}/routes.map`);
-  t.equal(texts.map(text => text.split("<<\n")[1] ?? "").join(""), after.routes.join(""));
+  t.equal(texts.map(text => text.split("<<\n")[1] ?? "").join(""), after.maps.routes.join(""));
   t.ok(siteCommands(DIR, after, after).next().done, "an equal plan needs none");
 });

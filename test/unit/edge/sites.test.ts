@@ -41,7 +41,7 @@ function newEdge(constraints: readonly string[]): MemoryStore {
 
 t.test("only nodes of the edge get names and keys", async t => {
   const store = newEdge(["node.hostname != w1"]);
-  const sites = new EdgeSites();
+  const sites = new EdgeSites(String);
   sites.reset(store.view);
   const idsOf = (id: string): readonly string[] => [
     ...sites.itemsFor(store.view.table("nodes").get(id)).keys(),
@@ -57,7 +57,7 @@ t.test("only nodes of the edge get names and keys", async t => {
 
 t.test("a node is sent what has changed", async t => {
   const store = newEdge([]);
-  const sites = new EdgeSites();
+  const sites = new EdgeSites(String);
   const node = new NodeSites();
   const next = (): readonly string[] =>
     node
@@ -92,7 +92,7 @@ t.test("a node is sent what has changed", async t => {
 
 t.test("a name that moves keeps its route until the allocator has given the new one", async t => {
   const store = newEdge([]);
-  const sites = new EdgeSites();
+  const sites = new EdgeSites(String);
   sites.reset(store.view);
   store.onCommit(commit => void sites.observe(commit, store.view));
   const site = () => sites.itemsFor(store.view.table("nodes").get("w1")).get("shop.example.com");

@@ -59,7 +59,8 @@ t.test("a service with something unknown is not served, because that may protect
         [`${HTTPS}.middlewares`]: "auth",
         "traefik.http.middlewares.auth.basicauth.users": "ann:hash",
       },
-      "swarmd does not support the middleware auth",
+      "swarmd does not support the middleware auth: replace it with the label swarmd.host.users, which " +
+        "names a secret with user:password lines",
     ],
     [{ [`${HTTPS}.entrypoints`]: "internal" }, "swarmd does not support the entry point internal"],
     [
@@ -108,4 +109,41 @@ t.test("rules", async t => {
   ] as const) {
     t.equal(shown(rule), answer, rule.slice(0, 60));
   }
+});
+
+t.test("the usual redirects between a name and its www are read", async t => {
+  const leads = (regex: string, replacement: string): string => {
+    const Labels = {
+      ...ON,
+      [`${HTTPS}.rule`]: "Host(`a.example`) || Host(`www.a.example`)",
+      [`${HTTPS}.middlewares`]: "www",
+      "traefik.http.middlewares.www.redirectregex.regex": regex,
+      "traefik.http.middlewares.www.redirectregex.replacement": replacement.replace("@", "$"),
+      "traefik.http.middlewares.www.redirectregex.permanent": "true",
+    };
+    const routes = readService({ Labels }).traefikRoutes;
+    return routes.map(({ refusal, redirect = "-" }) => (refusal ? "refused" : redirect)).join(" ");
+  };
+  t.equal(leads("^https?://www\\.(.+)", "https://@{1}"), "- a.example");
+  t.equal(leads("^https://www.a.example/(.*)", "https://a.example/@1"), "- a.example");
+  t.equal(leads("^https?://(?:www\\.)?(.+)", "https://www.@{1}"), "www.a.example -");
+  t.equal(leads("^https://a\\.example(.*)$", "https://www.a.example@{1}"), "www.a.example -");
+  t.equal(leads("^https://www.a.example/(.*)", "https://b.example/@1"), "refused refused");
+  t.equal(leads("^https://(.*)/old/(.*)", "https://@1/new/@2"), "refused refused");
+});
+
+t.test("an allow-list is read if it covers the whole service", async t => {
+  const list = "traefik.http.middlewares.office.ipAllowList";
+  const Labels = {
+    ...ON,
+    ...RULE,
+    [`${HTTPS}.middlewares`]: "office@swarm",
+    [`${list}.sourceRange`]: "10.1.0.0/16, ::1",
+  };
+  t.match(readService({ Labels }).traefikRoutes, [
+    { refusal: /^$/, allow: ["10.1.0.0/16", "::1/128"] },
+  ]);
+  t.match(routesOf({ ...Labels, [`${list}.ipStrategy.depth`]: "2" }), [/middleware office/]);
+  const open = { "traefik.http.routers.open.rule": "Host(`open.example.com`)" };
+  t.match(routesOf({ ...Labels, ...open }), [/different addresses/, /different addresses/]);
 });

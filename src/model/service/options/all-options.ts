@@ -9,6 +9,7 @@ import { COMPOSE } from "./compose.ts";
 import { CONTAINER_OPTIONS } from "./container-options.ts";
 import { DATA } from "./data.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
+import { HOST_GUARD } from "./host-guard.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
 import type { NodeAbility, ServiceOption } from "./option.ts";
 import { PUBLISH_ADDRESSES } from "./publish-address.ts";
@@ -28,6 +29,7 @@ const OPTIONS = {
   publishAddresses: PUBLISH_ADDRESSES,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
+  hostGuard: HOST_GUARD,
   traefikRoutes: TRAEFIK_LABELS,
   fixedAddresses: FIXED_ADDRESSES,
   stateful: STATEFUL,

@@ -1,11 +1,21 @@
 import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
-import { HOST_PROTOCOLS, type HostProtocol } from "../../state/edge.ts";
+import { refusal } from "../../api/validate-errors.ts";
+import { HOST_PROTOCOLS, type HostProtocol, isWildcard } from "../../state/edge.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import {
+  type CheckedService,
+  NO_CLAIMS,
+  NO_CONFLICTS,
+  NOTHING_ELSE,
+  oneOf,
+  type ServiceOption,
+} from "./option.ts";
 
 /** Service label with the host names at which the edge serves the service. */
 export const HOST_LABEL = "swarmd.host";
+/** Service label with further names, which lead to the first one. */
+export const REDIRECT_LABEL = "swarmd.host.redirect";
 /** Service label: how the program in the containers speaks. */
 const HOST_PROTOCOL_LABEL = "swarmd.host.protocol";
 
@@ -24,12 +34,14 @@ const PATH = /^(\/[A-Za-z0-9._~!$&'()*+=@-]+)*$/;
 
 /** Requests to this name and path go to a port of the service's containers. */
 export interface HostRoute {
-  /** Lower case, without a dot at the end. */
+  /** Lower case, without a dot at the end. It may be a wildcard. */
   readonly host: string;
   /** Empty for the whole site. Otherwise it begins with a slash and does not end with one. */
   readonly path: string;
   /** The port in the containers. */
   readonly target: number;
+  /** The name to which visitors are sent instead. */
+  readonly redirect?: string;
 }
 
 /** Reads `NAME[:PORT][/PATH]`, several with commas between them. Null for other texts. */
@@ -43,7 +55,7 @@ export function parseHostRoutes(text: string): readonly HostRoute[] | null {
 function parseRoute(entry: string): HostRoute | null {
   const match = ENTRY.exec(entry);
   if (match === null) return null;
-  const host = hostName(match[1] ?? "");
+  const host = siteName(match[1] ?? "");
   const target = Number(match[2] ?? DEFAULT_TARGET);
   const path = routePath(match[3] ?? "");
   return host === null || path === null || target > PORT_MAX ? null : { host, path, target };
@@ -64,30 +76,67 @@ export function hostName(text: string): string | null {
   return isName && !isAddress && name.length <= HOST_LENGTH_MAX ? name : null;
 }
 
+/** The same as `hostName`, but also for a wildcard such as `*.example.com`. */
+export function siteName(text: string): string | null {
+  if (!isWildcard(text)) return hostName(text);
+  const domain = hostName(text.slice(2));
+  return domain === null || domain.length + 2 > HOST_LENGTH_MAX ? null : `*.${domain}`;
+}
+
+/** Reads names with commas between them. Null for other strings. */
+function parseRedirects(text: string): readonly string[] | null {
+  const names = text.split(",").map(entry => hostName(entry.trim()));
+  const known = names.filter(name => name !== null);
+  return known.length < names.length || known.length > ROUTES_MAX ? null : [...new Set(known)];
+}
+
 /** Name and path of a route. Each belongs to one service. */
 export function routeKey({ host, path }: Pick<HostRoute, "host" | "path">): string {
   return `${host}${path}`;
 }
 
 export function hostRoutesOf(labels: Labels): readonly HostRoute[] {
-  return parseHostRoutes(labels[HOST_LABEL] ?? "") ?? [];
+  const routes = parseHostRoutes(labels[HOST_LABEL] ?? "") ?? [];
+  const first = routes.find(({ host }) => !isWildcard(host));
+  if (first === undefined) return routes;
+  const { host: redirect, target } = first;
+  const names = parseRedirects(labels[REDIRECT_LABEL] ?? "") ?? [];
+  return [...routes, ...names.map(host => ({ host, path: "", target, redirect }))];
+}
+
+function refuseRedirects({ labels }: CheckedService): void {
+  const names = parseRedirects(labels[REDIRECT_LABEL] ?? "") ?? [];
+  const own = (parseHostRoutes(labels[HOST_LABEL] ?? "") ?? []).map(({ host }) => host);
+  if (names.length > 0 && own.every(isWildcard)) {
+    throw refusal(`label ${REDIRECT_LABEL} needs a full name in ${HOST_LABEL} to lead to`);
+  }
+  const twice = names.find(name => own.includes(name));
+  if (twice === undefined) return;
+  throw refusal(`${twice} is in both ${HOST_LABEL} and ${REDIRECT_LABEL}: remove it from one`);
 }
 
 /** The host names at which the edge serves the service. */
 export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
   ...NOTHING_ELSE,
   claims: routes => routes.map(route => ({ kind: "host name", name: routeKey(route) })),
+  refuse: refuseRedirects,
   conflicts: routes => (routes.length > 0 ? ["host names"] : []),
   labels: [
     {
       key: HOST_LABEL,
       allowed:
         `up to ${ROUTES_MAX} comma-separated host names, each as NAME, NAME:PORT or ` +
-        "NAME:PORT/PATH, where PORT is the containers' port (default 80)",
+        "NAME:PORT/PATH, where PORT is the containers' port (default 80). NAME may begin with *.",
       effect:
         "The reverse proxy on the cluster's hosts serves the service at https://NAME, with a " +
         "certificate. Requires `swarmd edge on`.",
       accepts: value => parseHostRoutes(value) !== null,
+    },
+    {
+      key: REDIRECT_LABEL,
+      allowed: `up to ${ROUTES_MAX} comma-separated host names`,
+      effect: `These names get certificates, and redirect to the first name of ${HOST_LABEL}.`,
+      accepts: value => parseRedirects(value) !== null,
     },
   ],
   read: hostRoutesOf,
@@ -99,6 +148,14 @@ export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
       isIn: change =>
         hostRoutesOf(fieldsFor("services", change)?.spec?.Labels ?? {}).length > 0 ||
         fieldsFor("cluster", change)?.foreignLabels?.includes("traefik") === true,
+    },
+    {
+      // An earlier release would serve no name of a label with a wildcard, and no redirect.
+      name: "redirects and wildcards",
+      isIn: change =>
+        hostRoutesOf(fieldsFor("services", change)?.spec?.Labels ?? {}).some(
+          ({ host, redirect }) => isWildcard(host) || redirect !== undefined,
+        ),
     },
   ],
 };

@@ -1,7 +1,11 @@
 import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import type { HostProtocol } from "../../state/edge.ts";
+import { fieldsFor } from "../../state/state-feature.ts";
+import { parseNetworks } from "../../text/address-list.ts";
+import { readWwwRedirect, type WwwRedirect } from "../traefik-redirect.ts";
 import { readRule } from "../traefik-rule.ts";
+import { ALLOWED_MAX, USERS_LABEL } from "./host-guard.ts";
 import { type HostRoute, routeKey } from "./host-names.ts";
 import { GO_TRUE, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
 
@@ -14,7 +18,18 @@ export interface TraefikRoute extends HostRoute {
   readonly protocol: HostProtocol;
   /** Why swarmd does not serve the route. Empty if it does. */
   readonly refusal: string;
+  /** The networks from which visitors may come. Absent: all. */
+  readonly allow?: readonly string[];
+  /** Whether a router of the service has an allow-list or a redirect to another name. */
+  readonly hasRules?: true;
 }
+
+/**
+ * COMPAT(0.2): release 0.2 served no service with such rules, and an upgrade must not change that. They
+ * count if the cluster's `foreignLabels` has this entry too.
+ */
+export const TRAEFIK_RULES = "traefik-rules";
+export const TRAEFIK_RULES_FEATURE = "allow-lists and redirects of Traefik";
 
 type Options = ReadonlyMap<string, string>;
 
@@ -27,6 +42,8 @@ const SERVICE_OPTIONS =
   /^loadbalancer\.(server\.port|server\.scheme|passhostheader|healthcheck\..*|responseforwarding\..*)$/;
 /** HTTP always leads to HTTPS, and a page works without compression. */
 const MIDDLEWARE_OPTIONS = /^(redirectscheme\.(scheme|permanent|port)|compress(\..*)?)$/;
+const ALLOW_OPTION = /^ip(allow|white)list\.sourcerange$/;
+const REDIRECT_OPTIONS = /^redirectregex\.(regex|replacement|permanent)$/;
 const DEFAULT_PORT = "80";
 
 function read(labels: Labels): readonly TraefikRoute[] {
@@ -38,8 +55,20 @@ function read(labels: Labels): readonly TraefikRoute[] {
   const plain = routers.filter(({ isPlain }) => isPlain).flatMap(({ routes }) => routes);
   const all = new Map([...plain, ...secure].map(route => [routeKey(route), route]));
   // A path with a password would be open by the route of the whole site, so one refusal counts for all.
-  const refusal = [...all.values()].find(route => route.refusal !== "")?.refusal ?? "";
-  return [...all.values()].map(route => ({ ...route, refusal: route.refusal || refusal }));
+  const routes = [...all.values()];
+  const refusal = routes.find(route => route.refusal !== "")?.refusal ?? differentLists(routes);
+  const hasRules = routers.some(router => router.hasRules);
+  return routes.map(route => ({
+    ...route,
+    refusal: route.refusal || refusal,
+    ...(hasRules && { hasRules }),
+  }));
+}
+
+function differentLists(routes: readonly TraefikRoute[]): string {
+  const served = routes.filter(({ redirect }) => redirect === undefined);
+  const lists = new Set(served.map(({ allow }) => allow?.toSorted().join()));
+  return lists.size > 1 ? "its routers allow different addresses: give all the same list" : "";
 }
 
 interface Parts {
@@ -67,6 +96,7 @@ function partsOf(labels: Labels): Parts {
 interface Router {
   /** Whether it serves HTTP without TLS. */
   readonly isPlain: boolean;
+  readonly hasRules: boolean;
   readonly routes: readonly TraefikRoute[];
 }
 
@@ -80,21 +110,25 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
   const scheme = service?.get("loadbalancer.server.scheme")?.toLowerCase() ?? "http";
   const protocol = (["http", "https", "h2c"] as const).find(known => known === scheme);
   const targets = readRule(options.get("rule") ?? "");
+  const middlewares = middlewaresOf(options, parts);
   const refusal =
     (typeof targets === "string" ? targets : "") ||
     unknownEntry(entries) ||
     unknownOption("routers", name, options, ROUTER_OPTIONS) ||
-    unknownMiddleware(options, parts) ||
+    middlewares.refusal ||
     (service === undefined ? "its service is not in the labels" : "") ||
     unknownOption("services", name, service ?? new Map(), SERVICE_OPTIONS) ||
     (protocol === undefined ? `swarmd does not support the scheme ${scheme}` : "") ||
     (target > 0 && target <= PORT_MAX ? "" : "its port is not a valid port number");
   // A rule that swarmd cannot read has no name, so users see the router's.
   const found = typeof targets === "string" ? [{ host: name, path: "" }] : targets;
-  return {
-    isPlain,
-    routes: found.map(one => ({ ...one, target, protocol: protocol ?? "http", refusal })),
-  };
+  const { allow, redirects } = middlewares;
+  const routes = found.map((one): TraefikRoute => {
+    const redirect = redirects.map(lead => lead(one.host)).find(host => host !== one.host);
+    const rule = redirect === undefined ? allow !== undefined && { allow } : { redirect };
+    return { ...one, target, protocol: protocol ?? "http", refusal, ...rule };
+  });
+  return { isPlain, hasRules: allow !== undefined || redirects.length > 0, routes };
 }
 
 /** Without a name, Traefik takes the only service of the labels. */
@@ -118,13 +152,35 @@ function unknownOption(kind: string, name: string, options: Options, known: RegE
     : `swarmd does not support traefik.http.${kind}.${name}.${option}`;
 }
 
-function unknownMiddleware(options: Options, { middlewares }: Parts): string {
-  const name = listOf(options.get("middlewares")).find(one => {
-    const middleware = middlewares.get(withoutProvider(one));
-    const keys = [...(middleware?.keys() ?? [])];
-    return keys.length === 0 || !keys.every(key => MIDDLEWARE_OPTIONS.test(key));
-  });
-  return name === undefined ? "" : `swarmd does not support the middleware ${name}`;
+/** What the middlewares of a router do. */
+interface Middlewares {
+  allow?: readonly string[];
+  readonly redirects: WwwRedirect[];
+  refusal: string;
+}
+
+function middlewaresOf(router: Options, { middlewares }: Parts): Middlewares {
+  const found: Middlewares = { redirects: [], refusal: "" };
+  for (const name of listOf(router.get("middlewares"))) {
+    const options: Options = middlewares.get(withoutProvider(name)) ?? new Map();
+    const hasOnly = (known: RegExp): boolean =>
+      options.size > 0 && [...options.keys()].every(key => known.test(key));
+    const allow = hasOnly(ALLOW_OPTION) && parseNetworks([...options.values()].join(), ALLOWED_MAX);
+    const [regex = "", replacement = ""] = ["regex", "replacement"].map(key =>
+      options.get(`redirectregex.${key}`),
+    );
+    const redirect = hasOnly(REDIRECT_OPTIONS) && readWwwRedirect(regex, replacement);
+    if (allow && found.allow === undefined) found.allow = allow;
+    else if (redirect) found.redirects.push(redirect);
+    else if (!hasOnly(MIDDLEWARE_OPTIONS)) found.refusal ||= unknownMiddleware(name, options);
+  }
+  return found;
+}
+
+function unknownMiddleware(name: string, options: Options): string {
+  const text = `swarmd does not support the middleware ${name}`;
+  if (![...options.keys()].some(key => key.startsWith("basicauth."))) return text;
+  return `${text}: replace it with the label ${USERS_LABEL}, which names a secret with user:password lines`;
 }
 
 function listOf(text = ""): readonly string[] {
@@ -147,4 +203,10 @@ export const TRAEFIK_LABELS: ServiceOption<readonly TraefikRoute[]> = {
   conflicts: NO_CONFLICTS,
   labels: [],
   read,
+  features: [
+    {
+      name: TRAEFIK_RULES_FEATURE,
+      isIn: change => fieldsFor("cluster", change)?.foreignLabels?.includes(TRAEFIK_RULES) === true,
+    },
+  ],
 };

@@ -1,0 +1,24 @@
+import { type ApiClient, ApiError } from "../client.ts";
+import type { CliContext } from "../context.ts";
+import { tryEncryption } from "../network/encrypt-all.ts";
+import type { ApiNode } from "../types.ts";
+import { isPrivate } from "./core/addresses.ts";
+
+/**
+ * Encrypts all networks of a new cluster if its hosts reach each other over the internet. A single host
+ * with a public address counts, because later hosts will.
+ */
+export async function encryptIfPublic(context: CliContext, manager: ApiClient): Promise<void> {
+  const nodes = await manager.get<ApiNode[]>("/nodes");
+  if (nodes.every(({ Status }) => isPrivate(Status.Addr ?? ""))) return;
+  context.out("The hosts share no private network: encrypting all traffic between them\n");
+  const problem = await tryEncryption(context, manager).catch((error: unknown) => {
+    if (error instanceof ApiError) return error.message;
+    throw error;
+  });
+  if (problem === "") return;
+  context.warn(
+    `Traffic between containers on different hosts is NOT encrypted:\n${problem}\n` +
+      "Fix this, and run: swarmd update --encrypt-all",
+  );
+}

@@ -1,0 +1,55 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { Secret } from "../state/rows.ts";
+import { scoped, stackOf } from "../state/stack-names.ts";
+import type { StateView } from "../state/view.ts";
+
+/** The users of a site: the secret that the label `swarmd.host.users` names, and its lines. */
+
+const USERS_MAX = 1_000;
+/** What `htpasswd` writes. As a password, it would admit whoever has seen the hash. */
+const HASHED = /^(\$(apr1|1|2[abxy]?|5|6|y)\$|\{SHA\})/;
+
+/** In a stack, the name may lack that of the stack. Secrets of other stacks are not found. */
+export function findUsersSecret(
+  view: StateView,
+  spec: ServiceSpec,
+  name: string,
+): Secret | undefined {
+  const named = (full: string): Secret | undefined =>
+    view
+      .table("secrets")
+      .unordered()
+      .find(secret => secret.spec.Name === full);
+  const stack = stackOf(spec.Labels);
+  if (stack === "") return named(name);
+  const found = named(scoped(stack, name)) ?? named(name);
+  return ["", stack].includes(stackOf(found?.spec.Labels)) ? found : undefined;
+}
+
+export interface SiteUsers {
+  /** Each as `user:password`. None if there is a problem. */
+  readonly logins: readonly string[];
+  /** Why the secret cannot be used. It repeats nothing of the content. */
+  readonly problem: string;
+}
+
+export function readUsers({ spec }: Secret): SiteUsers {
+  const text = Buffer.from(spec.Data ?? "", "base64").toString("utf8");
+  const lines = text.replace(/^\uFEFF/, "").split(/\r?\n/);
+  const isLogin = (line: string): boolean => line.trim() !== "" && !line.startsWith("#");
+  const wrong = lines.findIndex(line => isLogin(line) && lineProblem(line) !== "");
+  const logins = lines.filter(isLogin);
+  const problem =
+    (wrong < 0
+      ? ""
+      : `line ${wrong + 1} of secret ${spec.Name} ${lineProblem(lines[wrong] ?? "")}`) ||
+    (logins.length === 0 ? `secret ${spec.Name} has no line user:password` : "") ||
+    (logins.length > USERS_MAX ? `secret ${spec.Name} has more than ${USERS_MAX} users` : "");
+  return { logins: problem === "" ? logins : [], problem };
+}
+
+function lineProblem(line: string): string {
+  const [, password] = /^[^:]+:(.+)$/.exec(line) ?? [];
+  if (password === undefined) return "is not user:password";
+  return HASHED.test(password) ? "has a hash: write the password itself" : "";
+}

@@ -1,0 +1,31 @@
+/**
+ * Reads the usual forms of Traefik's middleware `redirectregex` that add or remove `www.`. Users'
+ * expressions are compared with these forms, and never run.
+ */
+
+/** Without backslashes: the scheme, perhaps `www.`, perhaps a domain, and the group for the rest. */
+const PATTERN =
+  /^\^?(?:https\??|\(\?:http\|https\)):\/\/(www\.|\(\?:www\.\)\?)?(?:([a-z0-9.-]+)(\/?))?\(\.[*+]\)\$?$/;
+const REPLACEMENT = /^https:\/\/(www\.)?(?:([a-z0-9.-]+)(\/?))?\$(?:1|\{1\})$/;
+const WWW = "www.";
+
+/** Returns the name to which a name leads; that may be the name itself. */
+export type WwwRedirect = (host: string) => string;
+
+/** Null for any other redirect. */
+export function readWwwRedirect(regex: string, replacement: string): WwwRedirect | null {
+  const from = PATTERN.exec(regex.replaceAll("\\", ""));
+  const to = REPLACEMENT.exec(replacement);
+  if (from === null || to === null) return null;
+  const [, removed, domain, slash] = from;
+  const [, added = "", sameDomain, sameSlash] = to;
+  if (domain !== sameDomain || slash !== sameSlash) return null;
+  // Such a rule would add `www.` again and again.
+  if (removed === undefined && domain === undefined && added !== "") return null;
+  return host => {
+    const hasWww = host.startsWith(WWW);
+    if (removed === WWW && !hasWww) return host;
+    const bare = removed !== undefined && hasWww ? host.slice(WWW.length) : host;
+    return domain === undefined || domain === bare ? added + bare : host;
+  };
+}

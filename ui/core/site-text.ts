@@ -1,0 +1,27 @@
+import type { SiteView } from "../../src/model/answers/edge-view.ts";
+import { errorShare, TRAFFIC_MINUTES, type Traffic } from "../../src/model/node/edge-traffic.ts";
+
+/** The state of a host name in one line. */
+export function siteText({
+  problem,
+  isInMaintenance,
+  redirect,
+  warning,
+  traffic,
+}: SiteView): string {
+  const parts = [
+    problem,
+    isInMaintenance && "in maintenance",
+    redirect && `redirects to ${redirect}`,
+    warning,
+    traffic && trafficText(traffic),
+  ];
+  return parts.filter(Boolean).join("; ");
+}
+
+function trafficText(traffic: Traffic): string {
+  const { requests } = traffic;
+  const time = `in ${TRAFFIC_MINUTES} minutes`;
+  if (requests === 0) return `no requests ${time}`;
+  return `${requests} ${requests === 1 ? "request" : "requests"} ${time}, ${errorShare(traffic)} with 5xx`;
+}
