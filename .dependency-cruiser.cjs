@@ -1,5 +1,5 @@
 /** The architecture as rules: a rule that nothing enforces decays. See docs/architecture.md. */
-const CORE = "^(src/[^/]+|cli/(compose|hosts))/core/";
+const CORE = "^(src/[^/]+|cli/(compose|hosts|project))/core/";
 const FOUNDATION = "^src/(base|model)/";
 
 module.exports = {

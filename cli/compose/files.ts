@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { isSwarmError } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
 import { composeError } from "./core/errors.ts";
 import { Faults, type Locate, type Place } from "./core/faults.ts";
@@ -11,13 +10,7 @@ import { withOverrides } from "./core/overrides.ts";
 import { withActiveServices } from "./core/profiles.ts";
 import { passedOver } from "./core/properties.ts";
 import { readBytes } from "./read-bytes.ts";
-import {
-  invisibleIn,
-  type ReadFile,
-  readTexts,
-  readYamlFiles,
-  type TextFile,
-} from "./read-files.ts";
+import { type ReadFile, readTexts, readYamlFiles, type TextFile, withHints } from "./read-files.ts";
 
 export interface StackFileOptions {
   /**
@@ -70,13 +63,7 @@ export async function loadStackFiles(
   const workingDir =
     first === "-" && options.files.length === 1 ? deps.cwd : dirname(resolve(deps.cwd, first));
   const texts = await readTexts(options.files, deps);
-  try {
-    return load(texts, workingDir, options, deps);
-  } catch (error) {
-    const hints = texts.map(invisibleIn).filter(hint => hint !== null);
-    if (hints.length === 0 || !isSwarmError(error)) throw error;
-    throw composeError([error.message, ...hints].join("\n"));
-  }
+  return withHints(() => load(texts, workingDir, options, deps), texts);
 }
 
 function load(

@@ -42,14 +42,17 @@ export interface ReadFile {
 
 /** Throws invalid_argument with docker's error for the first file that is no YAML. */
 export function readYamlFiles(texts: readonly TextFile[], deps: ReadDeps): readonly ReadFile[] {
-  return texts.map(text => {
-    try {
-      return parse(text, deps);
-    } catch (error) {
-      if (texts.length === 1 || !isSwarmError(error)) throw error;
-      throw composeError(`${text.name}: ${error.message}`);
-    }
-  });
+  return texts.map(text => (texts.length === 1 ? parse : readYamlFile)(text, deps));
+}
+
+/** Its errors have the name of the file. */
+export function readYamlFile(text: TextFile, deps: ReadDeps): ReadFile {
+  try {
+    return parse(text, deps);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw composeError(`${text.name}: ${error.message}`);
+  }
 }
 
 function parse({ name, text }: TextFile, deps: ReadDeps): ReadFile {
@@ -68,8 +71,19 @@ function parse({ name, text }: TextFile, deps: ReadDeps): ReadFile {
 const ODD_SPACE = /[\u00a0\u2007\u202f\u3000]/;
 
 /** Names an invisible character, which may be the cause of a fault. Null if there is none. */
-export function invisibleIn({ name, text }: TextFile): string | null {
+function invisibleIn({ name, text }: TextFile): string | null {
   const line = text.split(/\r\n?|\n/).findIndex(one => ODD_SPACE.test(one)) + 1;
   if (line === 0) return null;
   return `${name}: line ${line} has a no-break space. Replace it with a normal space`;
+}
+
+/** If the work fails, its error also names the invisible characters of the files. */
+export function withHints<T>(work: () => T, texts: { values(): Iterable<TextFile> }): T {
+  try {
+    return work();
+  } catch (error) {
+    const hints = [...texts.values()].map(invisibleIn).filter(hint => hint !== null);
+    if (hints.length === 0 || !isSwarmError(error)) throw error;
+    throw composeError([error.message, ...hints].join("\n"));
+  }
 }

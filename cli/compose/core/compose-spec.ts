@@ -2,7 +2,7 @@ import { parsePortRange } from "../../../src/model/service/port-spec.ts";
 import { parseSize } from "../../../src/model/text/quantities.ts";
 import { checkDependsOn } from "./depends-on.ts";
 import { withDeployedSettings } from "./deployed-settings.ts";
-import { type Dict, dictOf, isDict, textOf } from "./dict.ts";
+import { changed, type Dict, dictOf, eachOf, isDict, textOf, without } from "./dict.ts";
 import type { Faults } from "./faults.ts";
 import { SECTION_SHAPES, SERVICE_SHAPE } from "./shapes.ts";
 import { withValueTypes } from "./value-types.ts";
@@ -37,22 +37,6 @@ export function withoutNewerForms(file: Dict, deps: ComposeSpecDeps): Dict {
       changed(converted, section, all => eachOf(all, one => withValueTypes(shape, one))),
   );
   return Object.assign(converted, ...sections) as Dict;
-}
-
-function without(dict: Dict, keys: readonly string[]): Dict {
-  return Object.fromEntries(Object.entries(dict).filter(([key]) => !keys.includes(key)));
-}
-
-/** The key with its changed value, if the mapping has it. */
-function changed(dict: Dict, key: string, change: (value: unknown) => unknown): Dict {
-  return dict[key] === undefined ? {} : { [key]: change(dict[key]) };
-}
-
-/** Changes all values of a mapping, or all items of a list. */
-function eachOf(value: unknown, change: (one: unknown, key: string) => unknown): unknown {
-  if (Array.isArray(value)) return value.map((one, i) => change(one, String(i)));
-  if (!isDict(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, change(one, key)]));
 }
 
 type Convert = (value: unknown, deps: ComposeSpecDeps & { readonly key: string }) => unknown;

@@ -14,6 +14,28 @@ export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
+export function without(dict: Dict, keys: readonly string[]): Dict {
+  return Object.fromEntries(Object.entries(dict).filter(([key]) => !keys.includes(key)));
+}
+
+/** The key with its changed value, if the mapping has it. */
+export function changed(dict: Dict, key: string, change: (value: unknown) => unknown): Dict {
+  return dict[key] === undefined ? {} : { [key]: change(dict[key]) };
+}
+
+/** Changes all values of a mapping, or all items of a list. */
+export function eachOf(value: unknown, change: (one: unknown, key: string) => unknown): unknown {
+  if (Array.isArray(value)) return value.map((one, i) => change(one, String(i)));
+  return isDict(value) ? mapValues(value, change) : value;
+}
+
+export function mapValues<A, B>(
+  map: Readonly<Record<string, A>>,
+  change: (value: A, key: string) => B,
+): Record<string, B> {
+  return Object.fromEntries(Object.entries(map).map(([key, one]) => [key, change(one, key)]));
+}
+
 /** The order of Go's sort.Strings: by code unit, independent of the language. */
 export function byText(a: string, b: string): number {
   if (a === b) return 0;

@@ -9,11 +9,20 @@ export interface Variables {
   readonly lookUp: LookUp;
   /** Told of a variable that has neither a value nor a default. It becomes an empty text. */
   onUnset(name: string): void;
+  /**
+   * The dialect of `docker compose`: a dollar that begins no variable is text, a default may have
+   * braces, and all values stay strings.
+   */
+  readonly isCompose?: boolean;
+  /** Errors leave out the string, which may be a password. */
+  readonly hidesValues?: boolean;
 }
 
 interface Filling extends Variables {
   /** Throws docker's error for a part that is no variable, or for a missing one. */
   refuse(template: string): never;
+  /** Throws the error for a required variable without a value. */
+  miss(message: string): never;
 }
 
 /** The part behind a name in braces, such as `:-default`. */
@@ -36,6 +45,20 @@ function closingBrace(text: string, from: number): number {
   return -1;
 }
 
+/** The same for `docker compose`. It counts all braces, but not one that follows an opening brace. */
+function matchingBrace(text: string, from: number): number {
+  let inner = 0;
+  for (let at = from; at < text.length; at += 1) {
+    if (text[at] === "}" && inner === 0) return at;
+    if (text[at] === "}") inner -= 1;
+    if (text[at] !== "{") continue;
+    inner += 1;
+    at += 1;
+  }
+  const last = text.lastIndexOf("}");
+  return last < from ? -1 : last;
+}
+
 function plain(name: string, { lookUp, onUnset }: Variables): string {
   const value = lookUp(name);
   if (value === undefined) onUnset(name);
@@ -50,9 +73,7 @@ function operated(name: string, operation: string, filling: Filling): string | n
   if (operator === "+") return isMissing ? "" : filled(rest, filling);
   if (operator === "-") return isMissing ? filled(rest, filling) : value;
   if (operator !== "?") return null;
-  return isMissing
-    ? filling.refuse(`required variable ${name} is missing a value: ${rest}`)
-    : value;
+  return isMissing ? filling.miss(`required variable ${name} is missing a value: ${rest}`) : value;
 }
 
 /** Reads what follows a dollar. Returns its value, and the position behind it. */
@@ -64,10 +85,11 @@ function variableAt(
   if (text[start] === "$") return ["$", start + 1];
   const isBraced = text[start] === "{";
   const name = nameAt(text, isBraced ? start + 1 : start);
+  if (name === "" && !isBraced && filling.isCompose === true) return ["$", start];
   if (name === "") return filling.refuse(text);
   if (!isBraced) return [plain(name, filling), start + name.length];
   const end = start + 1 + name.length;
-  const close = closingBrace(text, end);
+  const close = (filling.isCompose === true ? matchingBrace : closingBrace)(text, end);
   if (close === end) return [plain(name, filling), close + 1];
   const value = close < 0 ? null : operated(name, text.slice(end, close), filling);
   return value === null ? filling.refuse(text) : [value, close + 1];
@@ -84,14 +106,19 @@ function filled(text: string, filling: Filling): string {
   return result + text.slice(at);
 }
 
-function substitute(text: string, path: string, variables: Variables): string {
+/** Replaces the variables in one string. `path` names its place in errors. */
+export function substitute(text: string, path: string, variables: Variables): string {
   const refuse = (template: string): never => {
+    const shown = variables.hidesValues === true ? "" : `: ${quoted(template)}`;
     throw composeError(
-      `invalid interpolation format for ${path}: ${quoted(template)}; ` +
-        "you may need to escape any $ with another $",
+      `invalid interpolation format for ${path}${shown}; you may need to escape any $ with another $`,
     );
   };
-  return filled(text, { ...variables, refuse });
+  const miss = (message: string): never => {
+    if (variables.isCompose !== true) return refuse(message);
+    throw composeError(`${path}: ${message.replace(/: $/, "")}`);
+  };
+  return filled(text, { ...variables, refuse, miss });
 }
 
 type Cast = (text: string) => unknown;
@@ -173,7 +200,7 @@ interface Place {
 
 function interpolateText(text: string, { shown }: Place, variables: Variables): unknown {
   const value = substitute(text, shown, variables);
-  const cast = value === text ? undefined : castOf(shown);
+  const cast = value === text || variables.isCompose === true ? undefined : castOf(shown);
   if (cast === undefined) return value;
   try {
     return cast(value);

@@ -45,15 +45,22 @@ function removed(value: unknown, [key = "", ...rest]: Path): unknown {
   return rest.length === 0 ? others : { ...value, [key]: removed(held, rest) };
 }
 
+/** A file without its tags `!reset` and `!override`, and their places. */
+export function splitTags(file: Dict): { readonly own: Dict; readonly tagged: readonly Path[] } {
+  const tagged: Path[] = [];
+  return { own: withoutTags(file, [], tagged) as Dict, tagged };
+}
+
+export function withoutPlaces(file: Dict, places: readonly Path[]): Dict {
+  return places.reduce<unknown>(removed, file) as Dict;
+}
+
 /** Applies the tags `!reset` and `!override` of each file to the files before it. */
 export function withOverrides(files: readonly Dict[]): readonly Dict[] {
   const result: Dict[] = [];
   for (const file of files) {
-    const tagged: Path[] = [];
-    const own = withoutTags(file, [], tagged) as Dict;
-    for (const [i, earlier] of result.entries()) {
-      result[i] = tagged.reduce<unknown>(removed, earlier) as Dict;
-    }
+    const { own, tagged } = splitTags(file);
+    for (const [i, earlier] of result.entries()) result[i] = withoutPlaces(earlier, tagged);
     result.push(own);
   }
   return result;

@@ -1,5 +1,5 @@
 /** Handles paths in a compose file like Go's filepath.Join. */
-function clean(path: string): string {
+export function cleanPath(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {
     if (part === "..") parts.pop();
@@ -10,7 +10,23 @@ function clean(path: string): string {
 
 /** The absolute form of `path`. `workingDir` is absolute. */
 export function absolutePath(workingDir: string, path: string): string {
-  return path.startsWith("/") ? path : clean(`${workingDir}/${path}`);
+  return path.startsWith("/") ? path : cleanPath(`${workingDir}/${path}`);
+}
+
+/** The directory that has the absolute path. */
+export function parentOf(path: string): string {
+  return cleanPath(`${path}/..`);
+}
+
+/** Whether `path` is `directory` or lies below it. Both are absolute and clean. */
+export function isWithin(directory: string, path: string): boolean {
+  return directory === "/" || path === directory || path.startsWith(`${directory}/`);
+}
+
+/** The way from one absolute, clean path to another. Empty if they are the same. */
+export function relativePath(from: string, to: string): string {
+  if (!isWithin(from, to)) return `../${relativePath(parentOf(from), to)}`.replace(/\/$/, "");
+  return to.slice(from.length).replace(/^\//, "");
 }
 
 /** Whether the path would be absolute on Windows: "C:\…" or "\\server\share\…". */

@@ -95,7 +95,7 @@ function unusedKeys(kind: Kind, value: unknown, path: string): string[] {
 }
 
 /** Keys that docker ignores without a warning. */
-function silentlyUnused(file: Dict): string[] {
+export function silentlyUnused(file: Dict): string[] {
   const services = Object.values(dictOf(file["services"])).flatMap(service =>
     unusedKeys(SERVICE_SHAPE, withDeployedSettings(dictOf(service)), "").filter(
       path => !isToldByDocker(path),

@@ -15,8 +15,8 @@ import { decodeJson } from "./decode.ts";
  * Secrets must be smaller than this, and configs smaller than the next limit (SwarmKit
  * api/validation/secrets.go, controlapi/config.go).
  */
-const SECRET_BYTES_END = 500 * 1024;
-const CONFIG_BYTES_END = 1000 * 1024;
+export const SECRET_BYTES_END = 500 * 1024;
+export const CONFIG_BYTES_END = 1000 * 1024;
 
 /** Adds an empty name if there is none. The validation then refuses it. */
 function withName<T extends { readonly Name?: string }>(

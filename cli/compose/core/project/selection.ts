@@ -1,0 +1,55 @@
+import { type Dict, dictOf, listOf, textOf } from "../dict.ts";
+import { composeError, quoted } from "../errors.ts";
+
+/** Stands for all profiles. */
+const ALL = "*";
+
+/** The services that a service names in `links` and `volumes_from`. It starts after them. */
+export function impliedDependencies(service: Dict): readonly string[] {
+  return [...listOf(service["links"]), ...listOf(service["volumes_from"])]
+    .map(textOf)
+    .filter(text => !text.startsWith("container:"))
+    .map(text => text.split(":", 1)[0] ?? "");
+}
+
+function needs(service: Dict): readonly string[] {
+  const shared = ["network_mode", "ipc", "pid"].flatMap(
+    key => /^service:(.*)$/.exec(textOf(service[key]))?.[1] ?? [],
+  );
+  return [
+    ...Object.keys(dictOf(service["depends_on"])),
+    ...impliedDependencies(service),
+    ...shared,
+  ];
+}
+
+/**
+ * The services whose profiles are active. If the user names services, their profiles become active,
+ * and only they and their dependencies count.
+ */
+export function selectedServices(
+  services: Dict,
+  profiles: readonly string[],
+  named: readonly string[],
+): ReadonlySet<string> {
+  const names = Object.keys(services);
+  const unknown = named.find(name => !names.includes(name));
+  if (unknown !== undefined) {
+    throw composeError(`no such service: ${quoted(unknown)}. The project has: ${names.join(", ")}`);
+  }
+  const profilesOf = (name: string): readonly string[] =>
+    listOf(dictOf(services[name])["profiles"]).map(textOf);
+  const active = new Set([...profiles, ...named.flatMap(profilesOf)]);
+  const enabled = new Set(
+    names.filter(name => {
+      const own = profilesOf(name);
+      return own.length === 0 || active.has(ALL) || own.some(one => active.has(one));
+    }),
+  );
+  if (named.length === 0) return enabled;
+  const selected = new Set(named);
+  for (const name of selected) {
+    for (const other of needs(dictOf(services[name]))) if (enabled.has(other)) selected.add(other);
+  }
+  return selected;
+}

@@ -1,0 +1,59 @@
+import { isSecurityOption, isSharedNamespace } from "../../compose/core/container-options.ts";
+import { byText, type Dict, dictOf, listOf, textOf, without } from "../../compose/core/dict.ts";
+import { firstOfRange } from "../../compose/core/project/load.ts";
+import { silentlyUnused } from "../../compose/core/properties.ts";
+import { ignoredBuildKeys } from "./build.ts";
+
+/** Names all that `docker compose` would do, and the cluster does not. */
+
+/** The translation honours these keys, or `docker compose up` does nothing with them either. */
+const SETTLED = [
+  "attach",
+  "develop",
+  "platform",
+  "ports.app_protocol",
+  "ports.name",
+  "profiles",
+  "pull_policy",
+  "volumes_from",
+];
+/** The loader knows these keys, but services have no such options. */
+const UNSUPPORTED = ["cgroupns_mode", "domainname", "external_links", "mac_address", "userns_mode"];
+
+function ignoredKeys(service: Dict): readonly string[] {
+  const restarts = Object.values(dictOf(service["depends_on"])).some(
+    one => textOf(dictOf(one)["restart"]) === "true",
+  );
+  const all = [
+    ...silentlyUnused({ services: { service } }).filter(key => !SETTLED.includes(key)),
+    ...UNSUPPORTED.filter(key => service[key]),
+    ...["ipc", "pid"].filter(key => isSharedNamespace(service[key])),
+    ...listOf(service["security_opt"])
+      .filter(one => !isSecurityOption(one))
+      .map(one => `security_opt ${textOf(one)}`),
+    ...ignoredBuildKeys(dictOf(service["build"])).map(key => `build.${key}`),
+    ...(restarts ? ["depends_on.restart"] : []),
+  ];
+  return [...new Set(all)].sort(byText);
+}
+
+function ofService(service: Dict): readonly string[] {
+  const keys = ignoredKeys(service);
+  const ranges = listOf(service["ports"]).flatMap(port => {
+    const first = firstOfRange(port);
+    return first === null
+      ? []
+      : [`publishes port ${first}, the first of ${textOf(dictOf(port)["published"])}`];
+  });
+  return [...(keys.length > 0 ? [`ignoring ${keys.join(", ")}`] : []), ...ranges];
+}
+
+export function ignoredIn(resolved: Dict): readonly string[] {
+  const others = [...new Set(silentlyUnused(without(resolved, ["services"])))];
+  return [
+    ...Object.entries(dictOf(resolved["services"])).flatMap(([name, service]) =>
+      ofService(dictOf(service)).map(line => `service ${name}: ${line}`),
+    ),
+    ...(others.length > 0 ? [`ignoring ${others.join(", ")}`] : []),
+  ];
+}
