@@ -50,6 +50,9 @@ pebble pebble
 pebble-challtestsrv pebble
 caddy caddy
 lego lego
+tcpdump tcpdump
+wirefilter vde-wirefilter
+vde_plug vdeplug
 git git
 debootstrap debootstrap
 ssh openssh-client

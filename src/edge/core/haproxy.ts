@@ -24,6 +24,7 @@ export const ADMIN_SOCKET = "admin.sock";
 export const CHROOT = "jail";
 export const CERTIFICATE_LIST = "certificates.txt";
 const BACK_SOCKET = "back";
+const FAILED_SOCKET = "failed";
 
 /**
  * Older versions serve the names without these. Without the first, a reload closes idle connections of
@@ -41,6 +42,8 @@ const VISITORS_MAX = 50_000;
 /** A visitor's socket, both ends of the connection to the back, the task's, and a share of port 80. */
 const FILES_PER_VISITOR = 5;
 const OTHER_FILES = 200;
+/** One in this many connections to the back may be idle. */
+const IDLE_SHARE = 10;
 
 /**
  * Linux gives a source address 28,232 ports for connections to one port. Each further address allows
@@ -92,6 +95,7 @@ export function configText(
     ...front(host, { port: 443, options: tls, visitors }, rules.front("https")),
     ...wayToBack("to-back", "  option http-server-close", ""),
     ...wayToBack("grpc-to-back", "  option http-keep-alive", " proto h2"),
+    ...keptWayToBack(host.dir, visitors),
     ...back(host.dir, visitors, rules.back()),
     ...TRAFFIC_SECTION,
   ]
@@ -152,6 +156,11 @@ function front(
     ...rules,
     // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
     "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
+    ...["content-length", "transfer-encoding", "upgrade"].map(
+      name => `  acl body req.hdr(${name}) -m found`,
+    ),
+    // After a reload, kept connections would lead to the old back, which has the old routes.
+    "  use_backend kept-to-back if METH_GET !body !{ stopping }",
     "  default_backend to-back",
   ];
 }
@@ -168,6 +177,28 @@ function wayToBack(name: string, connectionMode: string, serverOptions: string):
   ];
 }
 
+/**
+ * A new connection to the back takes half of the proxy's time. On a kept one, the back closes silently if
+ * the task does. The front then "retries" the request at a server that only answers 502. HAProxy can
+ * do so only for requests that it has whole.
+ */
+function keptWayToBack(dir: string, visitors: number): readonly string[] {
+  return [
+    "backend kept-to-back",
+    "  http-reuse always",
+    "  timeout server 12m",
+    "  retry-on conn-failure empty-response",
+    "  option redispatch 1",
+    ...OWN_ANSWER.noted,
+    "  use-server back if TRUE",
+    `  server back unix@/${BACK_SOCKET} weight 0 pool-max-conn ${Math.ceil(visitors / IDLE_SHARE)}`,
+    `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`,
+    "frontend failed",
+    `  bind unix@${dir}/${CHROOT}/${FAILED_SOCKET} user haproxy mode 600`,
+    `  http-request return ${OWN_ANSWER.failure("502")}`,
+  ];
+}
+
 function back(dir: string, maxConnections: number, rules: readonly string[]): readonly string[] {
   return [
     "frontend back",
@@ -175,6 +206,7 @@ function back(dir: string, maxConnections: number, rules: readonly string[]): re
     `  maxconn ${maxConnections}`,
     // The front limits the visitor's time.
     "  timeout client 12m",
+    "  timeout http-keep-alive 12m",
     ...rules,
     `  http-request set-dst ${route("address")}`,
     `  http-request set-dst-port ${route("port")}`,

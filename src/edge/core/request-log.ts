@@ -50,11 +50,9 @@ function mark(answer: keyof typeof OWN_ANSWERS): string {
 /** The back marks its own answers, and the front notes the mark for the log. */
 export const OWN_ANSWER = {
   mark,
-  failures: (["502", "504"] as const).map(
-    status =>
-      `  http-error status ${status} content-type text/plain ` +
-      `string "the service did not answer\\n"${mark(status)} hdr cache-control no-cache`,
-  ),
+  failure: (status: "502" | "504"): string =>
+    `status ${status} content-type text/plain string "the service did not answer\\n"${mark(status)} ` +
+    "hdr cache-control no-cache",
   noted: [
     // A program could send anything in this header, and the log has one word for it.
     `  http-response set-var(txn.own) res.hdr(${OWN_HEADER}),url_enc`,
