@@ -91,6 +91,15 @@ groups:
         annotations:
           summary: "https://{{ $labels.site }}: {{ $labels.problem }}"
           description: "swarmd edge ls shows all host names."
+      - alert: SwarmdSiteErrors
+        expr: >
+          sum by (site) (increase(swarmd_site_errors_total[5m]))
+            / (sum by (site) (increase(swarmd_site_requests_total[5m])) >= 10) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Most responses of https://{{ $labels.site }} are 5xx"
+          description: "swarmd edge ls shows the reason, and whether the site is in maintenance."
       - alert: SwarmdWritesRefused
         expr: increase(swarmd_raft_proposals_refused_total[5m]) > 0
         labels: { severity: warning }

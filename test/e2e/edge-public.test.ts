@@ -19,6 +19,7 @@ import {
   swarmd,
   until,
 } from "../support/e2e.ts";
+import { CurlVisitor } from "../support/edge/curl-visitor.ts";
 import { deployWildcardStack } from "../support/edge/wildcard-stack.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 
@@ -148,6 +149,18 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
         "and gets a large request",
       );
     }
+    const visitor = new CurlVisitor(m1.execCommand.bind(m1), SHOP, [m1.addr]);
+    await m1.kill();
+    await m1.start();
+    await until(
+      "m1 is back",
+      async () => (await swarmd(m1, ["network", "rotate-keys"])).code === 0,
+    );
+    t.same(
+      new Set(await visitor.stop()),
+      new Set(["200"]),
+      "a restart and new keys lose no request",
+    );
     await must(m1, "network", "create", "later");
     t.match(await must(m1, "network", "inspect", "--pretty", "later"), /Encrypted:\s+true/);
   });

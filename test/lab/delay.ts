@@ -12,7 +12,8 @@ export async function delayHost(dir: string, host: string, delayMs: number): Pro
   const [near, far, bridge] = [`${host}-near`, `${host}-far`, `${host}-cable`];
   const pipe = `vde_plug tap://${near} = wirefilter -d ${delayMs} = vde_plug tap://${far}`;
   const [program = "", ...args] = [...clientPrefix(dir), "dpipe", ...pipe.split(" ")];
-  const { pid } = spawn(program, args, { stdio: "ignore", detached: true });
+  // dpipe makes a process group of its own.
+  const { pid } = spawn(program, args, { stdio: "ignore" });
   const end = (): void => {
     if (pid !== undefined) process.kill(-pid, "SIGKILL");
   };

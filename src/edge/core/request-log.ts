@@ -55,7 +55,7 @@ export const OWN_ANSWER = {
     "hdr cache-control no-cache",
   noted: [
     // A program could send anything in this header, and the log has one word for it.
-    `  http-response set-var(txn.own) res.hdr(${OWN_HEADER}),url_enc`,
+    `  http-response set-var(txn.own) res.hdr(${OWN_HEADER}),regsub([^a-z0-9],,g)`,
     `  http-response del-header ${OWN_HEADER}`,
   ],
 } as const;
