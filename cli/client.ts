@@ -170,7 +170,7 @@ export class ApiClient {
   /** Calls one of swarmd's own routes. Throws the same errors as `call`. */
   own<N extends OwnRouteName>(
     name: N,
-    ...[input]: OwnArguments<N, Pick<RequestOptions, "signal" | "isQuiet">>
+    ...[input]: OwnArguments<N, Pick<RequestOptions, "signal" | "isQuiet" | "headers">>
   ): Promise<OwnResult<N>> {
     const { method, path, body } = ownRequest(name, input);
     return this.call(method, path, { ...input, query: {}, body });

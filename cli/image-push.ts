@@ -1,19 +1,29 @@
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
+import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { errnoOf } from "../src/base/errors.ts";
 import { type LoadMessage, loadFailure } from "../src/model/answers/load-messages.ts";
 import { gatherOutput } from "../src/system/output.ts";
 import type { CliContext } from "./context.ts";
-import { isDockerAtCluster, localContextNames } from "./docker-contexts.ts";
 import { CliError } from "./errors.ts";
+import { LocalDocker } from "./local-docker.ts";
 
 const TAR = { "Content-Type": "application/x-tar" } as const;
 const ERROR_MAX_BYTES = 64 * 1024;
 
 /** Sends an image of this machine's Docker to the manager. */
 export async function pushImage(context: CliContext, image: string): Promise<void> {
-  const env = await engineWith(image, context.interrupt);
+  const { env } = await new LocalDocker(process.env, context.interrupt).imageOrThrow(image);
+  await sendSaved(context, image, env);
+  context.out(`${image}\n`);
+}
+
+/** Sends the image of the Engine that `docker` reaches in this environment. */
+export async function sendSaved(
+  context: CliContext,
+  image: string,
+  env: NodeJS.ProcessEnv,
+): Promise<void> {
   const saving = spawn("docker", ["save", "--", image], { env, stdio: ["ignore", "pipe", "pipe"] });
   const errors = gatherOutput(saving.stderr, ERROR_MAX_BYTES);
   const closed = once(saving, "close");
@@ -22,9 +32,7 @@ export async function pushImage(context: CliContext, image: string): Promise<voi
     if (code !== 0) throw new CliError(`docker cannot save ${image}: ${errors().trim()}`);
   };
   try {
-    const query = { quiet: true, image };
-    const options = { query, headers: TAR, stream: saving.stdout, signal: context.interrupt };
-    checkLoaded(await text(await context.client().open("POST", "/images/load", options)));
+    await sendArchive(context, image, saving.stdout);
   } catch (error) {
     // An archive that has ended early is the cause. Otherwise docker waits for a reader, for ever.
     if (saving.stdout.readableEnded) await checkSaved();
@@ -33,7 +41,21 @@ export async function pushImage(context: CliContext, image: string): Promise<voi
   }
   saving.stdout.resume();
   await checkSaved();
-  context.out(`${image}\n`);
+}
+
+/** Loads an archive with this image into the manager's Engine. */
+export async function sendArchive(
+  context: CliContext,
+  image: string,
+  stream: Readable,
+): Promise<void> {
+  const options = {
+    query: { quiet: true, image },
+    headers: TAR,
+    stream,
+    signal: context.interrupt,
+  };
+  checkLoaded(await text(await context.client().open("POST", "/images/load", options)));
 }
 
 /** The Engine reports failures in the lines of a successful answer. */
@@ -44,50 +66,4 @@ function checkLoaded(answer: string): void {
     const failure = loadFailure(JSON.parse(line) as LoadMessage);
     if (failure !== null) throw new CliError(failure);
   }
-}
-
-/**
- * Returns the environment in which `docker` reaches an Engine with the image. If `docker` is set to use a
- * cluster, it would save the manager's own image. Then the Engines of this machine are asked, such as that
- * of Docker Desktop.
- */
-async function engineWith(image: string, signal: AbortSignal): Promise<NodeJS.ProcessEnv> {
-  const { DOCKER_HOST: _host, DOCKER_TLS_VERIFY: _verify, DOCKER_TLS: _tls, ...rest } = process.env;
-  const isAtCluster = isDockerAtCluster() || (await isSwarmd(process.env, signal));
-  const choices = isAtCluster
-    ? localContextNames().map(name => ({ ...rest, DOCKER_CONTEXT: name }))
-    : [process.env];
-  const failures: string[] = [];
-  for (const env of choices) {
-    const { failure } = await docker(
-      ["image", "inspect", "-f", "{{.Id}}", "--", image],
-      env,
-      signal,
-    );
-    if (failure === null) return env;
-    failures.push(failure);
-  }
-  const where = isAtCluster
-    ? "docker is set to use a cluster, and this machine's Docker"
-    : "docker";
-  throw new CliError(`${where} does not find ${image}: ${failures.join("\n")}`);
-}
-
-async function isSwarmd(env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<boolean> {
-  const names = "{{range .Server.Components}}{{println .Name}}{{end}}";
-  const { stdout } = await docker(["version", "-f", names], env, signal);
-  return stdout.split("\n").includes("swarmd");
-}
-
-function docker(
-  args: readonly string[],
-  env: NodeJS.ProcessEnv,
-  signal: AbortSignal,
-): Promise<{ readonly stdout: string; readonly failure: string | null }> {
-  return new Promise((resolve, reject) => {
-    execFile("docker", args, { env, signal }, (error, stdout, stderr) => {
-      if (errnoOf(error) === "ENOENT") reject(new CliError("this machine has no docker command"));
-      else resolve({ stdout, failure: error === null ? null : stderr.trim() || error.message });
-    });
-  });
 }

@@ -141,7 +141,10 @@ export interface ManagerParts {
   /** Connections to containers on any node. */
   readonly tunnels: Tunnels;
   /** Images for the whole cluster. */
-  readonly images: Pick<ImageOffers, "mayOffer" | "offer" | "noteCopies" | "pushRefusal" | "load">;
+  readonly images: Pick<
+    ImageOffers,
+    "mayOffer" | "offer" | "offerContent" | "volumesOf" | "noteCopies" | "pushRefusal" | "load"
+  >;
   /** All changes of the cluster. */
   readonly feed: ClusterFeed;
 }

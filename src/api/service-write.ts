@@ -8,6 +8,7 @@ import { isClusterImage } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
 import { unusedFields } from "../model/validation/decode.ts";
 import type { Exchange } from "./exchange.ts";
+import { registryAuth } from "./images/distribution.ts";
 import { pinImage } from "./images/image-digest.ts";
 import { checkImages } from "./images/rights.ts";
 import { randomName } from "./names.ts";
@@ -34,7 +35,7 @@ export async function writeService(
   write: (args: WriteArgs) => Promise<Written>,
 ): Promise<readonly string[]> {
   const { spec, warnings } = await pinImage(exchange, sent, readService(present ?? {}).image);
-  await checkImages(exchange, spec, present ?? {});
+  await checkImages(exchange, spec, present ?? {}, registryAuth(exchange));
   const unused = warningsOf(sent);
   const fallbackName = randomName(exchange.deps.rng);
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
@@ -42,12 +43,6 @@ export async function writeService(
   const copies = await copiesOf(exchange, spec);
   const bypass = [publishedBypass(spec)].filter(text => text !== "");
   return [...warnings, ...unused, ...newTasks, ...bypass, ...copies, ...(written.warnings ?? [])];
-}
-
-/** Docker's X-Registry-Auth: credentials for the image in base64. They are stored unchanged. */
-function registryAuth(exchange: Exchange): string {
-  const header = exchange.request.headers["x-registry-auth"];
-  return typeof header === "string" ? header : "";
 }
 
 /** Reads a spec from the body, with the fields that exist in the client's version of the API. */

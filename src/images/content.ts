@@ -24,6 +24,8 @@ export interface ImageAnswer {
   };
 }
 
+type ImageContent = Pick<ImageAnswer, "Architecture" | "Os" | "RootFS" | "Config">;
+
 /** The part of an image's configuration that has an effect on containers. */
 const CONFIG_FIELDS = [
   "Cmd",
@@ -46,7 +48,7 @@ const HEALTHCHECK_FIELDS = ["Test", "Interval", "Timeout", "StartPeriod", "Retri
  * The digest of an image's layers and configuration. It is the same on every Engine, with either image
  * store, and after a new build with the same result.
  */
-export function contentDigest(image: ImageAnswer): string {
+export function contentDigest(image: ImageContent): string {
   const { Healthcheck, ExposedPorts } = image.Config ?? {};
   const check = Object.entries(Healthcheck ?? {}).filter(([key]) =>
     HEALTHCHECK_FIELDS.includes(key),
@@ -68,7 +70,7 @@ export function contentDigest(image: ImageAnswer): string {
  *
  * COMPAT(0.2): its nodes know only this digest, and services have stored it.
  */
-export function literalDigest({ Architecture, Os, RootFS, Config }: ImageAnswer): string {
+export function literalDigest({ Architecture, Os, RootFS, Config }: ImageContent): string {
   const config = Object.fromEntries(CONFIG_FIELDS.map(name => [name, Config?.[name]]));
   const content = [Os, Architecture, RootFS.Layers ?? [], normal(config)];
   const hex = createHash(CONTENT_ALGORITHM).update(JSON.stringify(content)).digest("hex");
@@ -79,6 +81,23 @@ export function literalDigest({ Architecture, Os, RootFS, Config }: ImageAnswer)
 export function hasDigest(image: ImageAnswer, hex: string): boolean {
   const start = `${CONTENT_ALGORITHM}:${hex}`;
   return contentDigest(image).startsWith(start) || literalDigest(image).startsWith(start);
+}
+
+/** The paths of the image's VOLUME instructions. */
+export function volumesOf({ Config }: ImageAnswer): readonly string[] {
+  return Object.keys(Config?.["Volumes"] ?? {}).sort();
+}
+
+/** A platform as registries name it. */
+export interface ImagePlatform {
+  readonly architecture: string;
+  readonly os: string;
+}
+
+/** The platforms that run an image. Hosts with amd64 run 32-bit programs, too. */
+export function platformsFor({ architecture, os }: ImagePlatform): readonly ImagePlatform[] {
+  const architectures = architecture === "386" ? ["386", "amd64"] : [architecture];
+  return architectures.map(one => ({ architecture: one, os }));
 }
 
 /** Engines differ in the order of keys, and in whether they leave out empty values. */

@@ -2,6 +2,7 @@ import type { ContainerInfo } from "dockerode";
 import { isSwarmError } from "../base/errors.ts";
 import { createContainer } from "../engine/create-container.ts";
 import type { DockerEngine } from "../engine/docker-engine.ts";
+import type { Labels } from "../model/api/service-spec.ts";
 import { contentHexOf, nameOnNode } from "../model/service/options/cluster-image.ts";
 import type { ImageAnswer } from "./content.ts";
 
@@ -37,18 +38,9 @@ export class ImageHolds {
   }
 
   /** Keeps `found`, this node's copy of the image, in place of any other. */
-  async hold(image: string, { Config }: ImageAnswer, signal: AbortSignal): Promise<void> {
+  async hold(image: string, found: ImageAnswer, signal: AbortSignal): Promise<void> {
     const name = `swarmd-keeps-image-${keyOf(image)}`;
-    const emptied = (field: string): Record<string, string> =>
-      Object.fromEntries(Object.keys(Config?.[field] ?? {}).map(key => [key, ""]));
-    const body = {
-      Image: nameOnNode(image),
-      Entrypoint: ["/never-started"],
-      // Other tools would take the container for theirs by the labels of its image.
-      Labels: { ...emptied("Labels"), [LABEL]: keyOf(image) },
-      // The Engine would make a volume for each VOLUME of the image, and fill it.
-      HostConfig: { NetworkMode: "none", Tmpfs: emptied("Volumes") },
-    };
+    const body = idleContainer(nameOnNode(image), found, { [LABEL]: keyOf(image) });
     await this.#remove(name, signal);
     await createContainer(this.#engine.docker(signal), name, body);
   }
@@ -64,6 +56,20 @@ export class ImageHolds {
       if (!isSwarmError(error, "not_found")) throw error;
     }
   }
+}
+
+/** The body for `POST /containers/create` of a container that never starts. */
+export function idleContainer(name: string, { Config }: ImageAnswer, labels: Labels): object {
+  const emptied = (field: string): Record<string, string> =>
+    Object.fromEntries(Object.keys(Config?.[field] ?? {}).map(key => [key, ""]));
+  return {
+    Image: name,
+    Entrypoint: ["/never-started"],
+    // Other tools would take the container for theirs by the labels of its image.
+    Labels: { ...emptied("Labels"), ...labels },
+    // The Engine would make a volume for each VOLUME of the image, and fill it.
+    HostConfig: { NetworkMode: "none", Tmpfs: emptied("Volumes") },
+  };
 }
 
 /** Images with the same content share a container. */

@@ -7,7 +7,7 @@ import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
 import { pushRefusal } from "./core/push-rights.ts";
-import { canAllTake, chooseDigest, imageInUse } from "./core/rights.ts";
+import { canAllTake, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
 import type { ImageStore, OfferedImage } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
@@ -20,7 +20,10 @@ export const IN_REGISTRY = "a registry has an image with this name: choose anoth
 export interface ImageOffersDeps {
   readonly nodeId: string;
   readonly view: StateView;
-  readonly store: Pick<ImageStore, "mayOffer" | "offer" | "offerCopy" | "isPulled" | "loadAny">;
+  readonly store: Pick<
+    ImageStore,
+    "mayOffer" | "offer" | "offerCopy" | "offerContent" | "volumesOf" | "isPulled" | "loadAny"
+  >;
   readonly taker: Pick<ImageTaker, "holders">;
   readonly clock: Clock;
 }
@@ -54,6 +57,19 @@ export class ImageOffers {
     if (offered !== null) this.#fresh.add(offered.image);
     const inUse = imageInUse(view, name);
     return offered ?? (inUse === null ? null : store.offerCopy(inUse, signal));
+  }
+
+  /** Null if this manager has no image with that name and digest. */
+  async offerContent(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
+    const { store, view } = this.#deps;
+    const offered = await store.offerContent(image, signal);
+    if (offered !== null && !neededImages(view).has(image)) this.#fresh.add(image);
+    return offered;
+  }
+
+  /** See `ImageStore.volumesOf`. The registry must have confirmed that the caller may have the image. */
+  volumesOf(...args: Parameters<ImageStore["volumesOf"]>): Promise<readonly string[]> {
+    return this.#deps.store.volumesOf(...args);
   }
 
   /** Why a person who is not an admin may not load an image with this name; null if they may. */

@@ -4,6 +4,7 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { MB } from "../base/units.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
+import { pullImage } from "../engine/pull-image.ts";
 import { type LoadMessage, loadFailure } from "../model/answers/load-messages.ts";
 import { type AnswerTo, IMAGES_PAGE, type Question } from "../model/node/questions.ts";
 import {
@@ -16,7 +17,7 @@ import { ArchiveFlow } from "./archive-flow.ts";
 import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
 import { filesOfBlobs, layerBlobs } from "./blob-files.ts";
-import type { ImageAnswer } from "./content.ts";
+import { type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
@@ -36,11 +37,13 @@ export interface OfferedImage {
   readonly sizeBytes: number;
   readonly architecture: string;
   readonly os: string;
+  readonly volumes: readonly string[];
 }
 
 function offerOf(image: string, found: ImageAnswer): OfferedImage {
   const { Size: sizeBytes, Architecture: architecture, Os: os } = found;
-  return { image, digest: image.slice(image.indexOf("@") + 1), sizeBytes, architecture, os };
+  const digest = image.slice(image.indexOf("@") + 1);
+  return { image, digest, sizeBytes, architecture, os, volumes: volumesOf(found) };
 }
 
 /** An archive that was not sent yet. */
@@ -90,8 +93,32 @@ export class ImageStore {
   /** Offers this node's copy of an image of the cluster, unless another image has the name here. */
   async offerCopy(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
     if ((await this.#images.inspect(givenName(image), signal)) !== null) return null;
+    return this.offerContent(image, signal);
+  }
+
+  /** Offers an image of the cluster by its digest; null if this node does not have it. */
+  async offerContent(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const found = await this.find(image, signal);
     return found === null ? null : offerOf(image, found);
+  }
+
+  /** The VOLUME paths of a registry's image with a digest. It is pulled if this node lacks it. */
+  async volumesOf(
+    image: string,
+    platforms: readonly ImagePlatform[],
+    auth: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    const known = await this.#images.inspect(image, signal);
+    if (known !== null) return volumesOf(known);
+    const own = await this.#engine.architecture(signal);
+    const linux = platforms.filter(({ os }) => os === "linux").map(one => one.architecture);
+    const other = linux.some(architecture => architecture === own) ? undefined : linux[0];
+    const query = { fromImage: image, ...(other && { platform: `linux/${other}` }) };
+    await pullImage(this.#engine, query, auth, signal);
+    const pulled = await this.#images.inspect(image, signal);
+    if (pulled === null) throw new SwarmError("unavailable", `${image} was removed after its pull`);
+    return volumesOf(pulled);
   }
 
   /** Whether this node has an image of that name from its registry. */

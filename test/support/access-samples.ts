@@ -213,6 +213,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/privileged": () => ({ json: { Allowed: true } }),
   "GET /events": () => ({ query: "since=0&until=1" }),
   "GET /distribution/{name...}/json": () => ({ params: ["reg.io/app"] }),
+  "POST /swarmd/v1/images/resolve": () => ({ json: { Image: "reg.io/app" } }),
   "POST /containers/create": p => ({ json: { Image: "app", Name: `${p}_x` } }),
   "GET /containers/{ref}/json": container,
   "POST /containers/{ref}/start": container,

@@ -107,9 +107,11 @@ function notScripted(): never {
 }
 
 /** Those of a manager without images of its own. */
-const NO_OFFERS: ManagerParts["images"] = {
+export const NO_OFFERS: ManagerParts["images"] = {
   mayOffer: async () => false,
   offer: async () => null,
+  offerContent: async () => null,
+  volumesOf: async () => [],
   noteCopies: async () => "",
   pushRefusal: async () => notScripted(),
   load: async () => notScripted(),

@@ -1,7 +1,8 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { SwarmError } from "../../src/base/errors.ts";
-import type { Engine, EngineVolume } from "../../src/volumes/host/folders.ts";
+import type { EngineVolume } from "../../src/engine/volumes.ts";
+import type { Engine } from "../../src/volumes/host/folders.ts";
 
 /** The part of an Engine that keeps volumes, with real folders. test/e2e/data.test.ts has a real one. */
 export class FolderEngine {

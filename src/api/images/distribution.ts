@@ -1,10 +1,13 @@
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { EngineAnswer } from "../../engine/engine-client.ts";
+import { platformsFor } from "../../images/content.ts";
+import type { OfferedImage } from "../../images/store.ts";
 import { mayUseImage } from "../../model/access/projects.ts";
 import { platformsOf } from "../../model/api/raw-spec.ts";
 import type { PlatformSpec } from "../../model/api/service-spec.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { isProjectImage } from "../../model/service/options/project-files.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { parseJson } from "../http/json-body.ts";
@@ -16,47 +19,64 @@ const REGISTRY_TIMEOUT_MS = 30_000;
  * Asks the registry for an image, as `GET /distribution/NAME/json` of the Engine does. If the registry
  * does not have it, or does not answer, this node's image counts, and the nodes get it from managers.
  */
-export async function askRegistry(exchange: Exchange, image: string): Promise<EngineAnswer> {
-  const answer = await askOnlyRegistry(exchange, image);
-  const name = answer.status === 200 ? null : nameWithTag(image);
-  if (name === null || !mayOffer(exchange, name)) return answer;
-  const offered = await exchange.deps.manager()?.images.offer(name, exchange.signal);
-  if (!offered) return answer;
-  const { digest, sizeBytes: size, architecture, os } = offered;
+export async function askRegistry(
+  exchange: Exchange,
+  image: string,
+  auth = registryAuth(exchange),
+): Promise<EngineAnswer> {
+  const answer = await askOnlyRegistry(exchange, image, auth);
+  const offered = answer.status === 200 ? null : await offerByTag(exchange, image);
+  if (offered === null) return answer;
+  const { digest, sizeBytes: size } = offered;
   const mediaType = "application/vnd.oci.image.manifest.v1+json";
-  // Hosts with amd64 run 32-bit programs, too.
-  const architectures = architecture === "386" ? ["386", "amd64"] : [architecture];
-  const Platforms = architectures.map(one => ({ architecture: one, os }));
-  const found = { Descriptor: { mediaType, digest, size }, Platforms };
+  const found = { Descriptor: { mediaType, digest, size }, Platforms: platformsFor(offered) };
   const headers = { "content-type": "application/json" };
   return { status: 200, headers, body: Buffer.from(`${JSON.stringify(found)}\n`) };
 }
 
+/** This manager's image with that tag; null if there is none for the caller. */
+export async function offerByTag(exchange: Exchange, image: string): Promise<OfferedImage | null> {
+  const name = nameWithTag(image);
+  if (name === null || !mayOffer(exchange, name)) return null;
+  return (await exchange.deps.manager()?.images.offer(name, exchange.signal)) ?? null;
+}
+
+/** Docker's X-Registry-Auth: credentials for the image in base64. They are stored unchanged. */
+export function registryAuth(exchange: Exchange): string {
+  const header = exchange.request.headers["x-registry-auth"];
+  return typeof header === "string" ? header : "";
+}
+
 /** The Engine's own answer to `GET /distribution/NAME/json`. */
-export async function askOnlyRegistry(exchange: Exchange, image: string): Promise<EngineAnswer> {
+export async function askOnlyRegistry(
+  exchange: Exchange,
+  image: string,
+  auth = registryAuth(exchange),
+): Promise<EngineAnswer> {
+  // swarmd has made up such a name, and anybody could register it.
+  if (isProjectImage(image)) return failure(404, `No such image: ${image}`);
   const { engine } = exchange.deps;
-  const auth = exchange.request.headers["x-registry-auth"];
   const path = await engine.versioned(`/distribution/${encodeURI(image)}/json`);
   const options = {
     signal: exchange.signal,
     timeoutMs: REGISTRY_TIMEOUT_MS,
-    ...(typeof auth === "string" ? { headers: { "X-Registry-Auth": auth } } : {}),
+    ...(auth !== "" && { headers: { "X-Registry-Auth": auth } }),
   };
   return engine.request("GET", path, options).catch((error: unknown) => {
     // The Engine waits for a registry that accepted the connection and says nothing.
     if (!isSwarmError(error, "unavailable")) throw error;
-    return unavailable(errorMessage(error));
+    return failure(503, errorMessage(error));
   });
 }
 
 /** An image of this manager may belong to a project of others. */
-function mayOffer({ limited }: Exchange, name: string): boolean {
+export function mayOffer({ limited }: Exchange, name: string): boolean {
   return limited === null || mayUseImage(limited, name);
 }
 
-function unavailable(message: string): EngineAnswer {
+function failure(status: number, message: string): EngineAnswer {
   const body = Buffer.from(`${JSON.stringify({ message })}\n`);
-  return { status: 503, headers: { "content-type": "application/json" }, body };
+  return { status, headers: { "content-type": "application/json" }, body };
 }
 
 /** An image with the digest and the platforms that the registry, or this manager, has for it. */

@@ -16,11 +16,14 @@ import { askOnlyRegistry, askRegistry } from "./distribution.ts";
  * A node runs the copy of an image that it has, also if the registry refuses it. So another project's private
  * image would start without credentials. This refuses a service of a person unless the registry gives them
  * its images. An update keeps those that the service has in `present`.
+ *
+ * @param auth - the credentials that the service gets, as in X-Registry-Auth.
  */
 export async function checkImages(
   exchange: Exchange,
   sent: object,
   present: ServiceSpec,
+  auth: string,
 ): Promise<void> {
   const { limited } = exchange;
   // The cluster refuses other people anyway.
@@ -29,7 +32,7 @@ export async function checkImages(
   for (const image of imagesOf(readService(normalizeServiceSpec(sent)))) {
     // The leader decides about images that no registry has.
     if (isClusterImage(image) || had.has(repositoryOf(image))) continue;
-    const { status } = await askRegistry(exchange, image);
+    const { status } = await askRegistry(exchange, image, auth);
     if (status === 200) continue;
     throw new SwarmError(
       "permission_denied",

@@ -1,10 +1,12 @@
 import { CheckedArchive } from "../../images/checked-archive.ts";
+import { STRING, struct } from "../../model/api/shape.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { askRegistry } from "../images/distribution.ts";
+import { resolveImage } from "../images/resolve.ts";
 import { checkPush } from "../images/rights.ts";
 import { managerOf } from "../node-state.ts";
-import { type ApiRoute, operationRoute } from "../route.ts";
+import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 
 async function distribution(exchange: Exchange): Promise<void> {
   const name = exchange.param("name");
@@ -44,6 +46,17 @@ export const IMAGE_ROUTES = [
     handler: distribution,
   },
   { method: "POST", pattern: "/images/load", access: "deploy", handler: load },
+  ownRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/images/resolve",
+    access: "deploy",
+    isLogged: false,
+    body: struct("ImageQuestion", { Image: STRING }),
+    answer: ({ body }, exchange) => resolveImage(exchange, required(body.Image, "Image")),
+    help:
+      "Returns an image's name with its digest, its platforms and its volumes, or the reason why " +
+      "neither its registry nor this manager has it. Accepts `X-Registry-Auth`.",
+  }),
   operationRoute({
     method: "GET",
     pattern: "/swarmd/v1/images",

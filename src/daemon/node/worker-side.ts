@@ -39,6 +39,7 @@ import { MemoryFolder } from "../../worker/docker/memory-folder.ts";
 import { TaskFileStore } from "../../worker/docker/task-files.ts";
 import { readContainerUsage, readHostUsage } from "../../worker/docker/usage-readings.ts";
 import { LevelLocalStore } from "../../worker/local-store.ts";
+import { ProjectFiles } from "../../worker/project-files/project-files.ts";
 import { SESSION_LIMITS, SessionClient } from "../../worker/session/client.ts";
 import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
@@ -95,6 +96,7 @@ export class WorkerSide {
   readonly #edge: EdgeProxy;
   readonly #tunnels: TunnelDialer;
   readonly #volumes: HostVolumes;
+  readonly #projectFiles: ProjectFiles;
   readonly #makeBridge: (signal: AbortSignal) => Promise<void>;
 
   private constructor(
@@ -108,12 +110,15 @@ export class WorkerSide {
     const outbox = new StatusOutbox();
     const files = taskFileStore(options.runDir, commands);
     this.#dataPath = dataPath;
+    const dir = join(workerDirOf(options.dataDir), "project-files");
+    this.#projectFiles = new ProjectFiles({ dir }, deps);
     const executor = new DockerExecutor(
       { clusterId },
       {
         engine,
         info: deps.engineInfo,
         files,
+        projectFiles: this.#projectFiles,
         networks: dataPath,
         clock,
         logger,
@@ -265,6 +270,7 @@ export class WorkerSide {
       await this.#session.whenOpen(inner);
       await this.#volumes.run(inner);
     });
+    group.start("project files", inner => this.#projectFiles.run(inner));
     group.start("edge", inner => this.#edge.run(inner));
     group.start("overlay", async inner => {
       await networksReady;

@@ -1,3 +1,5 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { imagesOf } from "../../model/service/images.ts";
 import {
   givenName,
   isClusterImage,
@@ -12,11 +14,16 @@ import { managerWithout } from "../../model/validation/state-features.ts";
 /** The feature of the state (state-features.ts) that a service with such an image needs. */
 export const IMAGES_FEATURE = "images without a registry";
 
+/** The images without a registry that tasks of this spec run or mount. */
+export function clusterImagesOf(spec: ServiceSpec | undefined): readonly string[] {
+  return imagesOf(readService(spec)).filter(isClusterImage);
+}
+
 /** Whether managers may give the image to the node: for its own tasks, or as a manager for others. */
 export function mayTake(view: StateView, image: string, nodeId: string): boolean {
   for (const member of view.table("members").all()) if (member.nodeId === nodeId) return true;
   const tasks = isClusterImage(image) ? view.tasksOfNode(nodeId) : [];
-  return tasks.some(task => readService(specOfTask(view, task)?.spec).image === image);
+  return tasks.some(task => clusterImagesOf(specOfTask(view, task)?.spec).includes(image));
 }
 
 /**
@@ -26,14 +33,13 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
 export function imagesNeededBy(view: StateView, service: Service): ReadonlySet<string> {
   const { id, spec, previousSpec, pendingDelete } = service;
   if (pendingDelete) return new Set();
-  const own = [spec, previousSpec ?? spec].map(one => readService(one).image);
-  const images = new Set(own.filter(isClusterImage));
+  const images = new Set([spec, previousSpec ?? spec].flatMap(clusterImagesOf));
   for (const { specVersion, spec: earlier } of view.specsOfService(id)) {
-    const { image } = readService(earlier);
-    if (images.has(image) || !isClusterImage(image)) continue;
+    const others = clusterImagesOf(earlier).filter(image => !images.has(image));
+    if (others.length === 0) continue;
     const runs = (task: Task): boolean =>
       task.specVersion === specVersion && isWanted(task.desiredState);
-    if (view.tasksOfService(id).some(runs)) images.add(image);
+    if (view.tasksOfService(id).some(runs)) for (const image of others) images.add(image);
   }
   return images;
 }
@@ -86,7 +92,7 @@ export function imageInUse(view: StateView, name: string): string | null {
   const images = view
     .table("services")
     .unordered()
-    .map(({ spec }) => readService(spec).image)
-    .filter(image => isClusterImage(image) && givenName(image) === name);
+    .flatMap(({ spec }) => clusterImagesOf(spec))
+    .filter(image => givenName(image) === name);
   return new Set(images).size === 1 ? (images[0] ?? null) : null;
 }

@@ -1,4 +1,5 @@
 import type { Mount } from "../api/service-spec.ts";
+import { filesOf } from "./options/project-files.ts";
 import type { ServiceSettings } from "./read-service.ts";
 
 /**
@@ -33,7 +34,12 @@ const MOUNT_FEATURES: readonly MountFeature[] = [
     since: 27,
     isAsked: mount => (mount.TmpfsOptions?.Options?.length ?? 0) > 0,
   },
-  { name: "an image mount", since: 28, isAsked: mount => mount.Type === "image" },
+  {
+    name: "an image mount",
+    since: 28,
+    // The node itself unpacks the files of a project.
+    isAsked: mount => mount.Type === "image" && filesOf(mount) === null,
+  },
 ];
 
 const NAMED_DEVICE: EngineFeature = { name: "a device by its CDI name", since: 25 };

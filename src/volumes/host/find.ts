@@ -1,9 +1,10 @@
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
+import { type EngineVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type { FoundVolume } from "../../model/node/volume-work.ts";
 import { isLocalFileSystem } from "../../model/service/local-volumes.ts";
-import { type Engine, type EngineVolume, listVolumes, obstacleOf } from "./folders.ts";
+import { type Engine, listVolumes } from "./folders.ts";
 
 /**
  * Files and folders examined of one volume, from the top. Databases change something near the top

@@ -1,22 +1,12 @@
 import { opendir } from "node:fs/promises";
 import { getSystemErrorMap } from "node:util";
-import { orNull, SwarmError } from "../../base/errors.ts";
+import { SwarmError } from "../../base/errors.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { type EngineVolume, inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 
 /** The folders in which the Engine keeps volumes. */
 
 export type Engine = Pick<DockerEngine, "docker">;
-
-/** A volume in the Engine's answers, the fields that are read. */
-export interface EngineVolume {
-  readonly Name: string;
-  readonly Driver: string;
-  readonly Mountpoint: string;
-  readonly CreatedAt?: string;
-  readonly Scope?: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
-}
 
 /** Those of the volumes that the Engine has. */
 export async function listVolumes(
@@ -29,20 +19,6 @@ export async function listVolumes(
     .docker(signal)
     .listVolumes();
   return (Volumes ?? []).filter(({ Name }) => wanted.has(Name));
-}
-
-export function inspectVolume(
-  engine: Engine,
-  name: string,
-  signal: AbortSignal,
-): Promise<EngineVolume | null> {
-  return orNull(engine.docker(signal).getVolume(encodeURIComponent(name)).inspect());
-}
-
-/** Why the volume's data is not simply in its folder; empty if it is. A remote one may hang when read. */
-export function obstacleOf({ Driver, Options }: EngineVolume): string {
-  if (Driver !== "local") return `it has the driver ${Driver}`;
-  return Object.keys(Options ?? {}).length > 0 ? "it has options of its driver" : "";
 }
 
 /** The folder of a volume. Throws if it does not exist, or if its data is elsewhere. */

@@ -4,6 +4,7 @@ import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { type EngineVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type {
   DiskAmount,
@@ -13,14 +14,7 @@ import type {
 } from "../../model/node/volume-work.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import { Semaphore } from "../../worker/semaphore.ts";
-import {
-  type Engine,
-  type EngineVolume,
-  isEmptyFolder,
-  listVolumes,
-  obstacleOf,
-  runningContainers,
-} from "./folders.ts";
+import { type Engine, isEmptyFolder, listVolumes, runningContainers } from "./folders.ts";
 import { failureOf, runProgram } from "./programs.ts";
 import { hasRsync } from "./rsync.ts";
 

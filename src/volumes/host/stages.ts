@@ -1,17 +1,10 @@
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { orNull, SwarmError } from "../../base/errors.ts";
+import { type EngineVolume, inspectVolume } from "../../engine/volumes.ts";
 import { syncDir } from "../../files/durable.ts";
 import type { Installation } from "../../model/node/volume-work.ts";
-import {
-  checkUnused,
-  type Engine,
-  type EngineVolume,
-  exchangeFolders,
-  folderOf,
-  inspectVolume,
-  isEmptyFolder,
-} from "./folders.ts";
+import { checkUnused, type Engine, exchangeFolders, folderOf, isEmptyFolder } from "./folders.ts";
 
 /** Its value is the id of the stage. */
 const STAGE_LABEL = "swarmd.stage";

@@ -40,6 +40,7 @@ import type {
   LogReadOptions,
 } from "../executor.ts";
 import type { PreparedNetworks, TaskNetworks } from "../networks.ts";
+import type { ProjectFiles } from "../project-files/project-files.ts";
 import {
   belongsTo,
   containerView,
@@ -88,6 +89,8 @@ export interface DockerExecutorDeps {
   /** Absent: one of its own. */
   readonly info?: EngineInfo;
   readonly files: TaskFileStore;
+  /** Absent: no task mounts files of a project. */
+  readonly projectFiles?: Pick<ProjectFiles, "prepare" | "fill">;
   readonly networks: TaskNetworks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -109,6 +112,7 @@ export class DockerExecutor implements Executor {
   readonly #engine: DockerEngine;
   readonly #info: EngineInfo;
   readonly #files: TaskFileStore;
+  readonly #projectFiles: DockerExecutorDeps["projectFiles"];
   readonly #networks: TaskNetworks;
   readonly #requirements: HostRequirements;
   readonly #clock: Clock;
@@ -126,6 +130,7 @@ export class DockerExecutor implements Executor {
     this.#engine = deps.engine;
     this.#info = deps.info ?? new EngineInfo(deps);
     this.#files = deps.files;
+    this.#projectFiles = deps.projectFiles;
     this.#networks = deps.networks;
     this.#requirements = new HostRequirements(deps.describeNow ?? (() => Promise.resolve()));
     this.#clock = deps.clock;
@@ -234,10 +239,14 @@ export class DockerExecutor implements Executor {
     await this.#requirements.check(requirementsOf(work));
     const prepared = await this.#prepare(work, signal);
     const mounts = await this.#writeFiles(work, prepared, signal);
-    const body = containerConfig(work, mounts, prepared);
+    const asked = containerConfig(work, mounts, prepared);
     const name = taskName(work.assigned.task);
     try {
-      const note = await this.#volumeNotes(body, task, signal);
+      const volumeNotes = await this.#volumeNotes(asked, task, signal);
+      // Not earlier: it creates volumes, also a kept one that is missing.
+      const { body = asked, notes = [] } =
+        (await this.#projectFiles?.prepare(work, asked, signal)) ?? {};
+      const note = [volumeNotes, ...notes].filter(one => one !== "").join("; ");
       const created = await this.#createOrFind(name, task.id, { body, prepared }, signal);
       return note === "" ? created : { ...created, note };
     } catch (error) {
@@ -332,6 +341,7 @@ export class DockerExecutor implements Executor {
       await this.#writeFiles(work, prepared, signal);
       await this.#connect(containerId, prepared, signal);
     }
+    await this.#projectFiles?.fill(work, signal);
     try {
       await this.#container(containerId, signal, START_TIMEOUT_MS).start();
     } catch (error) {

@@ -2,7 +2,8 @@ import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { Ask, DockerEngine } from "../../engine/docker-engine.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { pullImage } from "../../engine/pull-image.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { isPinned, pullQuery, registryOf } from "./image-ref.ts";
 
@@ -87,14 +88,14 @@ export class ImagePuller {
 
   async #refresh(image: string, registryAuth: string, own: AbortSignal): Promise<void> {
     const known = await this.#find(image, own);
-    if (known === null) return this.#download(image, registryAuth, own);
     const { clock, engine } = this.#deps;
+    if (known === null) return pullImage(engine, pullQuery(image), registryAuth, own);
     if (isPinned(image) && known.Architecture === (await engine.architecture(own))) return;
     const registry = registryOf(image);
     if (clock.monoMs() < (this.#silent.get(registry) ?? 0)) throw silence(registry);
     this.#silent.delete(registry);
     try {
-      await this.#download(image, registryAuth, own, REGISTRY_PATIENCE_MS);
+      await pullImage(engine, pullQuery(image), registryAuth, own, REGISTRY_PATIENCE_MS);
     } catch (error) {
       if (!isSwarmError(error, "deadline_exceeded")) throw error;
       this.#silent.set(registry, clock.monoMs() + REGISTRY_REST_MS);
@@ -118,27 +119,6 @@ export class ImagePuller {
     } catch (error) {
       if (isSwarmError(error, "not_found")) return null;
       throw error;
-    }
-  }
-
-  /** @param patienceMs - until the registry answers. The Engine sends nothing before. */
-  async #download(
-    image: string,
-    registryAuth: string,
-    signal: AbortSignal,
-    patienceMs?: number,
-  ): Promise<void> {
-    const authconfig = registryAuth === "" ? undefined : { base64: registryAuth };
-    // With a body that it has not read, the Engine would not notice that the pull was given up.
-    const pull: Ask = docker =>
-      docker.createImage({ _query: pullQuery(image), _body: {}, authconfig });
-    for await (const message of await this.#deps.engine.messages(pull, signal, patienceMs)) {
-      const { errorDetail: failure } = message as {
-        readonly errorDetail?: { readonly message?: string };
-      };
-      if (failure !== undefined) {
-        throw new SwarmError("failed_precondition", failure.message ?? "the pull failed");
-      }
     }
   }
 }

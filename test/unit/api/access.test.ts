@@ -5,7 +5,7 @@ import { snapshotOf } from "../../../src/feed/core/changes.ts";
 import type { Person, Role } from "../../../src/model/access/person.ts";
 import { fillProjects } from "../../support/access-samples.ts";
 import { anId } from "../../support/control-calls.ts";
-import { controlRig } from "../../support/control-rig.ts";
+import { controlRig, NO_OFFERS } from "../../support/control-rig.ts";
 import { peoplePort } from "../../support/people-port.ts";
 import { aStatus } from "../../support/rows.ts";
 
@@ -131,10 +131,8 @@ t.test("a private image of others does not start without credentials", async t =
 
   const offered: string[] = [];
   rig.lifecycle.offers = {
-    pushRefusal: async () => null,
-    load: async () => [],
+    ...NO_OFFERS,
     mayOffer: async () => true,
-    noteCopies: async () => "",
     offer: async name => {
       offered.push(name);
       return null;

@@ -6,7 +6,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSource } from "../../../src/control/ports.ts";
 import { nodeRow } from "../../../src/daemon/node/ca-backend.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import { SELF_ID } from "../../support/control-rig.ts";
+import { NO_OFFERS, SELF_ID } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Reply } from "../../support/fake-engine.ts";
 import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
@@ -405,6 +405,7 @@ t.test("an image that only this manager has gets the digest of its content", asy
   const digest = `sha384:${"a".repeat(96)}`;
   const asked: string[] = [];
   lifecycle.offers = {
+    ...NO_OFFERS,
     offer: async name => {
       asked.push(name);
       if (name !== "team/app:latest") return null;
@@ -414,12 +415,11 @@ t.test("an image that only this manager has gets the digest of its content", asy
         sizeBytes: 5,
         architecture: "amd64",
         os: "linux",
+        volumes: [],
       };
     },
     mayOffer: async name => name.startsWith("team/"),
     noteCopies: async image => `m2 has ${image}`,
-    pushRefusal: async () => null,
-    load: async () => [],
   };
   for (const name of ["team/app", "gone:1"]) {
     engine.json(`GET /distribution/${name}/json`, { message: "no route" }, 500);

@@ -19,6 +19,7 @@ case "$1 $where $*" in
   version\\ tcp://*) echo Engine; echo swarmd ;;
   version*) echo Engine ;;
   image\\ default*) echo "No such image" >&2; exit 1 ;;
+  image*) echo '[{}]' ;;
   save*large) trap '' TERM; exec head -c 100000000 /dev/zero ;;
   save*broken) echo "layer is missing" >&2; exit 1 ;;
   save*) printf %s "$where" ;;

@@ -3,10 +3,13 @@ import { pushRefusal } from "../../../src/images/core/push-rights.ts";
 import {
   canAllTake,
   chooseDigest,
+  imageInUse,
   mayTake,
   neededImages,
 } from "../../../src/images/core/rights.ts";
-import type { ContainerSpec } from "../../../src/model/api/service-spec.ts";
+import type { ContainerSpec, Mount } from "../../../src/model/api/service-spec.ts";
+import { engineFeatures } from "../../../src/model/service/engine-features.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { type Node, specRowId } from "../../../src/model/state/rows.ts";
 import { STATE_FEATURES } from "../../../src/model/validation/state-features.ts";
@@ -49,6 +52,29 @@ t.test("managers may have every image, workers those of their tasks", async t =>
   t.notOk(mayTake(view, OTHER, "w1"));
   t.notOk(mayTake(view, IMAGE, "w2"));
   t.notOk(mayTake(view, IMAGE, "gone"));
+});
+
+t.test("the files of a project are images of the services that mount them", async t => {
+  const [mounted = "", filled = ""] = ["a", "b"].map(
+    name => `shop/${name}:swarmd-files@sha384:${name.repeat(96)}`,
+  );
+  const Mounts: Mount[] = [
+    { Type: "image", Source: mounted, Target: "/a" },
+    {
+      Type: "volume",
+      Source: "v",
+      Target: "/b",
+      VolumeOptions: { Labels: { "swarmd.files": filled } },
+    },
+  ];
+  const spec = { Name: "web", TaskTemplate: { ContainerSpec: { Image: "app:1", Mounts } } };
+  const store = new MemoryStore();
+  const row = aTask({ id: "t1", serviceId: "s1", nodeId: "w1" });
+  store.put(...createService(aService({ id: "s1", spec })), { op: "create", table: "tasks", row });
+  t.same([...neededImages(store.view)], [mounted, filled]);
+  t.same([mayTake(store.view, filled, "w1"), mayTake(store.view, filled, "w2")], [true, false]);
+  t.equal(imageInUse(store.view, "shop/a:swarmd-files"), mounted);
+  t.same(engineFeatures(readService(spec)), [], "they need no Engine with image mounts");
 });
 
 t.test("such images wait until every node can get them", async t => {

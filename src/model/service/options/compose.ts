@@ -1,5 +1,7 @@
+import { badRequest } from "../../api/validate-errors.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import {
+  type CheckedService,
   labelsWith,
   NO_CLAIMS,
   NO_CONFLICTS,
@@ -7,12 +9,30 @@ import {
   oneOf,
   type ServiceOption,
 } from "./option.ts";
+import { filesOf } from "./project-files.ts";
 
 /** `swarmd compose` gives this label to all services of a project. */
 export const COMPOSE_LABEL = "swarmd.compose";
 
 /** An earlier release would stop unhealthy containers, and forget the files of projects. */
 export const COMPOSE_FEATURE = "compose projects";
+
+/** Without the label, the task could go to a node that does not know the files of projects. */
+function checkProjectFiles({ labels, mounts }: CheckedService): void {
+  for (const mount of mounts.filter(one => filesOf(one) !== null)) {
+    const { Type = "volume", Source, Target, VolumeOptions, ImageOptions } = mount;
+    const subject = `the mount at ${Target} has files of a project`;
+    if (labels[COMPOSE_LABEL] !== "true") {
+      throw badRequest(`${subject}, so the service needs the label ${COMPOSE_LABEL}=true`);
+    }
+    if (VolumeOptions?.Subpath || ImageOptions?.Subpath) {
+      throw badRequest(`${subject}, so it cannot have a subpath`);
+    }
+    if (Type !== "image" && (Type !== "volume" || !Source)) {
+      throw badRequest(`${subject}, so it needs a named volume`);
+    }
+  }
+}
 
 export const COMPOSE: ServiceOption<boolean> = {
   ...NOTHING_ELSE,
@@ -28,6 +48,7 @@ export const COMPOSE: ServiceOption<boolean> = {
     },
   ],
   read: labels => labels[COMPOSE_LABEL] === "true",
+  refuse: checkProjectFiles,
   ofTasks: labels => labelsWith(labels, key => key === COMPOSE_LABEL),
   ability: { name: COMPOSE_FEATURE, isNeeded: isCompose => isCompose, field: "compose" },
   features: [

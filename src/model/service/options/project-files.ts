@@ -1,5 +1,6 @@
+import { MB } from "../../../base/units.ts";
 import type { Mount } from "../../api/service-spec.ts";
-import { isClusterImage } from "./cluster-image.ts";
+import { givenName, isClusterImage } from "./cluster-image.ts";
 
 /**
  * Files of a compose project travel as images without a registry, one for each mounted path. A mount of
@@ -14,6 +15,15 @@ export const FILES_PATH = "/files";
 /** The tags of the images that `swarmd compose` makes. No registry is asked for them. */
 export const BUILD_TAG = "swarmd-build";
 export const FILES_TAG = "swarmd-files";
+
+/** Limits of one mounted path. Directories and links count as files. */
+export const FILES_MAX_BYTES = 100 * MB;
+export const FILES_MAX = 20_000;
+
+/** Whether the name has one of these tags. */
+export function isProjectImage(image: string): boolean {
+  return [BUILD_TAG, FILES_TAG].some(tag => givenName(image).endsWith(`:${tag}`));
+}
 
 /** The image with the mount's files; null if it has no files of a project. */
 export function filesOf({ Type, Source = "", VolumeOptions }: Mount): string | null {

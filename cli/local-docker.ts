@@ -1,0 +1,125 @@
+import { execFile } from "node:child_process";
+import { errnoOf } from "../src/base/errors.ts";
+import type { ImageAnswer } from "../src/images/content.ts";
+import { isDockerAtCluster, localContextNames } from "./docker-contexts.ts";
+import { CliError } from "./errors.ts";
+
+type Environment = NodeJS.ProcessEnv;
+
+/** An Engine that the `docker` command reaches. */
+export interface DockerEngine {
+  readonly env: Environment;
+  /** Such as `amd64`. */
+  readonly architecture: string;
+  /** It is a manager of a cluster, and not an Engine of this machine. */
+  readonly isCluster: boolean;
+}
+
+export interface LocalImage {
+  /** The environment in which `docker` has the image. */
+  readonly env: Environment;
+  readonly found: ImageAnswer;
+}
+
+interface Ran {
+  readonly stdout: string;
+  /** Null after a success. */
+  readonly failure: string | null;
+}
+
+const VERSION_FORMAT =
+  "{{println .Server.Arch}}{{range .Server.Components}}{{println .Name}}{{end}}";
+
+/**
+ * The user's Docker. If `docker` is set to use a cluster, it would show the manager's own images. Then
+ * the Engines of this machine are asked, such as that of Docker Desktop.
+ */
+export class LocalDocker {
+  readonly #env: Environment;
+  readonly #signal: AbortSignal;
+  #current: Promise<DockerEngine | string> | null = null;
+
+  constructor(env: Environment, signal: AbortSignal) {
+    this.#env = env;
+    this.#signal = signal;
+  }
+
+  /** The Engine for builds: the manager only if no other one answers. */
+  async builder(): Promise<DockerEngine> {
+    for (const env of (await this.#isAtCluster()) ? this.#localEnvironments() : []) {
+      const engine = await this.#engine(env);
+      if (typeof engine !== "string" && !engine.isCluster) return engine;
+    }
+    const current = await this.#currentEngine();
+    if (typeof current === "string") throw new CliError(`cannot build: ${current}`);
+    return current;
+  }
+
+  /** The image, or the reason why this machine does not have it. */
+  async image(name: string): Promise<LocalImage | string> {
+    const isAtCluster = await this.#isAtCluster();
+    const failures = new Set<string>();
+    for (const env of isAtCluster ? this.#localEnvironments() : [this.#env]) {
+      const image = await this.inspect(name, env);
+      if (typeof image !== "string") return image;
+      failures.add(image);
+    }
+    const where = isAtCluster
+      ? "docker is set to use a cluster, and this machine's Docker"
+      : "docker";
+    return `${where} does not find ${name}: ${[...failures].join("\n")}`;
+  }
+
+  async imageOrThrow(name: string): Promise<LocalImage> {
+    const image = await this.image(name);
+    if (typeof image === "string") throw new CliError(image);
+    return image;
+  }
+
+  /** The image of one Engine, or docker's error. */
+  async inspect(name: string, env: Environment): Promise<LocalImage | string> {
+    const { stdout, failure } = await this.#run(["image", "inspect", "--", name], env);
+    if (failure !== null) return failure;
+    const [found]: readonly ImageAnswer[] = JSON.parse(stdout);
+    return found === undefined ? "it shows no image" : { env, found };
+  }
+
+  /** Gives an image of the Engine that `docker` is set to use another name. */
+  async tag(image: string, name: string): Promise<void> {
+    const { failure } = await this.#run(["tag", "--", image, name], this.#env);
+    if (failure !== null) throw new CliError(`docker cannot tag ${name}: ${failure}`);
+  }
+
+  async #isAtCluster(): Promise<boolean> {
+    if (isDockerAtCluster()) return true;
+    const current = await this.#currentEngine();
+    return typeof current !== "string" && current.isCluster;
+  }
+
+  #currentEngine(): Promise<DockerEngine | string> {
+    this.#current ??= this.#engine(this.#env);
+    return this.#current;
+  }
+
+  #localEnvironments(): readonly Environment[] {
+    const { DOCKER_HOST: _host, DOCKER_TLS_VERIFY: _verify, DOCKER_TLS: _tls, ...rest } = this.#env;
+    return localContextNames().map(name => ({ ...rest, DOCKER_CONTEXT: name }));
+  }
+
+  async #engine(env: Environment): Promise<DockerEngine | string> {
+    const { stdout, failure } = await this.#run(["version", "-f", VERSION_FORMAT], env);
+    const [architecture = "", ...components] = stdout.split("\n");
+    return failure ?? { env, architecture, isCluster: components.includes("swarmd") };
+  }
+
+  #run(args: readonly string[], env: Environment): Promise<Ran> {
+    return new Promise((resolve, reject) => {
+      execFile("docker", args, { env, signal: this.#signal }, (error, stdout, stderr) => {
+        if (this.#signal.aborted) reject(this.#signal.reason);
+        else if (errnoOf(error) === "ENOENT")
+          resolve({ stdout, failure: "this machine has no docker command" });
+        else resolve({ stdout, failure: error === null ? null : stderr.trim() || error.message });
+      });
+    });
+  }
+}

@@ -1,0 +1,131 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { stripVTControlCharacters } from "node:util";
+import { errnoOf } from "../../src/base/errors.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import type { DockerEngine, LocalDocker, LocalImage } from "../local-docker.ts";
+import { dockerfileFlag, mayNeed } from "./core/build-order.ts";
+import type { Build } from "./core/sources.ts";
+
+const BUILDS_AT_ONCE = 2;
+/** The part of a quiet build's output that is shown after a failure. */
+const LAST_LINES = 30;
+
+export interface BuildOrder {
+  /** The name of the result. */
+  readonly name: string;
+  /** Stands before each line of the output. */
+  readonly title: string;
+  readonly build: Build;
+  /** Absent: `architecture`. */
+  readonly platform: string | undefined;
+  /** That of the hosts. */
+  readonly architecture: string;
+}
+
+export interface BuildsOptions {
+  readonly directory: string;
+  readonly quiet: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Runs `docker build`, in the order of the calls where one build may need another. */
+export class Builds {
+  readonly #context: Pick<CliContext, "warn">;
+  readonly #docker: LocalDocker;
+  readonly #options: BuildsOptions;
+  readonly #ordered = new Map<Build, Promise<unknown>>();
+  readonly #running = new Set<Promise<void>>();
+  #builder: Promise<DockerEngine> | null = null;
+
+  constructor(context: Pick<CliContext, "warn">, docker: LocalDocker, options: BuildsOptions) {
+    this.#context = context;
+    this.#docker = docker;
+    this.#options = options;
+  }
+
+  builder(): Promise<DockerEngine> {
+    this.#builder ??= this.#docker.builder();
+    return this.#builder;
+  }
+
+  build(order: BuildOrder): Promise<LocalImage> {
+    const dockerfile = this.#dockerfileOf(order.build);
+    const needed = [...this.#ordered].filter(([other]) => mayNeed(order.build, dockerfile, other));
+    const built = Promise.all(needed.map(([, done]) => done)).then(() => this.#build(order));
+    this.#ordered.set(order.build, built);
+    return built;
+  }
+
+  #dockerfileOf(build: Build): string | null {
+    if (build.dockerfile !== undefined) return build.dockerfile;
+    const file = dockerfileFlag(build) ?? `${build.context}/Dockerfile`;
+    try {
+      return readFileSync(resolve(this.#options.directory, file), "utf8");
+    } catch (error) {
+      // The context may be a URL. Otherwise docker reports the error.
+      if (errnoOf(error) === "") throw error;
+      return null;
+    }
+  }
+
+  async #build(order: BuildOrder): Promise<LocalImage> {
+    const builder = await this.builder();
+    while (this.#running.size >= BUILDS_AT_ONCE) await Promise.race(this.#running);
+    const running = this.#run(order, builder);
+    this.#running.add(running);
+    await running.finally(() => this.#running.delete(running));
+    const image = await this.#docker.inspect(order.name, builder.env);
+    if (typeof image !== "string") return image;
+    throw new CliError(
+      `docker does not have the image of ${order.title} after its build: ${image}`,
+    );
+  }
+
+  async #run(order: BuildOrder, builder: DockerEngine): Promise<void> {
+    const { directory: cwd, quiet, signal } = this.#options;
+    signal.throwIfAborted();
+    // Attestations take time, and make each build a new image in containerd's store.
+    const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: "1", ...builder.env, ...order.build.environment };
+    const docker = spawn("docker", argumentsOf(order, builder), { cwd, env, signal });
+    const last: string[] = [];
+    for (const input of [docker.stdout, docker.stderr]) {
+      createInterface({ input }).on("line", (text: string) => {
+        const line = stripVTControlCharacters(text);
+        if (line.trim() === "") return;
+        if (!quiet) this.#context.warn(`${order.title} | ${line}`);
+        else if (last.push(line) > LAST_LINES) last.shift();
+      });
+    }
+    // The exit code tells why docker has not read its input.
+    docker.stdin.on("error", () => undefined).end(order.build.dockerfile ?? "");
+    const [code] = await once(docker, "close");
+    if (code === 0) return;
+    const hint = builder.isCluster
+      ? ["No Docker Engine of this machine answers, and only admins may build on a manager."]
+      : [];
+    throw new CliError([...last, `the build of ${order.title} failed`, ...hint].join("\n"));
+  }
+}
+
+function argumentsOf(
+  { name, build, platform, architecture }: BuildOrder,
+  builder: DockerEngine,
+): readonly string[] {
+  const wanted = platform ?? (architecture === builder.architecture ? "" : `linux/${architecture}`);
+  return [
+    "build",
+    ...build.flags,
+    ...[...new Set([name, ...build.tags])].map(tag => `--tag=${tag}`),
+    ...(wanted === "" ? [] : [`--platform=${wanted}`]),
+    ...(build.dockerfile === undefined ? [] : ["--file=-"]),
+    // Another builder than the Engine's own would keep the result in its cache.
+    ...(builder.env["BUILDX_BUILDER"] ? ["--load"] : []),
+    "--",
+    build.context,
+  ];
+}

@@ -1,0 +1,71 @@
+import { isSwarmError } from "../../base/errors.ts";
+import { type ImagePlatform, platformsFor } from "../../images/content.ts";
+import type { OfferedImage } from "../../images/store.ts";
+import { platformsOf } from "../../model/api/raw-spec.ts";
+import type { PlatformSpec } from "../../model/api/service-spec.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
+import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { parseImageReference } from "../../model/text/reference.ts";
+import type { Exchange } from "../exchange.ts";
+import { parseJson } from "../http/json-body.ts";
+import { managerOf } from "../node-state.ts";
+import {
+  askOnlyRegistry,
+  mayOffer,
+  nameWithTag,
+  offerByTag,
+  registryAuth,
+} from "./distribution.ts";
+
+export interface ImageResolution {
+  /** Null if the hosts cannot get the image. */
+  readonly Found: {
+    /** With its digest. */
+    readonly Image: string;
+    readonly Platforms: readonly PlatformSpec[];
+    /** The paths of its VOLUME instructions. */
+    readonly Volumes: readonly string[];
+  } | null;
+  /** Why no registry gives the image; empty if one does, or if the name has the digest of a content. */
+  readonly Reason: string;
+}
+
+/** The answer to `GET /distribution/NAME/json`. */
+interface Distribution {
+  readonly Descriptor: { readonly digest: string };
+  readonly Platforms?: readonly ImagePlatform[] | null;
+}
+
+/** Finds an image in its registry, with the caller's credentials, or else on this manager. */
+export async function resolveImage(exchange: Exchange, image: string): Promise<ImageResolution> {
+  // The name becomes a part of a path for the Engine.
+  parseImageReference(image);
+  const { images } = managerOf(exchange.deps);
+  const { signal } = exchange;
+  if (isClusterImage(image)) {
+    const isOwn = mayOffer(exchange, givenName(image));
+    return resolutionOf(isOwn ? await images.offerContent(image, signal) : null, "");
+  }
+  const { status, body } = await askOnlyRegistry(exchange, image);
+  const answer = parseJson(body.toString("utf8"));
+  if (status !== 200) {
+    const { message = `status ${status}` } = fieldsOf(answer);
+    return resolutionOf(await offerByTag(exchange, image), String(message));
+  }
+  const { Descriptor, Platforms } = answer as Distribution;
+  const name = nameWithTag(image);
+  const Image = name === null ? image : `${name}@${Descriptor.digest}`;
+  try {
+    const Volumes = await images.volumesOf(Image, Platforms ?? [], registryAuth(exchange), signal);
+    return { Found: { Image, Platforms: platformsOf(Platforms), Volumes }, Reason: "" };
+  } catch (error) {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    return resolutionOf(null, `the manager cannot pull it: ${error.message}`);
+  }
+}
+
+function resolutionOf(offered: OfferedImage | null, Reason: string): ImageResolution {
+  if (offered === null) return { Found: null, Reason };
+  const Platforms = platformsOf(platformsFor(offered));
+  return { Found: { Image: offered.image, Platforms, Volumes: offered.volumes }, Reason };
+}

@@ -1,0 +1,28 @@
+import { SwarmError } from "../base/errors.ts";
+import type { Ask, DockerEngine } from "./docker-engine.ts";
+
+/**
+ * Pulls an image from its registry.
+ *
+ * @param query - the parameters of `POST /images/create`.
+ * @param patienceMs - until the registry answers. The Engine sends nothing before.
+ */
+export async function pullImage(
+  engine: DockerEngine,
+  query: Readonly<Record<string, string>>,
+  registryAuth: string,
+  signal: AbortSignal,
+  patienceMs?: number,
+): Promise<void> {
+  const authconfig = registryAuth === "" ? undefined : { base64: registryAuth };
+  // With a body that it has not read, the Engine would not notice that the pull was given up.
+  const pull: Ask = docker => docker.createImage({ _query: query, _body: {}, authconfig });
+  for await (const message of await engine.messages(pull, signal, patienceMs)) {
+    const { errorDetail: failure } = message as {
+      readonly errorDetail?: { readonly message?: string };
+    };
+    if (failure !== undefined) {
+      throw new SwarmError("failed_precondition", failure.message ?? "the pull failed");
+    }
+  }
+}

@@ -1,0 +1,27 @@
+import { orNull } from "../base/errors.ts";
+import type { DockerEngine } from "./docker-engine.ts";
+
+/** A volume in the Engine's answers, the fields that are read. */
+export interface EngineVolume {
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Mountpoint: string;
+  readonly CreatedAt?: string;
+  readonly Scope?: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Options?: Readonly<Record<string, string>> | null;
+}
+
+export function inspectVolume(
+  engine: Pick<DockerEngine, "docker">,
+  name: string,
+  signal: AbortSignal,
+): Promise<EngineVolume | null> {
+  return orNull(engine.docker(signal).getVolume(encodeURIComponent(name)).inspect());
+}
+
+/** Why the volume's data is not simply in its folder; empty if it is. A remote one may hang when read. */
+export function obstacleOf({ Driver, Options }: EngineVolume): string {
+  if (Driver !== "local") return `it has the driver ${Driver}`;
+  return Object.keys(Options ?? {}).length > 0 ? "it has options of its driver" : "";
+}

@@ -1,0 +1,153 @@
+import { createHash } from "node:crypto";
+import { on } from "node:events";
+import { posix } from "node:path";
+import { finished, PassThrough, type Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { extract, type Headers } from "tar-stream";
+import { errorMessage, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { MIB } from "../../base/units.ts";
+import { createContainer } from "../../engine/create-container.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
+import type { ImageAnswer } from "../../images/content.ts";
+import { idleContainer } from "../../images/holds.ts";
+import { type FileOwner, ownerOf } from "../core/file-owner.ts";
+import { Turns } from "./turns.ts";
+
+const LABEL = "swarmd.reads-image";
+const NAME_DIGITS = 24;
+const ARCHIVE_TIMEOUT_MS = 60_000;
+const TEXT_MAX_BYTES = 4 * MIB;
+const LINKS_MAX = 8;
+const OWNERS_MAX = 1_000;
+
+export interface TarEntry {
+  readonly header: Headers;
+  readonly content: Readable;
+}
+
+/** The entries of an archive. The reader takes the content of each before it asks for the next. */
+export async function* tarEntries(source: Readable): AsyncGenerator<TarEntry, void> {
+  const archive = extract();
+  const entries = on(archive, "entry", { close: ["finish"] } as object);
+  // After a failure, a stream of tar-stream ends as if it were whole, or never. So readers get a copy.
+  let content = new PassThrough();
+  let failure: Error | null = null;
+  archive.on("error", (error: Error) => {
+    failure = error;
+    // A reader that begins later still gets the error.
+    content.on("error", () => undefined).destroy(error);
+  });
+  finished(source, error => {
+    const reason = `the Docker Engine stopped sending files: ${errorMessage(error)}`;
+    if (error) archive.destroy(new SwarmError("unavailable", reason, {}, error));
+  });
+  source.pipe(archive);
+  try {
+    for await (const [header, stream, next] of entries) {
+      if (failure !== null) throw failure;
+      content = stream.pipe(new PassThrough());
+      yield { header, content };
+      content.resume();
+      next();
+    }
+  } finally {
+    source.destroy();
+  }
+}
+
+type ReadPath = (path: string) => AsyncGenerator<TarEntry, void>;
+
+/** Reads files of this node's images, through containers that never start. */
+export class ImageReader {
+  readonly #engine: Pick<DockerEngine, "docker" | "stream">;
+  readonly #turns = new Turns();
+  /** By the image's id and the user. */
+  readonly #owners = new Map<string, FileOwner>();
+
+  constructor(engine: Pick<DockerEngine, "docker" | "stream">) {
+    this.#engine = engine;
+  }
+
+  async has(image: string, signal: AbortSignal): Promise<boolean> {
+    return (await orNull(this.#inspect(image, signal))) !== null;
+  }
+
+  #inspect(image: string, signal: AbortSignal): Promise<ImageAnswer> {
+    return this.#engine.docker(signal).getImage(encodeURI(image)).inspect();
+  }
+
+  /** The ids of a container's process. `user` is empty for that of the image. */
+  async ownerOf(image: string, user: string, signal: AbortSignal): Promise<FileOwner> {
+    const { Id, Config } = await this.#inspect(image, signal);
+    const spec = user || String(Config?.["User"] ?? "");
+    const key = `${Id} ${spec}`;
+    const readText = (path: string): Promise<string> =>
+      this.open(image, signal, read => textAt(read, path));
+    const owner = this.#owners.get(key) ?? (await ownerOf(spec, readText));
+    if (this.#owners.size >= OWNERS_MAX) this.#owners.clear();
+    this.#owners.set(key, owner);
+    return owner;
+  }
+
+  /** Calls `use` with a function that returns the entries at and below a path of the image. */
+  open<T>(image: string, signal: AbortSignal, use: (read: ReadPath) => Promise<T>): Promise<T> {
+    const key = createHash("sha256").update(image).digest("hex").slice(0, NAME_DIGITS);
+    const engine = this.#engine;
+    return this.#turns.take(key, async () => {
+      const body = idleContainer(image, await this.#inspect(image, signal), { [LABEL]: key });
+      await this.#remove(key, signal);
+      const id = await createContainer(engine.docker(signal), containerName(key), body);
+      try {
+        return await use(async function* (path) {
+          const asked = engine.stream(
+            docker => docker.getContainer(id).getArchive({ path }),
+            signal,
+            ARCHIVE_TIMEOUT_MS,
+          );
+          const archive = await asked.catch(noSuchPath);
+          if (archive !== null) yield* tarEntries(archive);
+        });
+      } finally {
+        await this.#remove(key, signal);
+      }
+    });
+  }
+
+  /** Removes the containers that a crash has left. They would keep their images. */
+  async removeLeftovers(signal: AbortSignal): Promise<void> {
+    const filters = { label: [LABEL] };
+    for (const { Labels } of await this.#engine
+      .docker(signal)
+      .listContainers({ all: true, filters })) {
+      const key = Labels[LABEL] ?? "";
+      await this.#turns.take(key, () => this.#remove(key, signal));
+    }
+  }
+
+  async #remove(key: string, signal: AbortSignal): Promise<void> {
+    const name = encodeURIComponent(containerName(key));
+    await orNull(this.#engine.docker(signal).getContainer(name).remove({ v: true }));
+  }
+}
+
+function containerName(key: string): string {
+  return `swarmd-reads-image-${key}`;
+}
+
+/** Null if the container lacks the path. The container itself may also have been pruned. */
+function noSuchPath(error: unknown): null {
+  if (isSwarmError(error, "not_found") && error.details["missing"] !== "container") return null;
+  throw error;
+}
+
+/** Empty unless the path leads to a small file. */
+async function textAt(read: ReadPath, path: string, links = 0): Promise<string> {
+  let target = "";
+  for await (const { header, content } of read(path)) {
+    if (header.type === "file" && (header.size ?? 0) <= TEXT_MAX_BYTES) return await text(content);
+    if (header.type === "symlink")
+      target = posix.resolve(posix.dirname(path), header.linkname ?? "");
+    break;
+  }
+  return target === "" || links === LINKS_MAX ? "" : textAt(read, target, links + 1);
+}

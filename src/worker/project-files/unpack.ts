@@ -1,0 +1,62 @@
+import { join } from "node:path";
+import { SwarmError } from "../../base/errors.ts";
+import { MB } from "../../base/units.ts";
+import { syncDir } from "../../files/durable.ts";
+import {
+  FILES_MAX,
+  FILES_MAX_BYTES,
+  FILES_PATH,
+} from "../../model/service/options/project-files.ts";
+import type { FileOwner } from "../core/file-owner.ts";
+import { type FileEntry, type FileTree, parentOf } from "../core/fill-plan.ts";
+import type { TarEntry } from "./image-reader.ts";
+import { createDirectory, createFile, createLink, hashOf } from "./new-files.ts";
+
+/** The first name in the Engine's archive. */
+export const ROOT = FILES_PATH.slice(1);
+/** Without setuid, setgid and the sticky bit. */
+const PERMISSIONS = 0o777;
+
+/**
+ * Unpacks the Engine's archive of an image's files into a private directory, durably. Returns the entries,
+ * whose paths begin with `ROOT`. Anybody with the role `deploy` can make such an image.
+ */
+export async function unpack(
+  entries: AsyncIterable<TarEntry>,
+  dir: string,
+  owner: FileOwner,
+): Promise<FileTree> {
+  const tree = new Map<string, FileEntry>();
+  let total = 0;
+  for await (const { header, content } of entries) {
+    const { type, size: bytes = 0, linkname } = header;
+    const path = header.name.replace(/\/$/, "");
+    // Each parent is a directory that was created here, so no path leads through a link.
+    const isPlaced =
+      path === ROOT ? type !== "symlink" : tree.get(parentOf(path))?.kind === "directory";
+    if (!isPlaced || /\/\.{0,2}$/.test(path) || tree.has(path))
+      throw invalid(`${path} is not a valid entry`);
+    total += bytes;
+    if (total > FILES_MAX_BYTES) throw invalid(`it has more than ${FILES_MAX_BYTES / MB} MB`);
+    if (tree.size > FILES_MAX) throw invalid(`it has more than ${FILES_MAX} files`);
+    const mode = (header.mode ?? 0) & PERMISSIONS;
+    const place = join(dir, path);
+    if (type === "file") {
+      const hash = await createFile(place, content, { ...owner, mode });
+      tree.set(path, { kind: "file", hash, bytes, mode });
+    } else if (type === "directory") {
+      await createDirectory(place, { ...owner, mode });
+      tree.set(path, { kind: "directory", hash: "", bytes: 0, mode });
+    } else if (type === "symlink" && linkname) {
+      await createLink(place, linkname, owner);
+      tree.set(path, { kind: "link", hash: hashOf(linkname), bytes: 0, mode: PERMISSIONS });
+    } else throw invalid(`${path} is not a file, directory or symbolic link`);
+  }
+  if (tree.size === 0) throw invalid(`it lacks ${FILES_PATH}`);
+  for (const [path, { kind }] of tree) if (kind === "directory") await syncDir(join(dir, path));
+  return tree;
+}
+
+function invalid(reason: string): SwarmError {
+  return new SwarmError("invalid_argument", `invalid image of project files: ${reason}`);
+}

@@ -1,0 +1,52 @@
+import t from "tap";
+import { NO_OFFERS } from "../../support/control-rig.ts";
+import { managerRig } from "../../support/manager-rig.ts";
+
+const PATH = "/swarmd/v1/images/resolve";
+const DIGEST = `sha256:${"b".repeat(64)}`;
+const FILES = `shop_files/a:swarmd-files@sha384:${"a".repeat(96)}`;
+const LINUX = { architecture: "amd64", os: "linux" };
+
+t.test("an image is resolved by its registry, or else by the manager", async t => {
+  const { ask, engine, lifecycle } = await managerRig(t);
+  const pulls: unknown[] = [];
+  const offered = { ...LINUX, image: FILES, digest: "", sizeBytes: 1, volumes: [] };
+  lifecycle.offers = {
+    ...NO_OFFERS,
+    offerContent: async image => (image === FILES ? offered : null),
+    volumesOf: async (image, _platforms, auth) => {
+      pulls.push([image, auth]);
+      return ["/data"];
+    },
+  };
+  const resolve = async (Image: string): Promise<unknown> =>
+    (await ask("POST", PATH, { json: { Image }, headers: { "X-Registry-Auth": "e30=" } })).body;
+  engine.json("GET /distribution/db/json", { Descriptor: { digest: DIGEST }, Platforms: [LINUX] });
+  engine.json("GET /distribution/private:1/json", { message: "denied" }, 403);
+  const Platforms = [{ Architecture: "amd64", OS: "linux" }];
+  const Image = `db:latest@${DIGEST}`;
+  t.same(await resolve("db"), { Found: { Image, Platforms, Volumes: ["/data"] }, Reason: "" });
+  t.same(await resolve("private:1"), { Found: null, Reason: "denied" });
+  t.same(pulls, [[Image, "e30="]], "only what the registry confirms is pulled");
+  t.match(await resolve(FILES), { Found: { Image: FILES, Platforms } });
+  t.match(await resolve(FILES.replace("/a:", "/b:")), { Found: null });
+  t.match(await resolve("shop_web:swarmd-build"), { Found: null });
+  t.notMatch(engine.requests.join(), /swarmd-/, "no registry is asked for a made-up name");
+  t.match(await ask("POST", PATH, { json: { Image: "../x" } }), { status: 400 });
+});
+
+t.test("only a service of swarmd compose may mount the files of a project", async t => {
+  const { ask } = await managerRig(t);
+  const create = async (mount: object, Labels = {}): Promise<string> => {
+    const ContainerSpec = { Image: "app:1", Mounts: [{ Target: "/a", ...mount }] };
+    const json = { Name: "web", Labels, TaskTemplate: { ContainerSpec } };
+    return (await ask("POST", "/services/create", { json })).text;
+  };
+  const VolumeOptions = { Labels: { "swarmd.files": FILES } };
+  t.match(await create({ Type: "image", Source: FILES }), /needs the label swarmd.compose=true/);
+  t.match(await create({ Type: "volume", Source: "v", VolumeOptions }), /needs the label/);
+  t.match(
+    await create({ Type: "volume", VolumeOptions }, { "swarmd.compose": "true" }),
+    /needs a named volume/,
+  );
+});

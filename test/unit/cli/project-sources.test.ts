@@ -1,0 +1,334 @@
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import t, { type Test } from "tap";
+import { mayNeed } from "../../../cli/project/core/build-order.ts";
+import type { Build, ImageSource, Sources } from "../../../cli/project/core/sources.ts";
+import { packFiles } from "../../../cli/project/files-image.ts";
+import { lookAt } from "../../../cli/project/path-content.ts";
+import { type PrepareOptions, prepareSources } from "../../../cli/project/prepare-sources.ts";
+import { contentDigest } from "../../../src/images/content.ts";
+import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
+import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
+import { runProgram } from "../../support/cli-rig.ts";
+
+function aProject(t: Test, files: Readonly<Record<string, string>>): string {
+  const dir = mkdtempSync(join(tmpdir(), "swarmd project "));
+  t.teardown(() => rmSync(dir, { recursive: true }));
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, path)), { recursive: true, mode: 0o755 });
+    writeFileSync(join(dir, path), text, { mode: 0o644 });
+  }
+  return dir;
+}
+
+t.test("a mounted path is classified", async t => {
+  const dir = aProject(t, {
+    "conf/a": "abc",
+    "data/.gitkeep": "",
+    "db/pg/PG_VERSION": "16",
+    "big/sub/file": "",
+  });
+  const look = (path: string, covered?: string[]) => lookAt(join(dir, path), dir, covered);
+  truncateSync(join(dir, "big/sub/file"), FILES_MAX_BYTES + 1);
+  symlinkSync("conf", join(dir, "inner"));
+  symlinkSync("..", join(dir, "outer"));
+  t.same(look("conf/a"), { is: "file", bytes: 3 });
+  t.same(
+    ["none", "conf/a/b", "data", "conf", "inner"].map(path => look(path).is),
+    ["missing", "missing", "empty directory", "directory", "directory"],
+  );
+  t.same(look("db"), { is: "local data", why: "it has a database of PostgreSQL" });
+  t.same(look("big"), { is: "local data", why: "it has more than 100 MB" });
+  t.same(look("big", ["sub"]), { is: "directory" });
+  t.throws(() => look("outer"), /leads out of the project through a link/);
+  t.same(
+    lookAt(join(dir, "conf"), join(dir, "data")),
+    { is: "directory" },
+    "a path beside the project",
+  );
+  const server = createServer();
+  await once(server.listen(join(dir, "socket")), "listening");
+  t.throws(() => look("socket"), /is a socket or a device/);
+  server.close();
+  writeFileSync(join(dir, "conf/.wh.a"), "");
+  t.throws(() => look("conf"), /its name begins with \.wh\./);
+});
+
+async function unpacked(archive: Readable): Promise<Map<string, Buffer>> {
+  const files = new Map<string, Buffer>();
+  for await (const { header, content } of tarEntries(archive)) {
+    const { name, mode = 0, linkname, uid, mtime } = header;
+    const key = uid === 0 && mtime?.getTime() === 0 ? name : "";
+    files.set([key, mode.toString(8), linkname].filter(Boolean).join(" "), await buffer(content));
+  }
+  return files;
+}
+
+t.test("the same files give the same image", async t => {
+  const dir = aProject(t, {
+    "app/b": "b",
+    "app/run": "r",
+    "app/key": "k",
+    "app/.git/HEAD": "",
+    "app/modules/x": "x",
+    "app/env": "e",
+  });
+  const path = join(dir, "app");
+  chmodSync(join(path, "run"), 0o775);
+  chmodSync(join(path, "key"), 0o640);
+  symlinkSync("../secret", join(path, "link"));
+  const source = {
+    name: "shop/app:swarmd-files",
+    path,
+    shown: "./app",
+    covered: ["modules", "env", "new/cache", "link/x"],
+  };
+  const packed = await packFiles(source, dir, "arm64");
+  t.match(packed, { bytes: 3, leftOut: [".git"] });
+  const archive = await unpacked(await packed.archive());
+  const layer = archive.get("layer.tar 644") ?? Buffer.alloc(0);
+  const files = [...(await unpacked(Readable.from([layer])))].map(
+    ([key, text]) => `${key}=${text}`,
+  );
+  t.same(files, [
+    "files/ 755=",
+    "files/b 644=b",
+    "files/env 644=",
+    "files/key 600=k",
+    "files/link 777 ../secret=",
+    "files/modules/ 755=",
+    "files/new/ 755=",
+    "files/new/cache/ 755=",
+    "files/run 755=r",
+  ]);
+  const Layers = [`sha256:${createHash("sha256").update(layer).digest("hex")}`];
+  t.match(JSON.parse(String(archive.get("config.json 644"))), { rootfs: { diff_ids: Layers } });
+  const Config = { Cmd: null, Env: null, Labels: null, User: "", Volumes: null, WorkingDir: "" };
+  t.equal(
+    packed.image,
+    `${source.name}@${contentDigest({ Architecture: "arm64", Os: "linux", RootFS: { Layers }, Config })}`,
+  );
+
+  utimesSync(join(path, "b"), 5, 5);
+  chmodSync(join(path, "b"), 0o664);
+  writeFileSync(join(path, "modules/x"), "other");
+  t.equal((await packFiles(source, dir, "arm64")).image, packed.image);
+  writeFileSync(join(path, "b"), "c");
+  t.not((await packFiles(source, dir, "arm64")).image, packed.image);
+  t.match(await packFiles({ ...source, path: join(dir, "none") }, dir, "arm64"), { bytes: 0 });
+});
+
+const FOUND = {
+  Id: "id",
+  Architecture: "amd64",
+  Os: "linux",
+  Size: 2_048,
+  RootFS: { Layers: ["sha256:a"] },
+  Config: { Volumes: { "/data": {} } },
+};
+const BUILT = `shop_web:swarmd-build@${contentDigest(FOUND)}`;
+const DOCKER = `#!/bin/sh
+echo "$*" >> "$CALLS"
+case "$*" in
+  version*) echo "$BUILDER" ;;
+  build*broken) echo "no such step" >&2; exit 1 ;;
+  build*) echo "step $TOKEN" >&2 ;;
+  image*nowhere*) echo "No such image" >&2; exit 1 ;;
+  image*) echo '${JSON.stringify([FOUND])}' ;;
+  save*) printf saved ;;
+esac
+`;
+const BUILD: Build = {
+  context: "web",
+  flags: ["--build-arg", "TOKEN"],
+  environment: { TOKEN: "t" },
+  tags: ["shop-web"],
+};
+const WEB: ImageSource = {
+  name: "shop_web:swarmd-build",
+  services: ["shop_web"],
+  pull: "missing",
+  build: BUILD,
+};
+
+/** A laptop with a fake docker, and a manager that has each image after any load. */
+async function aLaptop(t: Test, machines = ["x86_64"]) {
+  const directory = aProject(t, { "conf/a": "abc", calls: "" });
+  writeFileSync(join(directory, "docker"), DOCKER, { mode: 0o755 });
+  const requests: string[] = [];
+  const loaded = new Set<string>();
+  const daemon = createServer(async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url ?? "", "http://manager");
+    const body = String(await buffer(request));
+    const answer = (value: unknown): unknown => response.end(JSON.stringify(value));
+    if (pathname === "/nodes")
+      return answer(
+        machines.map(Architecture => ({ Description: { Platform: { Architecture } } })),
+      );
+    if (pathname === "/images/load")
+      return answer({ stream: `${loaded.add(searchParams.get("image") ?? "").size}` });
+    const { Image } = JSON.parse(body);
+    requests.push(`${Image} ${request.headers["x-registry-auth"] ?? ""}`.trim());
+    const Platforms = [{ Architecture: "amd64", OS: "linux" }];
+    if (Image === "db:1")
+      return answer({ Found: { Image: "db:1@sha256:d", Platforms, Volumes: [] }, Reason: "" });
+    const Found = loaded.has(Image.split("@")[0]) ? { Image, Platforms, Volumes: ["/data"] } : null;
+    return answer({ Found, Reason: "denied" });
+  });
+  await once(daemon.listen(join(directory, "s")), "listening");
+  t.teardown(() => daemon.close().closeAllConnections());
+  const CALLS = join(directory, "calls");
+  const before = { ...process.env };
+  Object.assign(process.env, { DOCKER_HOST: "", DOCKER_CONTEXT: "", DOCKER_CONFIG: directory });
+  t.teardown(() => {
+    for (const name of ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG"]) delete process.env[name];
+    Object.assign(process.env, before);
+  });
+  const environment = { PATH: directory, CALLS, BUILDER: "amd64" };
+  const up = async (sources: Partial<Sources>, more: Partial<PrepareOptions> = {}) => {
+    writeFileSync(CALLS, "");
+    requests.length = 0;
+    const options = {
+      directory,
+      environment,
+      held: new Map(),
+      authOf: () => "auth",
+      quiet: false,
+      noBuild: false,
+      ...more,
+    };
+    let result = {};
+    const ran = await runProgram(join(directory, "s"), [], (program, context) => {
+      program.action(async () => {
+        const loadsBefore = loaded.size;
+        const { lines, ready, send } = await prepareSources(
+          context,
+          { images: [], files: [], ...sources },
+          options,
+        );
+        const isEarly = loaded.size > loadsBefore;
+        result = {
+          lines,
+          isEarly,
+          ready: Object.fromEntries(ready),
+          sent: Object.fromEntries(await send()),
+        };
+      });
+    });
+    return {
+      ...ran,
+      ...result,
+      requests,
+      calls: readFileSync(CALLS, "utf8").split("\n").slice(0, -1),
+    };
+  };
+  return { directory, loaded, up };
+}
+
+t.test("images are built and files are packed first, and sent once", async t => {
+  const { directory, loaded, up } = await aLaptop(t);
+  const files = [
+    { name: "shop/conf:swarmd-files", path: join(directory, "conf"), shown: "./conf", covered: [] },
+  ];
+  const ready = {
+    image: BUILT,
+    platforms: [{ Architecture: "amd64", OS: "linux" }],
+    volumes: ["/data"],
+  };
+  t.match(await up({ images: [WEB], files }), {
+    error: null,
+    err: "shop_web | step t\n",
+    lines: ["shop_web: built, send up to 2 KiB", "./conf: send 3 B"],
+    isEarly: false,
+    ready: { [WEB.name]: ready },
+    sent: { [WEB.name]: ready, "shop/conf:swarmd-files": { image: /@sha384:/ } },
+  });
+  t.equal(loaded.size, 2);
+  const held = new Map([["shop_web", { name: WEB.name, ready }]]);
+  const again = await up({ images: [WEB], files }, { held, quiet: true });
+  t.match(again, { err: /^$/, lines: ["shop_web: built, unchanged", "./conf: unchanged"] });
+  t.same(again.calls.slice(1), [
+    `build --build-arg TOKEN --tag=${WEB.name} --tag=shop-web -- web`,
+    `image inspect -- ${WEB.name}`,
+  ]);
+  const kept = await up({ images: [WEB] }, { held, noBuild: true });
+  t.match(kept, { sent: { [WEB.name]: ready } });
+  t.same(kept.calls, []);
+});
+
+t.test("images are built for the commonest architecture", async t => {
+  const { up } = await aLaptop(t, ["x86_64", "aarch64", "aarch64"]);
+  const ran = await up({ images: [WEB] });
+  t.match(ran.calls[1], /--platform=linux\/arm64 /);
+  t.match(ran, {
+    lines: [/built/, "images are built for arm64, and do not run on the hosts with amd64"],
+  });
+  t.match((await up({ images: [{ ...WEB, platform: "linux/amd64" }] })).calls[1], /=linux\/amd64 /);
+});
+
+t.test("a failed build shows its output, and no build starts from it", async t => {
+  const { loaded, up } = await aLaptop(t);
+  const next = {
+    ...WEB,
+    name: "shop_next:swarmd-build",
+    build: { ...BUILD, dockerfile: "FROM shop-web" },
+  };
+  const ran = await up(
+    { images: [{ ...WEB, build: { ...BUILD, context: "broken" } }, next] },
+    { quiet: true },
+  );
+  t.equal(ran.error?.message, "no such step\nthe build of shop_web failed");
+  t.same([ran.calls.length, loaded.size], [2, 0]);
+  const needs = (dockerfile: string | null): boolean => mayNeed(BUILD, dockerfile, BUILD);
+  t.same(
+    ["FROM alpine\nRUN echo $A", "COPY --from=shop-web:2 / /", "FROM $BASE", null].map(needs),
+    [false, true, true, true],
+  );
+});
+
+t.test("an image that is not built comes from its registry, or else from this machine", async t => {
+  const { loaded, up } = await aLaptop(t);
+  const images = (name: string, pull: ImageSource["pull"] = "missing") => ({
+    images: [{ name, services: ["shop_web"], pull }],
+  });
+  const held = new Map([
+    ["shop_web", { name: "db:1", ready: { image: "db:1@sha256:old", platforms: [], volumes: [] } }],
+  ]);
+  const kept = await up(images("db:1"), { held });
+  t.match(kept, { sent: { "db:1": { image: "db:1@sha256:old" } } });
+  t.same([...kept.requests, ...kept.calls], []);
+  t.match(await up(images("db:1", "always"), { held }), {
+    sent: { "db:1": { image: "db:1@sha256:d" } },
+    requests: ["db:1 auth"],
+  });
+  t.match(await up(images("db:1", "never")), {
+    sent: { "db:1": { image: /^db:1$/ } },
+    requests: { length: 0 },
+  });
+  t.match(
+    (await up(images("nowhere:1"))).error?.message,
+    /image nowhere:1 of shop_web is not available: denied/,
+  );
+  const local = await up(images("mine:1"));
+  t.match(local, { sent: { "mine:1": { image: BUILT } } });
+  t.ok(local.calls.includes("tag -- id shop_web:swarmd-build"));
+  t.same([...loaded], ["shop_web:swarmd-build"]);
+  const other = await aLaptop(t, ["aarch64"]);
+  t.match((await other.up(images("mine:1"))).error?.message, /has it only for amd64/);
+});

@@ -1,0 +1,96 @@
+import fc from "fast-check";
+import t from "tap";
+import {
+  type FileEntry,
+  type FileTree,
+  type FillManifest,
+  manifestText,
+  NO_MANIFEST,
+  parentOf,
+  planFill,
+  readManifest,
+} from "../../../src/worker/core/fill-plan.ts";
+
+const PATHS = ["a", "a/a", "a/a/a", "a/b", "a.b", "b", "b/a"];
+const DIRECTORY: FileEntry = { kind: "directory", hash: "", bytes: 0, mode: 0o755 };
+const file = (hash: string): FileEntry => ({ kind: "file", hash, bytes: 1, mode: 0o644 });
+
+function isPlaced(tree: FileTree, path: string): boolean {
+  return parentOf(path) === "" || tree.get(parentOf(path))?.kind === "directory";
+}
+
+const trees = fc
+  .array(fc.constantFrom(null, DIRECTORY, DIRECTORY, file("1"), file("2")), {
+    minLength: PATHS.length,
+  })
+  .map(entries => {
+    const tree = new Map<string, FileEntry>();
+    for (const [i, path] of PATHS.entries()) {
+      const entry = entries[i];
+      if (entry && isPlaced(tree, path)) tree.set(path, entry);
+    }
+    return tree;
+  });
+
+/** Carries out a fill, up to a crash after so many changes. Throws for one that a disk would refuse. */
+function fill(
+  manifest: FillManifest,
+  volume: Map<string, FileEntry>,
+  wanted: FileTree,
+  changes = Number.POSITIVE_INFINITY,
+): FillManifest {
+  const plan = planFill(manifest, { tree: new Map(volume), hasOthers: false }, "image", wanted);
+  const steps = [...plan.removals.map(path => [path, null] as const), ...plan.writes];
+  for (const [path, entry] of steps.slice(0, changes)) {
+    const hasContent = [...volume.keys()].some(other => parentOf(other) === path);
+    if (!isPlaced(volume, path) || (hasContent && entry?.kind !== "directory"))
+      throw new Error(`cannot change ${path}`);
+    if (entry === null) volume.delete(path);
+    else volume.set(path, entry);
+  }
+  return readManifest(manifestText(changes > steps.length ? plan.after : plan.during));
+}
+
+const sorted = (tree: FileTree): string =>
+  JSON.stringify([...tree].sort(([a], [b]) => (a < b ? -1 : 1)));
+const history = fc.array(fc.tuple(trees, fc.nat(8)), { maxLength: 5 });
+
+t.test(
+  "after any crashes, a volume that no container wrote to gets exactly the project",
+  async t => {
+    fc.assert(
+      fc.property(history, trees, (earlier, last) => {
+        const volume = new Map<string, FileEntry>();
+        const manifest = earlier.reduce(
+          (known, [tree, changes]) => fill(known, volume, tree, changes),
+          NO_MANIFEST,
+        );
+        const { isWritten, differences } = fill(manifest, volume, last);
+        return sorted(volume) === sorted(last) && !isWritten && differences === "";
+      }),
+      { numRuns: 2_000 },
+    );
+    t.pass();
+  },
+);
+
+t.test("no later fill changes a file that a container wrote", async t => {
+  fc.assert(
+    fc.property(
+      trees,
+      fc.nat(8),
+      fc.constantFrom(...PATHS),
+      history,
+      (first, crash, path, later) => {
+        const volume = new Map<string, FileEntry>();
+        const manifest = fill(NO_MANIFEST, volume, first, crash);
+        fc.pre(isPlaced(volume, path) && volume.get(path)?.kind !== "directory");
+        volume.set(path, file("container"));
+        later.reduce((known, [tree, changes]) => fill(known, volume, tree, changes), manifest);
+        return volume.get(path)?.hash === "container";
+      },
+    ),
+    { numRuns: 2_000 },
+  );
+  t.pass();
+});
