@@ -1,8 +1,11 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { isSwarmError } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
+import { dotenvAdvice, pathAdvice } from "./core/compose-advice.ts";
 import { composeError } from "./core/errors.ts";
 import { Faults, type Locate, type Place } from "./core/faults.ts";
+import type { LookUp } from "./core/interpolate.ts";
 import { loadFiles } from "./core/load.ts";
 import { type ComposeFile, serviceOf } from "./core/model.ts";
 import { checkImage } from "./core/names.ts";
@@ -63,14 +66,38 @@ export async function loadStackFiles(
   const workingDir =
     first === "-" && options.files.length === 1 ? deps.cwd : dirname(resolve(deps.cwd, first));
   const texts = await readTexts(options.files, deps);
-  return withHints(() => load(texts, workingDir, options, deps), texts);
+  const unset = new Set<string>();
+  const lookUp: LookUp = name => {
+    if (deps.environment[name] === undefined) unset.add(name);
+    return deps.environment[name];
+  };
+  try {
+    return withHints(() => load(texts, workingDir, options, { ...deps, lookUp }), texts);
+  } finally {
+    if (unset.size > 0)
+      for (const line of dotenvAdvice(dotenvIn(workingDir, deps), unset)) deps.warn(line);
+  }
+}
+
+/** Empty if there is none that can be read: a stack does not need it. */
+function dotenvIn(directory: string, deps: StackFileDeps): string {
+  try {
+    return textAt(resolve(directory, ".env"), deps);
+  } catch (error) {
+    if (isSwarmError(error)) return "";
+    throw error;
+  }
+}
+
+function textAt(path: string, deps: StackFileDeps): string {
+  return decodeText((deps.readBytes ?? readBytes)(path), path, { utf16: true });
 }
 
 function load(
   texts: readonly TextFile[],
   workingDir: string,
   options: StackFileOptions,
-  deps: StackFileDeps,
+  deps: StackFileDeps & { readonly lookUp: LookUp },
 ): ComposeFile {
   const read = readYamlFiles(texts, deps);
   const { files: dicts, inactive } = withActiveServices(
@@ -82,8 +109,8 @@ function load(
     dicts,
     { workingDir, interpolates: options.interpolates ?? true, verb: options.verb },
     {
-      lookUp: name => deps.environment[name],
-      readText: path => decodeText((deps.readBytes ?? readBytes)(path), path, { utf16: true }),
+      lookUp: deps.lookUp,
+      readText: path => textAt(path, deps),
       exists: path => deps.readBytes !== undefined || existsSync(path),
       warn: line => deps.warn(line),
       locate: read.map(({ locate }) => locate),
@@ -91,7 +118,8 @@ function load(
   );
   const locate = lastPlace(read);
   if (options.verb === "deploy") {
-    for (const note of passedOver(dicts)) deps.warn(note);
+    for (const note of [...passedOver(dicts), ...pathAdvice(file, dicts, workingDir)])
+      deps.warn(note);
     const faults = new Faults(locate);
     for (const [name, service] of Object.entries(file.services)) {
       const path = ["services", name, "image"];

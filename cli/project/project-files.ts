@@ -20,11 +20,15 @@ export function isFile(path: string): boolean {
   }
 }
 
+/** Files that each include the next one twice would otherwise take for ever. */
+const USES_MAX = 2000;
+
 /** Reads the files of a project, and remembers which ones. */
 export class ProjectFiles implements CombineDeps {
   readonly #deps: ReadDeps;
   readonly #home: string | undefined;
   readonly #parsed = new Map<string, Origin>();
+  #uses = 0;
   /** By absolute path. */
   readonly composeFiles = new Map<string, TextFile>();
   readonly envFiles = new Set<string>();
@@ -45,6 +49,9 @@ export class ProjectFiles implements CombineDeps {
   }
 
   readYaml(path: string): Origin {
+    this.#uses += 1;
+    if (this.#uses > USES_MAX)
+      throw composeError(`extends and include name files more than ${USES_MAX} times`);
     const text = this.composeFiles.get(path) ?? this.readText(path);
     this.composeFiles.set(path, text);
     const parsed = this.#parsed.get(path) ?? readYamlFile(text, this.#deps);

@@ -10,7 +10,7 @@ import {
 } from "../compose/core/dict.ts";
 import { composeError, quoted } from "../compose/core/errors.ts";
 import { Faults } from "../compose/core/faults.ts";
-import { booleanOf, substitute, type Variables } from "../compose/core/interpolate.ts";
+import { substitute, type Variables } from "../compose/core/interpolate.ts";
 import { isWithin, relativePath } from "../compose/core/paths.ts";
 import { type Printed, withEscapedDollars } from "../compose/core/print.ts";
 import { combineFiles } from "../compose/core/project/combine.ts";
@@ -71,9 +71,8 @@ function startOf(options: ProjectOptions, files: ProjectFiles, deps: ProjectDeps
     absolute(options.directory || (first === undefined ? "." : dirname(first)));
   const named =
     options.envFiles.length > 0 ? options.envFiles : commaList(environment["COMPOSE_ENV_FILES"]);
-  const hasDefault =
-    named.length === 0 &&
-    !booleanOf((environment["COMPOSE_DISABLE_ENV_FILE"] ?? "").replace("1", "y"));
+  const isDisabled = /^(?:1|t|true)$/i.test(environment["COMPOSE_DISABLE_ENV_FILE"] ?? "");
+  const hasDefault = named.length === 0 && !isDisabled;
   const given = options.files.map(absolute);
   const start = directoryOf(given);
   let variables = callerVariables(deps);

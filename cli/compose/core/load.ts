@@ -1,3 +1,4 @@
+import { keyAdvice } from "./compose-advice.ts";
 import { withoutNewerForms } from "./compose-spec.ts";
 import { decodeShape, extrasOf } from "./decode.ts";
 import { longDependsOn } from "./depends-on.ts";
@@ -10,7 +11,7 @@ import { interpolate, type LookUp, type Variables } from "./interpolate.ts";
 import { lostKeys, mergeFiles } from "./merge.ts";
 import type { ComposeFile, ServiceVolume } from "./model.ts";
 import { absolutePath, isWindowsAbsolute } from "./paths.ts";
-import { composeAdvice, refuseForbidden } from "./properties.ts";
+import { refuseForbidden } from "./properties.ts";
 import { NEWEST_VERSION } from "./schema.ts";
 import { FILE_OBJECT_SHAPE, NETWORK_SHAPE, SERVICE_SHAPE, VOLUME_SHAPE } from "./shapes.ts";
 import { validateFile } from "./validate.ts";
@@ -229,8 +230,7 @@ function section(
 
 function loadOne(raw: Dict, loading: Loading): ComposeFile {
   const { options, deps, version, variables, faults } = loading;
-  const advice = composeAdvice(raw);
-  if (advice !== null) deps.warn(advice);
+  for (const line of keyAdvice(raw, options.verb)) deps.warn(line);
   refuseForbidden(raw, options.verb);
   const filled = options.interpolates ? interpolate(raw, variables, faults) : raw;
   faults.check();

@@ -47,17 +47,6 @@ function told(said: ReadonlySet<string>, words: Readonly<Record<string, string>>
     .sort(byText);
 }
 
-/** Says how to deploy a file with parts that only `docker compose` can fill in. Else null. */
-export function composeAdvice(file: Dict): string | null {
-  const used = [
-    ...(file["include"] === undefined ? [] : ["include"]),
-    ...(keysSaid(file).has("extends") ? ["extends"] : []),
-  ];
-  if (used.length === 0) return null;
-  const how = "docker compose config | swarmd stack deploy -c - STACK";
-  return `docker compose fills in ${used.join(" and ")}, and swarmd reads what it prints: ${how}`;
-}
-
 export function refuseForbidden(file: Dict, verb: "deploy" | "config"): void {
   const forbidden = told(keysSaid(file), FORBIDDEN);
   if (forbidden.length === 0) return;

@@ -6,6 +6,7 @@ import {
   type ServiceVolume,
   serviceOf,
 } from "../../compose/core/model.ts";
+import { isWithin } from "../../compose/core/paths.ts";
 import { boundDirectory } from "../../compose/core/project/long-forms.ts";
 import type { ServiceNote } from "./notes.ts";
 import { isGlobal, servicesOf, withServices } from "./services.ts";
@@ -13,8 +14,17 @@ import { isGlobal, servicesOf, withServices } from "./services.ts";
 /** Finds the services that mean "this host". The remaining bind mounts are all of the hosts' paths. */
 
 /** The time zone, certificates and kernel modules. Those of any host will do. */
-const ON_ALL_HOSTS =
-  /^\/(?:etc\/(?:localtime|timezone)|(?:etc\/(?:ssl\/certs|ca-certificates|pki\/ca-trust)|usr\/share\/(?:zoneinfo|ca-certificates)|(?:usr\/)?lib\/modules)(?:\/.*)?)$/;
+const ON_ALL_HOSTS = [
+  "/etc/localtime",
+  "/etc/timezone",
+  "/usr/share/zoneinfo",
+  "/etc/ssl/certs",
+  "/etc/ca-certificates",
+  "/etc/pki/ca-trust",
+  "/usr/share/ca-certificates",
+  "/lib/modules",
+  "/usr/lib/modules",
+];
 /** Parts of the system. They tell nothing about which host has a project's data. */
 const OF_THE_SYSTEM = [
   /^\/(?:proc|sys|dev|run|boot|bin|sbin|lib|lib64|var\/run|var\/lib\/(?:docker|containerd|dbus))(?:\/|$)/,
@@ -24,6 +34,10 @@ const OF_THE_SYSTEM = [
   /\.sock(?:et)?$|^\/tmp\/\.X11-unix$/,
 ];
 const ENGINE_SOCKET = /\/(?:docker|podman)\.sock$|^(?:\/var)?\/run$/;
+
+function isOnAllHosts(path: string): boolean {
+  return ON_ALL_HOSTS.some(one => isWithin(one, path));
+}
 
 /** The paths that only one host has with this content. */
 export function hostPathsOf(
@@ -35,7 +49,7 @@ export function hostPathsOf(
       if (type === "bind") return [source];
       return (type === "volume" ? boundDirectory(dictOf(file.volumes[source])) : null) ?? [];
     })
-    .filter(path => !ON_ALL_HOSTS.test(path));
+    .filter(path => !isOnAllHosts(path));
 }
 
 function hasData(path: string): boolean {
@@ -90,7 +104,7 @@ export function hostTies(file: ComposeFile): HostTies {
       bind?.create_host_path === true && !hostPaths.has(source) && !source.endsWith(".sock");
     return {
       ...mount,
-      bind: { ...bind, create_host_path: mayCreate || ON_ALL_HOSTS.test(source) },
+      bind: { ...bind, create_host_path: mayCreate || isOnAllHosts(source) },
     };
   };
   return {

@@ -3,6 +3,8 @@ import { byText, type Dict, dictOf, listOf, textOf, without } from "../../compos
 import { firstOfRange } from "../../compose/core/project/load.ts";
 import { silentlyUnused } from "../../compose/core/properties.ts";
 import { ignoredBuildKeys } from "./build.ts";
+import type { Project } from "./project.ts";
+import { shownPath } from "./project-paths.ts";
 
 /** Names all that `docker compose` would do, and the cluster does not. */
 
@@ -48,11 +50,19 @@ function ofService(service: Dict): readonly string[] {
   return [...(keys.length > 0 ? [`ignoring ${keys.join(", ")}`] : []), ...ranges];
 }
 
-export function ignoredIn(resolved: Dict): readonly string[] {
+/** The project's paths become volumes and images, which need no options of bind mounts. */
+function withHostMounts(service: Dict, project: Project): Dict {
+  const isLocal = (mount: unknown): boolean =>
+    shownPath(project, textOf(dictOf(mount)["source"])) !== null;
+  return { ...service, volumes: listOf(service["volumes"]).filter(mount => !isLocal(mount)) };
+}
+
+export function ignoredIn(project: Project): readonly string[] {
+  const { resolved } = project;
   const others = [...new Set(silentlyUnused(without(resolved, ["services"])))];
   return [
     ...Object.entries(dictOf(resolved["services"])).flatMap(([name, service]) =>
-      ofService(dictOf(service)).map(line => `service ${name}: ${line}`),
+      ofService(withHostMounts(dictOf(service), project)).map(line => `service ${name}: ${line}`),
     ),
     ...(others.length > 0 ? [`ignoring ${others.join(", ")}`] : []),
   ];

@@ -47,7 +47,7 @@ export function mountTargets({ volumes = [], tmpfs = [] }: ComposeService): read
 }
 
 /** The form for users. Null for a path of the hosts. */
-function shownPath({ directory, localPaths }: Project, path: string): string | null {
+export function shownPath({ directory, localPaths }: Project, path: string): string | null {
   const isInside = directory !== "/" && isWithin(directory, path);
   return localPaths.get(path) ?? (isInside ? `./${relativePath(directory, path)}` : null);
 }

@@ -135,7 +135,7 @@ export function translate(
   read: ContentReader,
 ): Translation {
   const { name: stack } = project;
-  const differences = [...ignoredIn(project.resolved)];
+  const differences = [...ignoredIn(project)];
   const differ: Differ = line => differences.push(line);
   const images = projectImages(project, startOrder(project.file));
   const sourceOf = (service: string): string => images.names.get(service) ?? "";

@@ -37,7 +37,7 @@ function isShared(
   if (hasReplicas(service)) return !mount.source?.includes("{{");
   const image = deps.builtImage(name);
   const mountsIt = ({ volumes = [] }: ComposeService): boolean =>
-    volumes.some(({ source }) => source === mount.source);
+    volumes.some(({ source, read_only }) => source === mount.source && !read_only);
   return (
     image !== null &&
     servicesOf(file).some(

@@ -80,7 +80,7 @@ t.test("a file for docker compose alone says how to deploy it", async t => {
   for (const input of ["services: {a: {extends: b}}", "include: [b.yml]\nservices: {}"]) {
     const { ran } = await deploy(t, input);
     t.not(ran.error, null);
-    t.match(ran.err, /docker compose config \| swarmd stack deploy -c -/);
+    t.match(ran.err, /does not support (?:extends|include)\. Use swarmd compose up/);
   }
 });
 

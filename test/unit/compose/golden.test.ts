@@ -26,7 +26,7 @@ const goldens = fileURLToPath(new URL("../../golden/stack/goldens", import.meta.
  * silently, and the compose files that it looks for.
  */
 const OWN_LINES =
-  /^(The stack is partly deployed\.|The variable \S+ is not set|The content of (?:secret|config) |This directory has no |Ignoring options that have no effect in a stack:|service \S+: ignoring |docker compose fills in |empty variables get |a network, volume, secret or config in a later file |\S+: quotes, outer spaces and comments )/;
+  /^(The stack is partly deployed\.|The variable \S+ is not set|The content of (?:secret|config) |This directory has no |Ignoring options that have no effect in a stack:|service \S+: ignoring |A stack does not |empty variables get |a network, volume, secret or config in a later file |\S+: quotes, outer spaces and comments )/;
 /** Keys that docker reports as unsupported and swarmd supports. */
 const SUPPORTED = /\b(?:cgroup_parent|devices|ipc|pid|privileged|restart|shm_size)\b(?:, )?/g;
 

@@ -40,7 +40,6 @@ interface Part {
   readonly tagged: readonly Path[];
 }
 
-/** Files that each use the next one twice would otherwise take for ever. */
 const TRAIL_MAX = 16;
 const INCLUDED_SECTIONS = ["services", "networks", "volumes", "secrets", "configs", "models"];
 

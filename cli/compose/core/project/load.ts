@@ -41,9 +41,13 @@ function checkLaterKeys(resolved: Dict, faults: Faults): void {
   }
   const { "x-swarmd": own = {} } = resolved;
   const { data = [], ...others } = dictOf(own);
+  const [unknown] = Object.keys(others);
   const isPaths = Array.isArray(data) && listOf(data).every(one => typeof one === "string");
-  if (!isDict(own) || !isPaths || Object.keys(others).length > 0) {
-    faults.add(["x-swarmd", "data"], "x-swarmd must be a mapping with only data, a list of paths");
+  if (!isDict(own) || !isPaths || unknown !== undefined) {
+    faults.add(
+      ["x-swarmd", unknown ?? "data"],
+      "x-swarmd must be a mapping with only data, a list of paths",
+    );
   }
 }
 
