@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: "Most responses of https://{{ $labels.site }} are 5xx"
           description: "swarmd edge ls shows the reason, and whether the site is in maintenance."
+      - alert: SwarmdBackupFailed
+        expr: swarmd_backup_ok == 0 and on (instance) swarm_manager_leader == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The backups of {{ $labels.volume }} have failed, or are late."
+          description: "swarmd bucket status says why."
       - alert: SwarmdWritesRefused
         expr: increase(swarmd_raft_proposals_refused_total[5m]) > 0
         labels: { severity: warning }

@@ -16,6 +16,7 @@ NODE_MIN_MINOR=12
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 POLICY=/usr/sbin/policy-rc.d
 LISTS=/var/lib/apt/lists
+S3_SERVER=/var/cache/swarmd-lab/rclone
 
 cd "$(dirname "$0")/.."
 
@@ -44,6 +45,9 @@ openssl openssl
 cfssl golang-cfssl
 haproxy haproxy
 rsync rsync
+restic restic
+sqlite3 sqlite3
+mkfs.xfs xfsprogs
 getfattr attr
 getfacl acl
 pebble pebble
@@ -149,7 +153,16 @@ install_obstacle() {
   fi
 }
 
+# The S3 server of the tests of backups. Debian 12's rclone is too old to be one.
+prepare_s3_server() {
+  if [ "${CI:-}" != true ] || [ -x "$S3_SERVER/bin/rclone" ] || ! has micromamba; then return; fi
+  say "installing rclone from conda-forge into $S3_SERVER"
+  micromamba create --yes --quiet --prefix "$S3_SERVER" --channel conda-forge rclone >&2 ||
+    die "micromamba could not install rclone"
+}
+
 prepare_lab() {
+  prepare_s3_server
   missing=$(missing_packages)
   [ -n "$missing" ] || return 0
   obstacle=$(install_obstacle)

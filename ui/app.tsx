@@ -8,6 +8,7 @@ import { bytes, plural, rounded } from "./core/text.ts";
 import type { ClusterFeed } from "./feed.ts";
 import { useSites } from "./sites.ts";
 import { UsageContext, useUsage } from "./usage.ts";
+import { BackupProblems } from "./views/backups.tsx";
 import { EventsPage } from "./views/events-page.tsx";
 import { HostMap } from "./views/host-map.tsx";
 import { HostPage } from "./views/host-page.tsx";
@@ -178,6 +179,7 @@ function Page({ feed, view, sites, route, filter }: PageProps) {
   return (
     <>
       <Problems problems={problemsOf(picture, view, sites, nowMs)} />
+      <BackupProblems nowMs={nowMs} />
       {view.services.size === 0 && <Welcome />}
       <HostMap view={view} filter={filter} />
     </>

@@ -5,6 +5,8 @@ import type { Command } from "commander";
 import { KIB } from "../../src/base/units.ts";
 import { syncDir } from "../../src/files/durable.ts";
 import type { ClusterImageView } from "../../src/model/answers/cluster-image-view.ts";
+import { isRecoveryFile, readRecoveryFile } from "../bucket/recovery-file.ts";
+import { restoreCluster } from "../bucket/restore.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
@@ -67,7 +69,7 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
     flags.passphraseFile === undefined
       ? "It is not encrypted and contains the cluster's root key and every secret: store it securely."
       : "It is encrypted and cannot be restored without the passphrase.";
-  const rest = "The data in volumes is not in it: back it up separately.";
+  const rest = "The data in volumes is not in it: see swarmd bucket set --help.";
   context.out(`Backup written to ${file} (${size}). ${secrecy}\n${rest}\n`);
   context.out(await imagesNote(context));
 }
@@ -85,7 +87,18 @@ async function imagesNote(context: CliContext): Promise<string> {
   }
 }
 
+async function restoreState(context: CliContext, file: string, flags: RestoreFlags): Promise<void> {
+  const access = readRecoveryFile(file);
+  await ensureDaemon(context);
+  await restoreCluster(context, context.client(), access, flags);
+  context.out(
+    "This node is its only manager. Join the other hosts (swarmd join-token), and then restore the " +
+      "volumes: swarmd bucket restore\n",
+  );
+}
+
 async function restore(context: CliContext, file: string, flags: RestoreFlags): Promise<void> {
+  if (await isRecoveryFile(file)) return restoreState(context, file, flags);
   const headers = await passphraseHeaders(flags);
   // Fails for a missing file before a daemon is started.
   await (await open(file, "r")).close();
@@ -124,7 +137,7 @@ export function addBackupCommands(program: Command, context: CliContext): void {
   program
     .command("restore")
     .description("Restore a backup on this host, as a cluster with one manager")
-    .argument("<file>", "a file that `swarmd backup` wrote")
+    .argument("<file>", "a file that `swarmd backup` wrote, or the recovery file of a bucket")
     .option("--passphrase-file <path>", "the passphrase it was encrypted with")
     .option("--advertise-addr <addr>", "advertised address (ip|interface)[:port]")
     .option("--listen-addr <addr>", "listen address (ip|interface)[:port]")

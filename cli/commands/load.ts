@@ -42,6 +42,7 @@ const MODULES: readonly CommandModule[] = [
   },
   { names: ["node"], load: async () => (await import("./node.ts")).addNodeCommands },
   { names: ["access"], load: async () => (await import("./access.ts")).addAccessCommands },
+  { names: ["bucket"], load: async () => (await import("./bucket.ts")).addBucketCommands },
   {
     names: ["backup", "restore"],
     load: async () => (await import("./backup.ts")).addBackupCommands,

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { DEFAULT_API_PORT } from "../../src/model/state/api-port.ts";
 import { collect } from "../argv.ts";
+import { readRecoveryFile } from "../bucket/recovery-file.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { isApiAddr, isManagerCount, isNetwork } from "../hosts/core/flags.ts";
@@ -21,6 +22,7 @@ interface UpFlags {
   readonly managers?: string;
   readonly network?: string;
   readonly package?: string;
+  readonly restore?: string;
   readonly upgrade?: boolean;
   readonly user?: string;
   readonly yes?: boolean;
@@ -64,6 +66,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
     packages,
     contextName: flags.context,
     labels: parseLabels(flags.label),
+    restore: flags.restore === undefined ? null : readRecoveryFile(flags.restore),
     isDryRun: flags.dryRun === true,
     isSure: flags.yes === true,
   };
@@ -101,6 +104,10 @@ export function addUpCommand(program: Command, context: CliContext): void {
     )
     .option("--network <cidr>", "network between the hosts (default: a private one that works)")
     .option("--package <path>", "swarmd package to install, or a directory with packages")
+    .option(
+      "--restore <file>",
+      "restore the cluster and its data on new hosts, from this recovery file",
+    )
     .option("--upgrade", "install this machine's swarmd on all hosts, one after the other")
     .option("--user <name>", "user for hosts that are listed without one")
     .option("-y, --yes", "do not prompt for confirmation")

@@ -1,7 +1,10 @@
 import type { Command } from "commander";
 import { dataText, type MoveView } from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
+import { backUp, lastText, listBackups } from "../bucket/backups.ts";
+import { restoreVolume } from "../bucket/restore.ts";
 import { eachOf } from "../changes.ts";
+import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { capitalize, humanDuration } from "../format/human.ts";
@@ -48,6 +51,21 @@ function allColumns(nowMs: number): readonly Column<Volume>[] {
   ];
 }
 
+/** The table has the column only if a bucket is set. */
+async function backupColumns(context: CliContext): Promise<readonly Column<Volume>[]> {
+  // COMPAT(0.2): a daemon of release 0.2 knows no bucket.
+  const bucket = await orNull(context.client().own("GET /swarmd/v1/bucket"));
+  if (!bucket?.address) return [];
+  const backups = new Map(bucket.backups.map(backup => [backup.name, backup]));
+  const of = ({ name, state }: Volume): string => {
+    const backup = backups.get(name);
+    if (state !== "in use") return "";
+    const last = backup === undefined ? "never" : lastText(backup, context.nowMs());
+    return backup?.problem ? `${last} (problem: see swarmd bucket status)` : last;
+  };
+  return [{ name: "Backup", title: "BACKUP", of }];
+}
+
 async function list(
   context: CliContext,
   flags: ListFlags & { readonly all?: boolean },
@@ -60,7 +78,8 @@ async function list(
   const inOrder = volumes.toSorted((a, b) =>
     keyOf(a).localeCompare(keyOf(b), "en", { numeric: true }),
   );
-  printList(context, inOrder, flags.all ? allColumns(context.nowMs()) : KEPT_COLUMNS, flags, refOf);
+  const columns = flags.all ? allColumns(context.nowMs()) : KEPT_COLUMNS;
+  printList(context, inOrder, [...columns, ...(await backupColumns(context))], flags, refOf);
 }
 
 /** A volume that only `ls --all` shows must be named with its node: a script may have meant another. */
@@ -129,7 +148,7 @@ const FORCE_HELP =
 export function addVolumeCommands(program: Command, context: CliContext): void {
   const volume = program
     .command("volume")
-    .description("Find, move, export and import the volumes of services");
+    .description("Find, move, back up and restore the volumes of services");
   volume
     .command("ls")
     .alias("list")
@@ -170,6 +189,23 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .argument("<node/volume>")
     .option("-f, --force", FORCE_HELP)
     .action((ref: string, flags) => useVolume(context, ref, flags));
+  volume
+    .command("backup")
+    .description("Back up a kept volume to the bucket now")
+    .argument("<volume>")
+    .option("--list", "list its backups instead")
+    .action((name: string, flags: { readonly list?: boolean }) =>
+      flags.list === true ? listBackups(context, name) : backUp(context, name),
+    );
+  volume
+    .command("restore")
+    .description("Restore a volume from the bucket; its present data is kept")
+    .argument("<volume>")
+    .argument("[node]", "by default its own node, or one that the scheduler chooses", "")
+    .option("--at <time>", "the last backup until then, such as 14:00, '2026-03-01 14:00' or 2h")
+    .option("-y, --yes", "do not ask; make sure first that a host that is down is off")
+    .option("-d, --detach", "do not wait for the end")
+    .action((name: string, node: string, flags) => restoreVolume(context, name, node, flags));
   volume
     .command("export")
     .description("Write the data of a volume to standard output, as a tar archive")

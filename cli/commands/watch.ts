@@ -4,6 +4,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { compileTemplate } from "../format/template.ts";
 import { sinceSeconds } from "../since.ts";
+import { followBackups } from "../watch/backups.ts";
 import {
   type ClusterEvent,
   eventOf,
@@ -22,7 +23,7 @@ interface EventFlags {
   readonly since?: string;
 }
 
-const TYPES = ["node", "service", "task", "network", "secret", "config"];
+const TYPES = ["node", "service", "task", "network", "secret", "config", "backup"];
 const FILTERS = ["type", "event", ...TYPES, "name"];
 
 function parseFilters(words: readonly string[]): ReadonlyMap<string, readonly string[]> {
@@ -61,12 +62,18 @@ async function events(context: CliContext, flags: EventFlags): Promise<void> {
   };
   let since = sinceSeconds(context, flags.since);
   const { picture, changes } = followCluster(context);
-  for await (const change of changes) {
-    if (since !== undefined && picture.isWhole) {
-      for (const event of await pastEvents(context, picture, since)) tell(event);
-      since = undefined;
+  let stopBackups: (() => void) | undefined;
+  try {
+    for await (const change of changes) {
+      if (since !== undefined && picture.isWhole) {
+        for (const event of await pastEvents(context, picture, since)) tell(event);
+        since = undefined;
+      }
+      if (picture.isWhole) stopBackups ??= followBackups(context, tell);
+      if (change !== null) tell(eventOf(picture, change));
     }
-    if (change !== null) tell(eventOf(picture, change));
+  } finally {
+    stopBackups?.();
   }
 }
 

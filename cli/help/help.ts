@@ -24,7 +24,7 @@ const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])
         "unlock",
         "unlock-key",
       ],
-      ...["access", "backup", "restore", "swarm"],
+      ...["access", "bucket", "backup", "restore", "swarm"],
     ],
   ],
   ["This host:", ["info", "version", "daemon", "debug", "dial-stdio", "completion", "help"]],

@@ -64,6 +64,7 @@ export function installPackage(path: string): string {
 ${APT}
 if available wireguard-tools; then install wireguard-tools; fi
 if available rsync; then install rsync; fi
+if available restic && ! command -v restic >/dev/null; then install restic; fi
 # swarmd starts the proxy itself when host names are served.
 if available haproxy && ! command -v haproxy >/dev/null; then
   install haproxy

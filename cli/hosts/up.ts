@@ -1,4 +1,6 @@
 import { hostname, userInfo } from "node:os";
+import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
+import { restoreAll } from "../bucket/restore.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { findContext } from "../docker-contexts.ts";
@@ -28,6 +30,7 @@ import { labelNode } from "./labels.ts";
 import { writeManagers } from "./managers-context.ts";
 import type { PackageSource } from "./packages.ts";
 import type { RemoteHost } from "./remote-host.ts";
+import { findRestored, foundFromBucket, withClient } from "./restore.ts";
 import { routeTo, withHost } from "./routes.ts";
 import { INSTALL_ENGINE, installPackage, lockFor, START_ENGINE, START_SWARMD } from "./steps.ts";
 import { chooseAddresses } from "./trials.ts";
@@ -39,6 +42,8 @@ export interface UpOptions {
   readonly contextName: string;
   /** Labels for the nodes of all listed hosts. */
   readonly labels: Readonly<Record<string, string>>;
+  /** The bucket from which the cluster is restored. Null: a new cluster is empty. */
+  readonly restore: BucketAccess | null;
   /** Shows the plan only. */
   readonly isDryRun: boolean;
   /** Does not ask. */
@@ -60,13 +65,15 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
   if (!options.isDryRun) await lock(fleet);
   someHost(fleet.names);
   const seen = await look(fleet);
-  const cluster = await findCluster(fleet, seen, findContext(options.contextName));
-  const { wish, packages } = options;
+  const { wish, packages, restore } = options;
+  const find = restore === null ? findCluster : findRestored;
+  const cluster = await find(fleet, seen, findContext(options.contextName));
   try {
     const shown = await makePlan(fleet, seen, cluster?.seen ?? null, wish);
     context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(shown, seen)));
     someHost(fleet.names);
     if (cluster === null && wish.network === null) offerNetwork(context, stillIn(fleet, seen));
+    if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);
     if (options.isDryRun) return;
     if (!isIdle(shown) && !options.isSure) await confirm(context, "Continue?");
     await installPrograms(fleet, shown, packages);
@@ -74,14 +81,18 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     // If hosts have failed, others become managers.
     const isComplete = ready.length === shown.hosts.length;
     const plan = isComplete ? shown : await makePlan(fleet, ready, cluster?.seen ?? null, wish);
-    const joined = await joinAll(context, fleet, plan, cluster, wish);
+    const first = cluster ?? (restore && (await foundFromBucket(context, fleet, plan, restore)));
+    const joined = await joinAll(context, fleet, plan, first, wish);
     await upgradeAll(context, fleet, joined, upgradeOrder(plan, ready, joined.seen), packages);
     await recordRoutes(context, fleet, joined, options);
     await openApiPorts(context, fleet, joined, plan);
+    // The old nodes go first, or the test of the network would wait for them.
+    if (restore !== null) await joined.manager.own("POST /swarmd/v1/bucket/recover");
     if (cluster === null) await encryptIfPublic(context, joined.manager);
     const isBlocked = await checkNetwork(context, joined.manager);
     context.out(`\nThe cluster is the Docker context '${options.contextName}': swarmd node ls\n`);
     if (wish.apiAddr !== null) context.out(ACCESS_HINT);
+    if (restore !== null) await restoreAll(withClient(context, joined.manager));
     if (isBlocked) throw new CliError("the network between the hosts has problems");
   } finally {
     cluster?.manager.close();

@@ -34,6 +34,7 @@ export function progressText(move: MoveView): string {
   if (phase === "done") return `on ${to}`;
   if (phase === "stopping") return `stopping ${services.join(", ") || "its tasks"}`;
   if (phase === "stopped") return kind === "move" ? "copying the rest" : "switching";
+  if (kind === "restore") return message || `downloading ${formatBytes(bytes)}`;
   const percent = Math.min(99, Math.floor((100 * copiedBytes) / Math.max(1, bytes)));
   return message || `copying, ${formatBytes(copiedBytes)} of ${formatBytes(bytes)} (${percent} %)`;
 }
@@ -70,7 +71,7 @@ function tellEnds(context: CliContext, moves: readonly MoveView[]): true {
     const what =
       move.kind === "import"
         ? "has the data of the archive, on"
-        : `${move.volumes.length === 1 ? "is" : "are"} on`;
+        : `${move.volumes.length === 1 ? "is" : "are"} ${move.kind === "restore" ? "restored " : ""}on`;
     context.out(`${namesOf(move)} ${what} ${move.to} now.${rest}\n`);
   }
   const failures = moves

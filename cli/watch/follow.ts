@@ -59,7 +59,7 @@ async function isStarting(context: CliContext, { status }: ApiError): Promise<bo
   return node.localNodeState === "active" && node.isManager;
 }
 
-async function* linesOf(source: Readable): AsyncGenerator<string, void> {
+export async function* linesOf(source: Readable): AsyncGenerator<string, void> {
   let rest = "";
   for await (const chunk of source.setEncoding("utf8") as AsyncIterable<string>) {
     const lines = (rest + chunk).split("\n");

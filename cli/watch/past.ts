@@ -6,7 +6,7 @@ import type { CliContext } from "../context.ts";
 import { type ClusterEvent, eventOf } from "./events.ts";
 
 /** An event as Docker's API sends it. */
-interface DockerEvent {
+export interface DockerEvent {
   readonly Type: string;
   readonly Action: string;
   readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> };
@@ -42,7 +42,7 @@ export async function pastEvents(
     .sort((a, b) => a.timeMs - b.timeMs);
 }
 
-function clusterEvent({ Type, Action, Actor, time, timeNano }: DockerEvent): ClusterEvent {
+export function clusterEvent({ Type, Action, Actor, time, timeNano }: DockerEvent): ClusterEvent {
   const timeMs = timeNano === undefined ? time * MS_PER_S : Math.floor(timeNano / NS_PER_MS);
   return { timeMs, type: Type, action: Action, id: Actor.ID, attributes: Actor.Attributes };
 }

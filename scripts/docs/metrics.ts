@@ -1,4 +1,5 @@
 import { ManagerRecord } from "../../src/daemon/node/manager-record.ts";
+import { bucketFamilies } from "../../src/metrics/core/bucket-families.ts";
 import type { Family } from "../../src/metrics/core/exposition.ts";
 import { nodeFamilies } from "../../src/metrics/core/node-families.ts";
 import { raftFamilies } from "../../src/metrics/core/raft-families.ts";
@@ -28,7 +29,11 @@ function clusterFamilies(): readonly Family[] {
   store.put({ op: "create", table: "tasks", row });
   const spec = { Name: "site", Labels: { "swarmd.host": "s.example.com" } };
   store.put(...createService(aService({ id: "site", spec })));
-  return [...stateFamilies(store.view), siteFamily(store.view, 0)];
+  return [
+    ...stateFamilies(store.view),
+    siteFamily(store.view, 0),
+    ...bucketFamilies({ address: "", isPaused: false, backups: [] }),
+  ];
 }
 
 function logFamilies(): readonly Family[] {

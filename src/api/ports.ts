@@ -3,8 +3,10 @@ import type { ControlClient } from "../control/operations.ts";
 import type { SwarmEventFeed } from "../control/swarm-events.ts";
 import type { ImageOffers } from "../images/offers.ts";
 import type { RequestFilter, RequestLine, RequestPage } from "../model/access/audit-log.ts";
+import type { RestoredCluster } from "../model/answers/bucket-views.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { TunnelTarget } from "../model/node/tunnel.ts";
+import type { BucketAccess } from "../model/state/bucket-rows.ts";
 import type { AccessEntry, Availability, SwarmSpec } from "../model/state/rows.ts";
 
 export type LocalNodeState = "inactive" | "pending" | "active" | "error" | "locked";
@@ -128,6 +130,12 @@ export interface NodeLifecycle {
     file: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<string>;
+  /** The same with the newest state in a bucket, and its images. */
+  restoreFromBucket(
+    request: RestoreRequest,
+    access: BucketAccess,
+    signal: AbortSignal,
+  ): Promise<RestoredCluster>;
   /** Unlocks a manager with its key. */
   unlock(key: string, signal: AbortSignal): Promise<void>;
   /** The key that unlocks managers, `SWMKEY-1-…`; empty without autolock. Managers only. */

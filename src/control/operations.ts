@@ -2,6 +2,7 @@ import type { LogMessage } from "../model/node/assignment.ts";
 import type { Operation } from "./operation.ts";
 import { ACCESS_OPERATIONS } from "./ops/access.ts";
 import { AUDIT_LOG_OPERATIONS } from "./ops/audit-log.ts";
+import { BUCKET_OPERATIONS } from "./ops/bucket.ts";
 import { CRON_OPERATIONS } from "./ops/cron.ts";
 import { DATA_PATH_OPERATIONS } from "./ops/data-path.ts";
 import { EDGE_OPERATIONS } from "./ops/edge.ts";
@@ -24,6 +25,7 @@ import { TASK_OPERATIONS } from "./ops/tasks.ts";
 import { USAGE_OPERATIONS } from "./ops/usage.ts";
 import { VOLUME_DATA_OPERATIONS } from "./ops/volume-data.ts";
 import { MOVE_OPERATIONS } from "./ops/volume-moves.ts";
+import { RESTORE_OPERATIONS } from "./ops/volume-restore.ts";
 import { VOLUME_OPERATIONS } from "./ops/volumes.ts";
 import type { LogRequest, Warn } from "./ports.ts";
 
@@ -53,6 +55,8 @@ const DECLARED = {
   ...VOLUME_OPERATIONS,
   ...VOLUME_DATA_OPERATIONS,
   ...MOVE_OPERATIONS,
+  ...BUCKET_OPERATIONS,
+  ...RESTORE_OPERATIONS,
 };
 
 type Declared = typeof DECLARED;

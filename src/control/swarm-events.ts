@@ -1,9 +1,11 @@
 import { withoutPins } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
+import type { Backup } from "../model/state/bucket-rows.ts";
 import type { Commit, RowEvent } from "../model/state/change.ts";
 import type { Config, Member, Network, Node, Secret, Service } from "../model/state/rows.ts";
 import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
+import { usersOf } from "../model/volumes/users.ts";
 import type { StateStore } from "../state/ports.ts";
 
 /** Docker keeps the same number for `since`. */
@@ -11,8 +13,8 @@ const MAX_KEPT_EVENTS = 256;
 
 /** Docker's event message with scope "swarm". */
 export interface SwarmEvent {
-  readonly type: "node" | "service" | "secret" | "config" | "network";
-  readonly action: "create" | "update" | "remove";
+  readonly type: "node" | "service" | "secret" | "config" | "network" | "backup";
+  readonly action: "create" | "update" | "remove" | "fail";
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
   /** The leader's clock at the commit, which is the same on every manager. */
@@ -109,9 +111,29 @@ function toEvent(change: RowEvent, view: StateView, timeMs: number): SwarmEvent 
       return describe(CONFIG, change.before, change.after, timeMs);
     case "networks":
       return describe(NETWORK, change.before, change.after, timeMs);
+    case "backups":
+      return backupEvent(view, change.before, change.after, timeMs);
     default:
       return null;
   }
+}
+
+/** A backup was made, or a backup or a check has failed. `service` decides who may see it. */
+function backupEvent(
+  view: StateView,
+  before: Backup | null,
+  after: Backup | null,
+  timeMs: number,
+): SwarmEvent | null {
+  if (before === null || after === null) return null;
+  const { id, last, failure, check } = after;
+  const service = usersOf(view, id)[0]?.service.spec.Name;
+  const attributes = { name: id, ...(service && { service }) };
+  const event = { type: "backup", id, timeMs } as const;
+  const failed = failure?.atMs !== before.failure?.atMs && failure?.message;
+  const error = failed || (check?.atMs !== before.check?.atMs && check?.problem);
+  if (error) return { ...event, action: "fail", attributes: { ...attributes, error } };
+  return last?.atMs === before.last?.atMs ? null : { ...event, action: "create", attributes };
 }
 
 /** `name.old` and `name.new` where they differ. */

@@ -9,7 +9,11 @@ import type {
 import { newDeferred } from "../base/async.ts";
 import { timeoutSignal } from "../base/deadline.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { fetchCluster } from "../bucket/cluster-backup.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
+import { ImageStore } from "../images/store.ts";
+import type { RestoredCluster } from "../model/answers/bucket-views.ts";
+import type { BucketAccess } from "../model/state/bucket-rows.ts";
 import type { StartMode } from "../raft/driver/options.ts";
 import { formatHostPort, parseHostPort } from "../rpc/address.ts";
 import { readInterfaces } from "../sockets/interfaces.ts";
@@ -356,6 +360,16 @@ export class Lifecycle implements NodeLifecycle {
         return make();
       });
     });
+  }
+
+  async restoreFromBucket(
+    request: RestoreRequest,
+    access: BucketAccess,
+    signal: AbortSignal,
+  ): Promise<RestoredCluster> {
+    this.#mustBeOut();
+    const images = new ImageStore(this.#localEngine().engine, this.#deps);
+    return fetchCluster(access, file => this.restore(request, file, signal), images, signal);
   }
 
   /** Decrypts the keys on disk and starts the manager. */

@@ -1,5 +1,7 @@
 import type { LoopHealth } from "../base/loop-health.ts";
 import { MS_PER_S, US_PER_S } from "../base/units.ts";
+import { bucketView } from "../bucket/core/standing.ts";
+import { bucketFamilies } from "../metrics/core/bucket-families.ts";
 import type { Family } from "../metrics/core/exposition.ts";
 import { type Health, healthOf } from "../metrics/core/health.ts";
 import { nodeFamilies, type ProcessFacts } from "../metrics/core/node-families.ts";
@@ -7,6 +9,7 @@ import { raftFamilies } from "../metrics/core/raft-families.ts";
 import { siteFamily, stateFamilies } from "../metrics/core/state-families.ts";
 import { trafficFamilies } from "../metrics/core/traffic-families.ts";
 import type { StateView } from "../model/state/view.ts";
+import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Manager } from "./node/manager.ts";
 
@@ -110,6 +113,7 @@ export class DaemonMetrics {
       ...record.families(sessions),
       ...this.#counts.of(store.view),
       siteFamily(store.view, Date.now()),
+      ...bucketFamilies(bucketView(store.view, Date.now(), newDueTimesReader())),
     ];
   }
 }

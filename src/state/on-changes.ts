@@ -17,6 +17,8 @@ export interface Duty {
   readonly level?: "error";
   /** Returns the milliseconds until the next step; null to wait for a change. */
   step(signal: AbortSignal): Promise<number | null>;
+  /** Gets a function that runs the step again without a change. */
+  onWake?(wake: () => void): void;
 }
 
 type Watched = Pick<StateStore, "onCommit" | "onRestore">;
@@ -36,6 +38,7 @@ export async function onChanges(
   const { store, clock, logger } = deps;
   let changed = newDeferred<void>();
   const stop = watch(store, duty.tables, () => changed.resolve());
+  duty.onWake?.(() => changed.resolve());
   try {
     while (!signal.aborted) {
       changed = newDeferred();

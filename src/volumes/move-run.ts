@@ -4,12 +4,14 @@ import type { Logger } from "../base/logger.ts";
 import type { Installation } from "../model/node/volume-work.ts";
 import { type Change, STALE_CODES } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
+import { bucketOf } from "../model/volumes/backups.ts";
 import { homesOf } from "../model/volumes/homes.ts";
 import { isUnderWay } from "../model/volumes/moves.ts";
 import { heldTasks, type MoveStep, patchMove } from "../orchestrator/core/move-planner.ts";
+import { repositoryOf } from "../recovery/repositories.ts";
 import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
-import { announceCopies, commitChanges, forgetChanges } from "./core/move-end.ts";
+import { announceCopies, announceKept, commitChanges, forgetChanges } from "./core/move-end.ts";
 import { isReplaceable } from "./core/move-plan.ts";
 import { NodeJobs, type NodeJobsDeps } from "./node-jobs.ts";
 
@@ -50,7 +52,11 @@ export class MoveRun {
     const { logger } = this.#deps;
     const signal = AbortSignal.any([ended, leading]);
     try {
-      if (this.#move.phase === "copying") await this.#copyWhileRunning(signal);
+      if (this.#move.phase === "copying") {
+        if (this.#move.kind === "restore") await this.#download(signal);
+        else await this.#copyWhileRunning(signal);
+        await this.#stopTasks(signal);
+      }
       await this.#until(({ phase }) => phase === "stopped", signal);
       if (this.#move.kind !== "use") await this.#install(signal);
       await this.#commit(signal);
@@ -75,8 +81,20 @@ export class MoveRun {
     throw new SwarmError("canceled", "the move has ended");
   }
 
+  /** The job continues while the leader changes. */
+  async #download(signal: AbortSignal): Promise<void> {
+    const { names, backups = [] } = this.#move;
+    const bucket = bucketOf(this.#deps.store.view);
+    if (bucket === undefined) throw new SwarmError("failed_precondition", "no bucket is set");
+    const volumes = names.map((name, i) => {
+      return { name, repository: repositoryOf(bucket, name), snapshot: backups[i]?.snapshot ?? "" };
+    });
+    const job = { action: "restore", stageId: this.#id, volumes } as const;
+    await this.#jobs.run(this.#toId, job, signal, `${this.#id}-restore`);
+  }
+
   async #copyWhileRunning(signal: AbortSignal): Promise<void> {
-    const { clock, store } = this.#deps;
+    const { clock } = this.#deps;
     const { fromId, names, flushedAtMs: stored } = this.#move;
     const flushedAtMs =
       stored ?? (await this.#jobs.run(fromId, { action: "flush", names }, signal)).startedAtMs;
@@ -86,6 +104,10 @@ export class MoveRun {
       await this.#copy(flushedAtMs, signal);
       if (clock.monoMs() - startMs < LONG_ROUND_MS) break;
     }
+  }
+
+  async #stopTasks(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
     // A job that is stopped runs again from its start, which it may not bear.
     const jobOf = (move: VolumeMove): string | undefined =>
       heldTasks(store.view, move).find(task => task.desiredState === "complete")?.serviceName;
@@ -126,14 +148,27 @@ export class MoveRun {
 
   /** Gives the volumes on the target their new data, unless an earlier leader has had that done. */
   async #install(signal: AbortSignal): Promise<void> {
-    const { kind, names, needsEmpty = false } = this.#move;
+    const { kind, names, backups, needsEmpty = false } = this.#move;
     const id = `${this.#id}-install`;
     const { state } = await this.#jobs.ask(this.#toId, { kind: "volume-job", id }, signal);
     const isCopied = kind === "move" && state === "unknown";
+    if (kind === "restore" && state === "unknown") await this.#announceKept(signal);
     const volumes = isCopied
       ? await this.#copyRest(signal)
-      : names.map(name => ({ name, labels: {}, needsEmpty }));
+      : names.map((name, i) => {
+          const keptAs = backups?.[i]?.keptAs;
+          return { name, labels: {}, needsEmpty, ...(keptAs && { keptAs }) };
+        });
     await this.#jobs.run(this.#toId, { action: "install", stageId: this.#id, volumes }, signal, id);
+  }
+
+  async #announceKept(signal: AbortSignal): Promise<void> {
+    const question = { kind: "measure-volumes", names: this.#move.names, waitMs: 0 } as const;
+    const { volumes } = await this.#jobs.ask(this.#toId, question, signal);
+    const filled = this.#move.names.filter(name =>
+      volumes.some(one => one.name === name && !one.isEmpty),
+    );
+    await this.#write(() => announceKept(this.#deps.store.view, this.#move, filled), signal);
   }
 
   async #copyRest(signal: AbortSignal): Promise<readonly Installation[]> {

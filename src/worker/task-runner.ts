@@ -295,6 +295,8 @@ export class TaskRunner implements Partner {
       const isKnown = status.state === "running" && status.pid === container.pid;
       const wasReady = isKnown && status.health === undefined;
       this.#checks.follow(container.pid, wasReady ? "ready" : isKnown ? "started" : "new");
+      // Its checks keep what was known before the pause.
+      if (container.isPaused) this.#checks.follow(0);
     } else if (container !== null) this.#checks.follow(0);
   }
 

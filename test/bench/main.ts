@@ -52,6 +52,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchImages(process.argv.slice(3));
     },
   },
+  backup: {
+    what: "three hosts and S3: a volume is backed up and restored, by swarmd and by hand",
+    load: async () => {
+      const { benchBackup } = await import("./backup.ts");
+      process.exitCode = await benchBackup(process.argv.slice(3));
+    },
+  },
   move: {
     what: "three hosts: a volume of 1 GB moves, by swarmd and with rsync over ssh",
     load: async () => {

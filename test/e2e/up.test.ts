@@ -2,16 +2,14 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import packageJson from "../../package.json" with { type: "json" };
 import { BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, HETZNER, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
-import { isBareRootPrepared } from "../lab/bare/root.ts";
 import { writeImages } from "../lab/images.ts";
 import { clientAddr } from "../lab/plan.ts";
-import { must, plainEnv, type RunResult } from "../lab/run.ts";
+import { plainEnv, type RunResult } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
-import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
 /** Makes clusters of servers that have only ssh, from a laptop. */
@@ -24,29 +22,11 @@ const PROVIDER = process.env["SWARMD_LAB_PROVIDER"] === "hetzner" ? HETZNER : DI
 
 t.setTimeout(NO_TIMEOUT);
 
-function unavailable(): string | false {
-  const isPrepared = isBareRootPrepared() || process.env["CI"] === "true";
-  const servers = isPrepared ? false : "needs `npm run lab -- prepare servers`";
-  return labUnavailable() ?? servers;
-}
-
 async function createHosts(t: Test, name: string, count: number): Promise<BareHosts> {
   const hosts = await BareHosts.create(testFolder(name), PROVIDER);
   t.teardown(() => hosts.down());
   await Promise.all(Array.from({ length: count }, () => hosts.boot()));
   return hosts;
-}
-
-/** Unpacks swarmd as installed on the laptop. From there, it makes the package that hosts install. */
-async function install(lab: BareHosts): Promise<string> {
-  const packages = join(lab.dir, "packages");
-  const make = ["--import=tsx", "scripts/package.ts", "--fast", "--arch", process.arch];
-  const { NODE_OPTIONS: _, ...env } = process.env;
-  const command = [process.execPath, ...make, "--out", packages];
-  await must("packages", command, { env, timeoutMs: TIMEOUT_MS });
-  const archive = join(packages, `swarmd-${packageJson.version}-linux-${process.arch}.tar.gz`);
-  await must("laptop", ["tar", "-xzf", archive, "-C", packages]);
-  return join(packages, "bin/swarmd");
 }
 
 /** Ends a command as soon as its output has this text. */
@@ -66,10 +46,10 @@ async function interrupt(command: readonly string[], text: RegExp): Promise<void
 
 t.test(
   "three servers become a site at its own name, from a laptop",
-  { skip: unavailable() },
+  { skip: serversUnavailable() ?? false },
   async t => {
     const lab = await createHosts(t, "up", 3);
-    const program = await install(lab);
+    const program = await installOnLaptop(lab);
     const swarmd = (...args: string[]): Promise<RunResult> =>
       lab.onLaptop([program, ...args], { timeoutMs: TIMEOUT_MS });
     const up = ["up", "--yes", ...lab.hosts.map(({ addr }) => `root@${addr}`)];

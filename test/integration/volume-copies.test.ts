@@ -17,6 +17,7 @@ import koffi from "koffi";
 import t, { type Test } from "tap";
 import { withSignal } from "../../src/base/async.ts";
 import { silentLogger } from "../../src/base/logger.ts";
+import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
 import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
 import { realClock } from "../../src/system/real.ts";
 import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
@@ -56,7 +57,11 @@ function world(t: Test, root = t.testdir()) {
     const openTunnel = (_: string, target: object) =>
       tunnel(a.host, (target as { job: StreamJob }).job);
     const deps = { engine: disk.engine, openTunnel, clock: realClock, logger: silentLogger };
-    const host: HostVolumes = new HostVolumes({ nodeId, runDir: join(root, "run") }, deps);
+    const options = { nodeId, runDir: join(root, "run"), cacheDir: "", engineSocket: "" };
+    const host: HostVolumes = new HostVolumes(options, {
+      ...deps,
+      bucket: new BucketWork(options, deps),
+    });
     const end = async (id: string, start?: LocalJob): Promise<JobReport> => {
       const report = await host.answers["volume-job"](
         { kind: "volume-job", id, ...(start && { start }) },

@@ -82,6 +82,7 @@ END`,
     packages: ["prometheus-redis-exporter"],
     changes: [`ENTRYPOINT ["prometheus-redis-exporter"]`],
   },
+  sqlite: { packages: ["sqlite3"], changes: [] },
   sshd: {
     packages: ["openssh-server", "rsync"],
     setup: `mkdir -p run/sshd etc/ssh root/.ssh
@@ -136,6 +137,11 @@ export function programsUnavailable(): string | null {
   return "apt-get is missing, and images of real programs are made of Debian's packages.";
 }
 
+/** The flags of `docker import` for the program's archive. */
+export function programChanges(program: Program): readonly string[] {
+  return PROGRAMS[program].changes.flatMap(change => ["--change", change]);
+}
+
 /** Gives the Engines of these hosts the image of a program, with these tags. */
 export async function importProgram(
   program: Program,
@@ -143,7 +149,7 @@ export async function importProgram(
   tags: readonly string[],
 ): Promise<void> {
   const file = await prepareProgram(program);
-  const changes = PROGRAMS[program].changes.flatMap(change => ["--change", change]);
+  const changes = programChanges(program);
   await Promise.all(
     hosts.map(async host => {
       const id = await host.docker(["import", ...changes, file], { timeoutMs: TIMEOUT_MS });

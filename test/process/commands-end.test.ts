@@ -34,6 +34,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /nodes/guest": node("guest", "worker"),
   "GET /nodes/away": node("away", "worker"),
   "GET /swarmd/v1/volumes": [],
+  "GET /swarmd/v1/bucket": { address: "/mnt", isPaused: false, backups: [] },
   "HEAD /containers/web.1/archive": "",
   "POST /containers/web.1/exec": { Id: "e" },
 };

@@ -23,6 +23,7 @@ import { LevelRaftStorage } from "../../src/raft/storage/level-storage.ts";
 import type { RaftStorage } from "../../src/raft/storage/raft-storage.ts";
 import { plainSealer } from "../../src/raft/storage/sealer.ts";
 import { ReplicatedStore } from "../../src/state/store.ts";
+import { NO_CLUSTER_BACKUP } from "../support/no-bucket.ts";
 import type { SimDisk } from "./disk.ts";
 import type { SimProcess } from "./process.ts";
 import type { Silences } from "./silences.ts";
@@ -100,6 +101,7 @@ export class SimManager {
         logger,
         onBroken,
         carrier: deps.carrier,
+        cluster: NO_CLUSTER_BACKUP,
       },
     );
     this.service = new ControlService(

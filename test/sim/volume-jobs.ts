@@ -92,7 +92,7 @@ export class VolumeJobs {
   async #work(job: LocalJob, signal: AbortSignal): Promise<void> {
     const { volumes, process } = this.#deps;
     await this.#spend(JOB_MAX_MS, signal);
-    if (job.action === "flush") return;
+    if (job.action !== "install" && job.action !== "discard") return;
     for (const { name } of job.action === "install" ? job.volumes : []) {
       const writes = this.#complete.get(`${job.stageId}/${name}`);
       if (writes === undefined) throw new SwarmError("failed_precondition", "the new data is gone");

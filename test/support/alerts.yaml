@@ -98,3 +98,14 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="SwarmdCertificateFailed",host="a.example"}', value: 1 }
+  - name: a backup that has failed
+    interval: 30s
+    input_series:
+      - { series: 'swarm_manager_leader{instance="m1"}', values: 1x60 }
+      - { series: 'swarmd_backup_ok{instance="m1",volume="db"}', values: 0x60 }
+      - { series: 'swarmd_backup_ok{instance="m1",volume="uploads"}', values: 1x60 }
+    promql_expr_test:
+      - expr: count by (alertname, volume) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="SwarmdBackupFailed",volume="db"}', value: 1 }

@@ -172,6 +172,11 @@ class ScriptedLifecycle implements NodeLifecycle, WorkerParts {
       yield Buffer.from("backup");
     })();
   }
+  async restoreFromBucket(request: unknown, access: unknown) {
+    this.asked.push(["restoreFromBucket", request, access]);
+    return { nodeId: SELF_ID, atMs: 0, warnings: [] };
+  }
+
   async restore(request: unknown, file: AsyncIterable<Uint8Array>): Promise<string> {
     const parts: Uint8Array[] = [];
     for await (const part of file) parts.push(part);

@@ -3,6 +3,7 @@ import type { Picture } from "../../src/feed/core/picture.ts";
 import { dataText } from "../../src/model/answers/slot-views.ts";
 import { byName, bytes } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
+import { Backups } from "./backups.tsx";
 import { Commands } from "./parts.tsx";
 
 /** Lists secrets, configs and volumes. The page never asks for the content of secrets. */
@@ -14,7 +15,15 @@ export function StoragePage({ picture }: { readonly picture: Picture }) {
       <Names title="Secrets" objects={[...secret.values()]} />
       <Names title="Configs" objects={[...config.values()]} />
       <Volumes />
-      <Commands lines={["swarmd secret ls", "swarmd config ls", "swarmd volume ls --all"]} />
+      <Backups />
+      <Commands
+        lines={[
+          "swarmd secret ls",
+          "swarmd config ls",
+          "swarmd volume ls --all",
+          "swarmd bucket status",
+        ]}
+      />
     </>
   );
 }

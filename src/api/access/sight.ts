@@ -7,7 +7,7 @@ import { parseJson } from "../http/json-body.ts";
 /** Nodes belong to nobody, so only people with a right for the whole cluster see their events. */
 export function seesEvent(person: Person, { type, attributes }: SwarmEvent): boolean {
   if (type === "node") return roleInCluster(person) !== null;
-  return roleOn(person, attributes["name"] ?? "") !== null;
+  return roleOn(person, attributes[type === "backup" ? "service" : "name"] ?? "") !== null;
 }
 
 /** Every container of a task has this label, and events contain the labels. */

@@ -84,7 +84,7 @@ function timeParam(query: URLSearchParams, name: string): number | null {
   return Number(raw) * MS_PER_S;
 }
 
-const SWARM_TYPES = ["node", "service", "secret", "config", "network"];
+const SWARM_TYPES = ["node", "service", "secret", "config", "network", "backup"];
 
 /** Returns false if the filters exclude all events of the cluster. */
 function mayMatch(filters: Filters): boolean {

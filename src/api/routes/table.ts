@@ -1,5 +1,6 @@
 import { ACCESS_ROUTES } from "./access.ts";
 import { BACKUP_ROUTES } from "./backup.ts";
+import { BUCKET_ROUTES } from "./bucket.ts";
 import { CONTAINER_ROUTES } from "./containers.ts";
 import { CRON_ROUTES } from "./cron.ts";
 import { DATA_PATH_ROUTES } from "./data-path.ts";
@@ -47,6 +48,7 @@ export const API_ROUTES = [
   ...USAGE_ROUTES,
   ...ACCESS_ROUTES,
   ...BACKUP_ROUTES,
+  ...BUCKET_ROUTES,
   ...CONTAINER_ROUTES,
   ...IMAGE_ROUTES,
 ] as const;

@@ -5,6 +5,7 @@ export type Lock =
   | ConflictKind
   | `${"secret" | "config" | "network"}/${string}`
   | "access"
+  | "bucket"
   | "edge settings"
   | "mesh"
   | "network doctor"

@@ -9,8 +9,9 @@ import { hostnameOf, type Node, type NodeSpec, type Task } from "../../model/sta
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { validateNodeSpec } from "../../model/validation/cluster.ts";
+import { giveUpData } from "../../model/volumes/backups.ts";
 import { allVolumes } from "../../volumes/core/listing.ts";
-import { recordsAfterRemoval } from "../../volumes/core/rejoin.ts";
+import { lostWithNode, recordsAfterRemoval } from "../../volumes/core/rejoin.ts";
 import { shownManagers, shownNode } from "../access/sight.ts";
 import { ADMINS, ofAnyProject } from "../access/subjects.ts";
 import { askerOf, type OperationContext } from "../context.ts";
@@ -21,6 +22,7 @@ import { rehearseNode } from "../core/rehearsal.ts";
 import { operation } from "../operation.ts";
 import type { Filters, ManagerInfo, NodeView, None, Ref, Versioned } from "../views.ts";
 import { clusterOf, rootsOf } from "./swarm.ts";
+import { warnOfBackups } from "./volume-reports.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
 const PLAN_TIMEOUT_MS = 60_000;
@@ -131,7 +133,12 @@ async function removeNode(
   await ctx.exclusive(["roles"], async () => {
     const node = findNode(ctx.view, args.ref);
     checkRemoval(ctx, node, args.force);
-    const changes = nodeRemoval(ctx.view, node.id, ctx.nowMs);
+    const lost = lostWithNode(ctx.view, node.id);
+    const changes = [
+      ...giveUpData(ctx.view, lost, ctx.nowMs),
+      ...nodeRemoval(ctx.view, node.id, ctx.nowMs),
+    ];
+    warnOfBackups(ctx, lost);
     // Delete the node last, so that an interrupted removal can be repeated.
     for (let at = 0; at < changes.length; at += MAX_ORPHANS_PER_SUBMIT) {
       await ctx.submit(changes.slice(at, at + MAX_ORPHANS_PER_SUBMIT));

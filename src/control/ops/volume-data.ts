@@ -52,8 +52,23 @@ function isSilent(view: StateView, { nodeId }: Task): boolean {
   return isGone(nodeOf(view, nodeId));
 }
 
+/** The tasks of the volumes that a node which is down may still run. */
+export function silentTasks(view: StateView, names: readonly string[], to: Node): readonly Task[] {
+  return liveTasks(view, names, to).filter(task => isSilent(view, task));
+}
+
+export function checkName(name: string): void {
+  if (!VOLUME_NAME.test(name))
+    throw rpcError("invalid_argument", `${name} is not a valid volume name`);
+}
+
 /** Throws if tasks could not follow the volumes to the node, or might go on writing to another copy. */
-function checkSwitch(view: StateView, node: Node, names: readonly string[], force: boolean): void {
+export function checkSwitch(
+  view: StateView,
+  node: Node,
+  names: readonly string[],
+  force: boolean,
+): void {
   const host = hostOf(view, node.id);
   if (node.spec.Availability !== "active") {
     refuse(`node ${host} takes no tasks: swarmd node update --availability active ${host}`);
@@ -63,7 +78,7 @@ function checkSwitch(view: StateView, node: Node, names: readonly string[], forc
     if (!isGlobal && !placement.meets(node))
       refuse(`node ${host} does not meet the constraints of ${name}`);
   }
-  const silent = liveTasks(view, names, node).find(task => isSilent(view, task));
+  const [silent] = silentTasks(view, names, node);
   if (silent === undefined || force) return;
   refuse(
     `node ${hostOf(view, silent.nodeId)} is down and may still run ${silent.serviceName}: ` +
@@ -71,17 +86,16 @@ function checkSwitch(view: StateView, node: Node, names: readonly string[], forc
   );
 }
 
-/** Starts a move without a copy: the tasks stop, and start again on the node. */
-async function startSwitch(
+/** Starts a move without a source node: the tasks stop, and start again on the node. */
+export async function startSwitch(
   ctx: OperationContext,
   node: Node,
-  fields: Pick<MoveFields, "id" | "kind" | "names" | "needsEmpty">,
+  fields: Pick<MoveFields, "id" | "kind" | "names"> & Partial<MoveFields>,
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view, nowMs } = ctx;
   const rest = { fromId: "", toId: node.id, bytes: 0, copiedBytes: 0, message: "" };
-  const row: MoveFields = { ...fields, ...rest, phase: "stopping" };
-  const silent = liveTasks(view, row.names, node).filter(task => isSilent(view, task));
-  const ends = silent.map(task =>
+  const row: MoveFields = { ...rest, phase: "stopping", ...fields };
+  const ends = silentTasks(view, row.names, node).map(task =>
     givenUp(task, "its volume got another node while this one was down", nowMs),
   );
   await ctx.submit([...ends, { op: "create", table: "moves", row }]);
@@ -121,7 +135,7 @@ async function useVolume(
   });
 }
 
-function checkCopyable({ name, obstacle }: MeasuredVolume): void {
+export function checkCopyable({ name, obstacle }: MeasuredVolume): void {
   if (obstacle !== "") refuse(`swarmd cannot copy volume ${name}: ${obstacle}`);
 }
 
@@ -143,8 +157,7 @@ async function checkImport(
 ): Promise<boolean> {
   const { view } = ctx;
   checkManagers(view);
-  if (!VOLUME_NAME.test(name))
-    throw rpcError("invalid_argument", `${name} is not a valid volume name`);
+  checkName(name);
   const report = await reportOf(ctx, node, [name]);
   const obstacle = obstacleNow(view, [name], report);
   if (obstacle !== "") refuse(obstacle);

@@ -8,12 +8,11 @@ import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import { homesOf, isHome, recordOn } from "../../model/volumes/homes.ts";
-import { moveOf } from "../../model/volumes/moves.ts";
+import { lastCopyMs, moveOf } from "../../model/volumes/moves.ts";
 import { usersOf, type VolumeGroup } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import {
-  lastCopyMs,
   MoveTargets,
   movingWith,
   obstacleAtSource,
@@ -206,6 +205,11 @@ function listMoves({ view }: OperationContext): readonly MoveView[] {
   });
 }
 
+/** A restore replaces the data in place, so it can be canceled only while it downloads. */
+function isCancelable({ kind, phase }: MoveFields): boolean {
+  return kind === "move" || (kind === "restore" && phase === "copying");
+}
+
 /** Until its last write, a move has changed nothing that tasks use. */
 async function cancelMove(
   ctx: OperationContext,
@@ -213,7 +217,8 @@ async function cancelMove(
 ): Promise<None> {
   for (;;) {
     const move = moveOf(ctx.view, name);
-    if (move?.kind !== "move") throw rpcError("not_found", `volume ${name} is not being moved`);
+    if (!move || !isCancelable(move))
+      throw rpcError("not_found", `volume ${name} is not being moved`);
     try {
       await ctx.submit([patchMove(move, { phase: "failed", message: `canceled by ${ctx.by}` })]);
       return {};

@@ -1,9 +1,11 @@
 import { errorMessage } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { askNode } from "../../model/node/ask.ts";
 import { MEASURED_AT_ONCE, type VolumeReport } from "../../model/node/volume-work.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Node } from "../../model/state/rows.ts";
+import { backupOf } from "../../model/volumes/backups.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import { allVolumes } from "../../volumes/core/listing.ts";
 import { copiesWarning, volumeWarnings } from "../../volumes/core/warnings.ts";
@@ -78,6 +80,18 @@ export function answered(
   return new Map(
     [...reports].flatMap(([id, report]) => (typeof report === "string" ? [] : [[id, report]])),
   );
+}
+
+/** Tells a user who gives up these volumes that the bucket has them. */
+export function warnOfBackups(ctx: OperationContext, names: readonly string[]): void {
+  for (const name of names) {
+    const last = backupOf(ctx.view, name)?.last;
+    if (!last) continue;
+    const textOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z/, "Z");
+    // Later backups are of the new, empty volume.
+    const command = `swarmd volume restore ${name} --at ${textOf(ctx.nowMs - MS_PER_S)}`;
+    ctx.warn(`volume ${name} has a backup of ${textOf(last.atMs)}. To go back to it: ${command}`);
+  }
 }
 
 /** A deployment waits no longer for sizes. */

@@ -10,7 +10,14 @@ import type { Change } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { forgetRuns, hostOfVolume, recordOn, tasksMounting } from "../../model/volumes/homes.ts";
+import { giveUpData } from "../../model/volumes/backups.ts";
+import {
+  forgetRuns,
+  hostOfVolume,
+  isHome,
+  recordOn,
+  tasksMounting,
+} from "../../model/volumes/homes.ts";
 import { moveOf } from "../../model/volumes/moves.ts";
 import { isKept, keepsData, mountedNames } from "../../model/volumes/users.ts";
 import { holdOf, releaseChanges } from "../../orchestrator/core/slot-release.ts";
@@ -23,7 +30,7 @@ import { rpcError } from "../core/errors.ts";
 import { findNode, findService, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 import type { None, Ref } from "../views.ts";
-import { answered, readyNodes, reportsOf } from "./volume-reports.ts";
+import { answered, readyNodes, reportsOf, warnOfBackups } from "./volume-reports.ts";
 
 /** A list waits no longer for sizes. */
 const SIZE_WAIT_MS = 3_000;
@@ -80,10 +87,11 @@ function findReplica(view: StateView, ref: string): Replica {
 /** Throws failed_precondition if nothing keeps the replica, or if it runs. */
 function tieOfReplica(view: StateView, ref: string): SlotTie {
   const { service, slot } = findReplica(view, ref);
-  const { nodeId, volumes, silent, running } = holdOf(view, service, slot);
+  const { nodeId, volumes, awaited, silent, running } = holdOf(view, service, slot);
   const replica = replicaName(service.spec.Name ?? "", slot);
   const hostname = volumes[0] === undefined ? hostOf(view, nodeId) : hostOfVolume(view, volumes[0]);
-  if (nodeId === "") throw rpcError("failed_precondition", `${replica} is tied to no node`);
+  if (nodeId === "" && awaited.length === 0)
+    throw rpcError("failed_precondition", `${replica} is tied to no node`);
   if (running !== null) {
     const text =
       `${replicaName(running.serviceName, running.slot)} runs on node ` +
@@ -114,11 +122,17 @@ async function releaseSlot(
   }
   for (const name of tie.volumes) checkNotMoving(ctx.view, name);
   const { service, slot } = findReplica(ctx.view, ref);
+  const { awaited } = holdOf(ctx.view, service, slot);
+  for (const name of awaited) checkNotMoving(ctx.view, name);
   await submitInParts(ctx, releaseChanges(ctx.view, service, slot, ctx.nowMs));
+  warnOfBackups(ctx, [...tie.volumes, ...awaited]);
   return tie;
 }
 
-async function submitInParts(ctx: OperationContext, changes: readonly Change[]): Promise<void> {
+export async function submitInParts(
+  ctx: OperationContext,
+  changes: readonly Change[],
+): Promise<void> {
   for (let at = 0; at < changes.length; at += CHANGES_MAX) {
     await ctx.submit(changes.slice(at, at + CHANGES_MAX));
   }
@@ -168,7 +182,9 @@ async function removeVolume(
   if (view.table("nodes").get(nodeId) !== undefined) {
     await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name }, ctx.signal);
   }
-  if (volume !== undefined) await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }]);
+  if (volume === undefined) return {};
+  const givenUp = isHome(volume) ? giveUpData(view, [name], ctx.nowMs) : [];
+  await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }, ...givenUp]);
   return {};
 }
 

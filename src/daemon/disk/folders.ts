@@ -17,6 +17,11 @@ export async function eraseWorker(dataDir: string): Promise<void> {
   await rm(workerDirOf(dataDir), { recursive: true, force: true });
 }
 
+/** restic's copies of the bucket's indexes, which are encrypted. They may be deleted at any time. */
+export function bucketCacheOf(dataDir: string): string {
+  return join(dataDir, "bucket-cache");
+}
+
 export function workerDirOf(dataDir: string): string {
   return join(dataDir, "worker");
 }

@@ -2,6 +2,8 @@ import { aborted, TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import { Backups } from "../../bucket/backups.ts";
+import type { ErrandRunDeps } from "../../bucket/errand-run.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
 import { lookAtName } from "../../edge/acme/look.ts";
@@ -27,6 +29,7 @@ export interface LeaderDeps {
   readonly planners: () => readonly Planner[];
   /** Carries the questions about volumes. If absent, the sessions of the nodes do. */
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
+  readonly cluster: ErrandRunDeps["cluster"];
   readonly clock: Clock;
   readonly ids: IdSource;
   readonly logger: Logger;
@@ -74,6 +77,8 @@ export class LeaderDuties {
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
     group.start("moves", inner => runMoves(volumes, inner));
+    const backups = new Backups({ ...volumes, cluster: this.#deps.cluster });
+    group.start("backups", inner => backups.run(inner));
     group.start("root rotation", inner => rotation.run(inner));
     group.start("mesh rotation", inner => mesh.run(inner));
     group.start("certificates", inner => certificates.run(inner));

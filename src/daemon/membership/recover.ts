@@ -121,7 +121,10 @@ export async function prepareRestoredGroup(
   const credentials = await ownCredentials(cluster, nodeId, null, deps);
   const row = founderRow({ nodeId, availability, state, credentials }, deps);
   const old = { view, lastIndex: header.index, term: header.term };
-  const next = await prepare({ dataDir, clusterId: cluster.id, nodeId, state, old, row }, deps);
+  const next = await prepare(
+    { dataDir, clusterId: cluster.id, nodeId, state, old, row, isRestored: true },
+    deps,
+  );
   return { credentials, state: next };
 }
 
@@ -155,15 +158,16 @@ interface Parts {
   readonly state: NodeState;
   readonly old: { readonly view: StateView; readonly lastIndex: number; readonly term: number };
   readonly row: Node | null;
+  readonly isRestored?: true;
 }
 
 async function prepare(parts: Parts, deps: RecoverDeps): Promise<NodeState> {
-  const { dataDir, clusterId, nodeId, state, old, row } = parts;
+  const { dataDir, clusterId, nodeId, state, old, row, isRestored = false } = parts;
   const raftId = newRaftId(deps.rng);
   const nowMs = deps.clock.nowMs();
   const index = firstIndexOfGroup(old.lastIndex, nowMs);
   const founder = { raftId, nodeId, addr: state.advertiseAddr };
-  const image = imageOfNewGroup(old.view, { index, nowMs, founder }, row);
+  const image = imageOfNewGroup(old.view, { index, nowMs, founder, isRestored }, row);
   const group = { identity: { raftId, clusterId }, term: old.term + 1, image };
   await prepareNewGroup(dataDir, group, deps);
   return { ...state, raftId, raftJoined: true, managers: [state.advertiseAddr] };

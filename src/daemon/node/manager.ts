@@ -3,6 +3,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
+import { PRODUCT_VERSION } from "../../base/version.ts";
+import { ClusterBackup } from "../../bucket/cluster-backup.ts";
 import { ForwardingClient } from "../../control/client.ts";
 import type { LogSource, NodeAsker } from "../../control/ports.ts";
 import { CONTROL_ACCESS, controlHandlers, RpcLeaderTransport } from "../../control/rpc.ts";
@@ -28,6 +30,7 @@ import type { PeerInfo } from "../../raft/ports.ts";
 import { LevelRaftStorage } from "../../raft/storage/level-storage.ts";
 import { AesGcmSealer } from "../../raft/storage/sealer.ts";
 import { GrpcRaftTransport, raftServiceHandlers } from "../../raft/transport/grpc-transport.ts";
+import { takeBackup } from "../../recovery/backup.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
 import { CAService } from "../../rpc/gen/swarmd/v1/ca.ts";
 import { ControlService as ControlRpc } from "../../rpc/gen/swarmd/v1/control.ts";
@@ -44,7 +47,7 @@ import type { IdentityStore } from "../../tls/identity-store.ts";
 import { Switchboard, type SwitchboardDeps } from "../../tunnel/switchboard.ts";
 import { KeyGuard } from "../disk/autolock.ts";
 import { loadDek } from "../disk/dek-file.ts";
-import { raftDirOf } from "../disk/folders.ts";
+import { bucketCacheOf, raftDirOf } from "../disk/folders.ts";
 import { GROUP_ACCESS, groupHandlers } from "../group/ask-group.ts";
 import { leaderAddrOf, MEMBERSHIP_ACCESS, membershipHandlers } from "../group/group-service.ts";
 import { Leadership } from "../leader/leadership.ts";
@@ -113,9 +116,19 @@ export class Manager {
     this.#deps = deps;
     this.raft = raft;
     this.store = store;
+    const { clusterId } = options;
+    const whose = { clusterId, nodeId, productVersion: PRODUCT_VERSION, passphrase: "" };
+    const cluster = new ClusterBackup(
+      { clusterId, cacheDir: bucketCacheOf(options.dataDir) },
+      {
+        ...deps,
+        view: store.view,
+        takeState: signal => takeBackup(whose, { raft, store, clock }, signal),
+      },
+    );
     const leadership = new Leadership(
       { nodeId },
-      { ...deps, store, raft, planners: () => newPlanners(newDueTimesReader()) },
+      { ...deps, store, raft, cluster, planners: () => newPlanners(newDueTimesReader()) },
     );
     this.#leadership = leadership;
     const external = new ExternalCa({ own: () => deps.identity.current(), clock, logger });

@@ -1,6 +1,7 @@
 import { connect } from "node:net";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { BucketWork } from "../../bucket/host/bucket-work.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
 import type { ImageStore } from "../../images/store.ts";
 import type { Question, ReachReport } from "../../model/node/questions.ts";
@@ -19,6 +20,7 @@ export interface NodeAnswersDeps {
   readonly executor: Pick<DockerExecutor, "lookFor">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
+  readonly bucket: Pick<BucketWork, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
@@ -32,6 +34,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
   return answerBy({
     ...deps.dataPath.answers,
     ...deps.volumes.answers,
+    ...deps.bucket.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     requirements: question => deps.executor.lookFor(question),
     images: (question, signal) => deps.images.answer(question, signal),

@@ -10,6 +10,7 @@ import { RngIdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { MS_PER_S } from "../../base/units.ts";
+import { BucketWork } from "../../bucket/host/bucket-work.ts";
 import { withEdge } from "../../edge/agent.ts";
 import { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
@@ -43,7 +44,7 @@ import { ProjectFiles } from "../../worker/project-files/project-files.ts";
 import { SESSION_LIMITS, SessionClient } from "../../worker/session/client.ts";
 import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
-import { workerDirOf } from "../disk/folders.ts";
+import { bucketCacheOf, workerDirOf } from "../disk/folders.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
 
@@ -155,7 +156,10 @@ export class WorkerSide {
       },
     );
     const containers = new ContainerReach({ clusterId }, { engine, logger });
-    this.#volumes = new HostVolumes({ nodeId, runDir: join(options.runDir, "volumes") }, deps);
+    const runDir = join(options.runDir, "volumes");
+    const cacheDir = bucketCacheOf(options.dataDir);
+    const bucket = new BucketWork({ runDir, cacheDir, engineSocket: engine.socketPath }, deps);
+    this.#volumes = new HostVolumes({ nodeId, runDir }, { ...deps, bucket });
     this.#tunnels = new TunnelDialer({
       dial: ({ addr, nodeId: manager }) => deps.clients.tunnel(addr, { nodeId: manager }),
       reach: (target, signal) =>
@@ -171,6 +175,7 @@ export class WorkerSide {
         answer: nodeAnswers({
           clock,
           volumes: this.#volumes,
+          bucket,
           executor,
           dataPath,
           usage,

@@ -1,5 +1,6 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
 import { fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import { decodeSnapshot, type Repository, SNAPSHOTS_MAX, type Snapshot } from "./backup-work.ts";
 import type { HeardReport, NetworkReport, ProbePlan, ProbeReport } from "./data-path.ts";
 import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";
 import {
@@ -105,6 +106,22 @@ const KINDS = {
   }),
   /** The node removes the containers of ended tasks that keep the volume. */
   "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),
+  /** Fails with the remedy unless the node has the programs for backups. */
+  "backup-programs": kind<Nothing, Nothing>({ timeoutMs: 5_000, decode: nothing }),
+  /** Creates the repository of the cluster's state if necessary. Returns the cluster that wrote it last. */
+  "open-bucket": kind<{ readonly repository: Repository }, { readonly clusterId: string }>({
+    timeoutMs: 20_000,
+    decode: value => ({ clusterId: textOf(fieldsOf(value)["clusterId"]) }),
+  }),
+  /** The backups of a volume, the newest first. */
+  snapshots: kind<{ readonly repository: Repository }, { readonly snapshots: readonly Snapshot[] }>(
+    {
+      timeoutMs: 20_000,
+      decode: value => ({
+        snapshots: itemsOf(fieldsOf(value)["snapshots"], SNAPSHOTS_MAX, decodeSnapshot),
+      }),
+    },
+  ),
   /** Which of these devices and runtimes (`hostRequirements`) the host lacks. */
   requirements: kind<
     { readonly names: readonly string[] },

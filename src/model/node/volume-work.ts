@@ -1,4 +1,5 @@
 import { countOf, fieldsOf, itemsOf, textMapOf, textOf, timeOf } from "../api/untrusted.ts";
+import { type BackupResult, type BucketJob, decodeBackupResult } from "./backup-work.ts";
 
 /** What managers ask nodes about their volumes, and order them to do (docs/design/volumes.md). */
 
@@ -109,10 +110,13 @@ export interface Installation {
   readonly labels: Readonly<Record<string, string>>;
   /** The volume must have no data. */
   readonly needsEmpty: boolean;
+  /** A new volume that gets the present data, if there is any. */
+  readonly keptAs?: string;
 }
 
 /** Work without a tunnel. */
 export type LocalJob =
+  | BucketJob
   | { readonly action: "flush"; readonly names: readonly string[] }
   | {
       readonly action: "install";
@@ -129,6 +133,8 @@ export interface JobReport {
   readonly startedAtMs: number;
   /** What has passed through its tunnel. */
   readonly bytes: number;
+  /** Of a backup that is done. */
+  readonly result?: BackupResult;
 }
 
 const JOB_STATES: readonly JobReport["state"][] = ["running", "done", "failed", "unknown"];
@@ -137,8 +143,14 @@ export function decodeJobReport(value: unknown): JobReport | null {
   const fields = fieldsOf(value);
   const state = JOB_STATES.find(known => known === fields["state"]);
   if (state === undefined) return null;
-  const { error, startedAtMs, bytes } = fields;
-  return { state, error: textOf(error), startedAtMs: timeOf(startedAtMs), bytes: countOf(bytes) };
+  const { error, startedAtMs, bytes, result } = fields;
+  return {
+    state,
+    error: textOf(error),
+    startedAtMs: timeOf(startedAtMs),
+    bytes: countOf(bytes),
+    ...(result !== undefined && { result: decodeBackupResult(result) }),
+  };
 }
 
 export interface JobOnNode {

@@ -17,6 +17,8 @@ const ABILITY_FLAGS = [
   "compose",
   // Its edge knows proxies in front, redirects, passwords, allow-lists, maintenance and wildcards.
   "siteRules",
+  // Backs up volumes to the bucket, and restores them.
+  "backsUp",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

@@ -14,6 +14,7 @@ import type {
 import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
+import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
@@ -637,6 +638,8 @@ export interface Tables {
   readonly networks: Network;
   readonly volumes: SlotVolume;
   readonly moves: VolumeMove;
+  readonly bucket: Bucket;
+  readonly backups: Backup;
   readonly edge: Edge;
   readonly certificates: SiteCertificate;
   readonly maintenance: Maintenance;
@@ -661,4 +664,6 @@ export const TABLE_NAMES: readonly TableName[] = [
   "maintenance",
   "access",
   "moves",
+  "bucket",
+  "backups",
 ];

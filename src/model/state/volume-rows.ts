@@ -39,8 +39,13 @@ export type MovePhase = "copying" | "stopping" | "stopped" | "done" | "failed";
 
 /** Volumes that get a new home, or new data, while their tasks stop (docs/design/volumes.md). */
 export interface VolumeMove extends RowMeta {
-  /** The data comes from node `fromId` (`move`), is there already (`use`), or was uploaded (`import`). */
-  readonly kind: "move" | "use" | "import";
+  /**
+   * The data comes from node `fromId` (`move`), is there already (`use`), was uploaded (`import`), or
+   * comes from the bucket (`restore`).
+   */
+  readonly kind: "move" | "use" | "import" | "restore";
+  /** Of a restore, for each name: the id of its snapshot, and the volume that gets the present data. */
+  readonly backups?: readonly { readonly snapshot: string; readonly keptAs: string }[];
   readonly names: readonly string[];
   /** Empty unless the kind is `move`. */
   readonly fromId: string;

@@ -69,9 +69,14 @@ const WAIT_REASONS = {
     meaning: "The volume was moved away from that node, and its new home is lost.",
     remedy: "Go back to the old copy (`swarmd volume use`), or remove it: `swarmd volume rm`.",
   },
+  restore: {
+    text: "waits for swarmd volume restore {volume}, because no node has that volume",
+    meaning: "The volume is lost, and the bucket has a backup of it.",
+    remedy: "Restore it, or start with an empty volume: `swarmd service release`.",
+  },
   move: {
     text: "waits until node {node} has {volumes}",
-    meaning: "A volume is being moved, chosen or imported.",
+    meaning: "A volume is being moved, chosen, imported or restored.",
     remedy: "None: the wait ends by itself.",
   },
   unavailable: {

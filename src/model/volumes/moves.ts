@@ -1,3 +1,4 @@
+import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
 import type { Task } from "../state/rows.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
@@ -38,4 +39,12 @@ export function holdOn(view: StateView, task: Task): VolumeMove | undefined {
   const moves = view.table("moves");
   if (moves.size === 0) return undefined;
   return moves.unordered().find(move => isHolding(move) && isHeldBy(view, task, move));
+}
+
+/** What rsync needs to compare changed files (docs/benchmarks.md has a measured pause). */
+const COMPARED_BYTES_PER_MS = 400_000;
+const FILES_PER_MS = 22;
+
+export function lastCopyMs({ bytes, files }: DiskAmount): number {
+  return Math.ceil(bytes / COMPARED_BYTES_PER_MS + files / FILES_PER_MS);
 }

@@ -4,9 +4,10 @@ import type { Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
+import { awaitsRestore, giveUpData } from "../../model/volumes/backups.ts";
 import { leaveChanges, tasksMounting } from "../../model/volumes/homes.ts";
 import { tiesOf } from "../../model/volumes/slot-volumes.ts";
-import { isKept, keepsData, withCompanions } from "../../model/volumes/users.ts";
+import { isKept, keepsData, namesOfSlot, withCompanions } from "../../model/volumes/users.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge } from "./draft.ts";
 import { awaitsEnds, isGone, keepsTasks, mayRun, nodeOf } from "./nodes.ts";
@@ -17,6 +18,8 @@ export interface Hold {
   /** Empty if the slot is free. */
   readonly nodeId: string;
   readonly volumes: readonly SlotVolume[];
+  /** The names of volumes that only the bucket has. */
+  readonly awaited: readonly string[];
   /** Tasks that may still run on a node that is down. */
   readonly silent: readonly Task[];
   /** The task that runs on a node that is up, or will run there. */
@@ -39,7 +42,9 @@ export function holdOf(view: StateView, service: Service, slot: number): Hold {
   const kept = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
   // The user may have restored some of the volumes on another node. The slot keeps those.
   const away = kept.filter(({ nodeId }) => !keepsTasks(nodeOf(view, nodeId)));
-  const volumes = away.length > 0 ? away : kept;
+  const names = withCompanions(view, service).flatMap(part => namesOfSlot(part, slot));
+  const awaited = [...new Set(names)].filter(name => awaitsRestore(view, name));
+  const volumes = away.length + awaited.length > 0 ? away : kept;
   // All users of a volume go with it.
   const users = volumes.flatMap(({ nodeId, name }) => tasksMounting(view, nodeId, [name]));
   const sharing = users.filter(task => !readService(specOfTask(view, task)?.spec).isGlobal);
@@ -54,7 +59,7 @@ export function holdOf(view: StateView, service: Service, slot: number): Hold {
     );
   });
   const nodeId = volumes[0]?.nodeId ?? silent[0]?.nodeId ?? "";
-  return { nodeId, volumes, silent, running: running ?? null };
+  return { nodeId, volumes, awaited, silent, running: running ?? null };
 }
 
 /**
@@ -67,9 +72,10 @@ export function releaseChanges(
   slot: number,
   nowMs: number,
 ): readonly Change[] {
-  const { volumes, silent } = holdOf(view, service, slot);
+  const { volumes, awaited, silent } = holdOf(view, service, slot);
   const last = lastContainer(tasksOfSlot(view, service, slot));
   return [
+    ...giveUpData(view, [...new Set([...volumes.map(({ name }) => name), ...awaited])], nowMs),
     ...silent.map(task => givenUp(task, "the slot was released while the node was down", nowMs)),
     ...volumes.flatMap((volume): readonly Change[] => {
       const isRemoved = nodeOf(view, volume.nodeId) === undefined;

@@ -38,13 +38,23 @@ type RowEdit = (row: RowMeta) => RowMeta | null;
  */
 export function imageOfNewGroup(
   view: StateView,
-  group: { readonly index: number; readonly nowMs: number; readonly founder: Founder },
+  group: {
+    readonly index: number;
+    readonly nowMs: number;
+    readonly founder: Founder;
+    /** The state is from a backup, and the cluster that wrote it may still use the bucket. */
+    readonly isRestored?: boolean;
+  },
   founderRow: Node | null = null,
 ): StateImage {
   const { index, nowMs, founder } = group;
   const edits: Partial<Record<TableName, RowEdit>> = {
     members: () => null,
     nodes: row => nodeInNewGroup(row as Node, founder.nodeId),
+    ...(group.isRestored && {
+      bucket: row => ({ ...row, isPaused: true }),
+      backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
+    }),
   };
   const added: Partial<Record<TableName, RowMeta>> = {
     members: memberRow(founder, nowMs),

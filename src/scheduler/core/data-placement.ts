@@ -2,6 +2,8 @@ import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { waitReason } from "../../model/state/wait-reasons.ts";
+import { awaitsRestore, isAwaited } from "../../model/volumes/backups.ts";
 import { isHome, recordOn } from "../../model/volumes/homes.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
@@ -43,6 +45,8 @@ export class DataPlacement {
     const move = holdOn(view, task);
     if (move !== undefined) return { wait: moveWait(view, move) };
     const need = this.#needs.of(task, spec);
+    const lost = need.kept.find(name => awaitsRestore(view, name));
+    if (lost !== undefined) return { wait: waitReason("restore", { volume: lost }) };
     if (need.homes.size > 1) return { wait: splitWait(view, need.homes) };
     const [home = task.nodeId] = need.homes.keys();
     const place =
@@ -55,8 +59,10 @@ export class DataPlacement {
     };
     const volumeNote = volumeNoteOn(view, place.node, need, this.#needs.traces.lastRunOf(task));
     this.#needs.traces.add(nodeId, [...need.kept, ...need.plain]);
-    // A stateful replica starts with a new volume if somebody has removed its own.
-    const required = task.stateful === true ? [] : need.kept.filter(isThere);
+    // A stateful replica starts with a new volume if somebody has removed its own, and it has no backup.
+    const required = need.kept.filter(name => {
+      return isThere(name) && (task.stateful !== true || isAwaited(view, name));
+    });
     const known = task.stateful === true ? [] : need.plain.filter(isThere);
     const facts = {
       ...(required.length > 0 && { requiredVolumes: required }),

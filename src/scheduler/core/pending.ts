@@ -69,6 +69,8 @@ export class PendingServices {
       return concernsOthers(event.before, event.after) && this.#markAll();
     }
     if (event.table === "volumes") return this.#markAll();
+    if (event.table === "backups")
+      return event.before?.isAwaited === true && !event.after?.isAwaited && this.#markAll();
     if (event.table === "moves")
       return event.before?.phase !== event.after?.phase && this.#markAll();
     if (event.table !== "serviceSpecs" || event.after === null) return false;

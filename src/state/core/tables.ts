@@ -3,6 +3,7 @@ import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
 import { hasMounts } from "../../model/service/local-volumes.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
+import type { Backup, Bucket as BucketRow } from "../../model/state/bucket-rows.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import type {
   AccessEntry,
@@ -209,6 +210,8 @@ function newTables(): TableSet {
     networks: new Table<Network>(),
     volumes: new Table<SlotVolume>(),
     moves: new Table<VolumeMove>(),
+    bucket: new Table<BucketRow>(),
+    backups: new Table<Backup>(),
     edge: new Table<Edge>(),
     certificates: new Table<SiteCertificate>(),
     maintenance: new Table<Maintenance>(),

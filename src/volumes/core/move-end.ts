@@ -1,6 +1,7 @@
 import type { Change } from "../../model/state/change.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeFields, VolumeMove } from "../../model/state/volume-rows.ts";
+import { newGeneration } from "../../model/volumes/backups.ts";
 import {
   forgetRuns,
   homesOf,
@@ -8,10 +9,14 @@ import {
   putVolume,
   recordOn,
 } from "../../model/volumes/homes.ts";
+import { isHeldBy } from "../../model/volumes/moves.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { givenUp } from "../../orchestrator/core/slot-release.ts";
 import { kindOf, rankOf } from "../../orchestrator/core/volume-records.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
 
 /** The records at the end of a move. */
 
@@ -47,6 +52,21 @@ export function announceCopies(view: StateView, move: VolumeMove): readonly Chan
   return [...changes, patchMove(move, { phase: move.phase })];
 }
 
+/** Records the volumes that get the present data in a restore, as left. `names` have such data. */
+export function announceKept(
+  view: StateView,
+  move: VolumeMove,
+  names: readonly string[],
+): readonly Change[] {
+  const records = names.map(name => {
+    const keptAs = move.backups?.[move.names.indexOf(name)]?.keptAs ?? "";
+    const { serviceName, slot, nodeId } = targetRecord(view, move, name);
+    const place = { id: slotVolumeId(nodeId, keptAs), name: keptAs, nodeId };
+    return putVolume(view, { ...place, serviceName, slot, kind: "kept", releasedTask: "" });
+  });
+  return [...records, patchMove(move, { phase: move.phase })];
+}
+
 /** Whether the move gives up the copy on this node. Replicas on other nodes keep their own. */
 function isFormer({ kind, fromId, toId }: VolumeMove, nodeId: string): boolean {
   return kind === "move" ? nodeId === fromId : nodeId !== toId;
@@ -56,6 +76,21 @@ function isFormer({ kind, fromId, toId }: VolumeMove, nodeId: string): boolean {
 export function forgetChanges(view: StateView, move: VolumeMove): readonly Change[] {
   const nodes = [...view.table("nodes").all()].filter(({ id }) => isFormer(move, id));
   return nodes.flatMap(({ id }) => forgetRuns(view, id, move.names));
+}
+
+/** The former home may have gone down during the download. Its tasks must not go on when it returns. */
+function endSilentTasks(
+  view: StateView,
+  move: VolumeMove,
+  former: readonly VolumeFields[],
+): readonly Change[] {
+  const down = new Set(former.map(({ nodeId }) => nodeId).filter(id => isGone(nodeOf(view, id))));
+  return [...down]
+    .flatMap(id => view.tasksOfNode(id))
+    .filter(task => occupiesNode(task) && isHeldBy(view, task, move))
+    .map(task =>
+      givenUp(task, "its volume was restored while this node was down", move.updatedAtMs),
+    );
 }
 
 /** The one transaction after which the target is the home. */
@@ -73,5 +108,7 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     const lineage = isCopy ? { lineage: lineageOf(view, move, name) } : {};
     return putVolume(view, { ...targetRecord(view, move, name), ...lineage });
   });
-  return [...left, ...homes, patchMove(move, { phase: "done", message: "" })];
+  const backups = isCopy ? [] : newGeneration(view, move.names, move.updatedAtMs);
+  const ends = move.kind === "restore" ? endSilentTasks(view, move, former) : [];
+  return [...ends, ...left, ...homes, ...backups, patchMove(move, { phase: "done", message: "" })];
 }

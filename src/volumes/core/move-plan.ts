@@ -183,19 +183,15 @@ function demandOfUsers(group: VolumeGroup): Demand {
   };
 }
 
-function lackOfRoom(host: string, { bytes, files }: DiskAmount, room: DiskAmount | null): string {
+export function lackOfRoom(
+  host: string,
+  { bytes, files }: DiskAmount,
+  room: DiskAmount | null,
+): string {
   if (room === null) return `swarmd cannot reach the directory of volumes on node ${host}`;
   const needed = Math.ceil(bytes * GROWTH) + SPARE_BYTES;
   if (room.bytes < needed) {
     return `node ${host} has no room: ${formatBytes(needed)} needed, ${formatBytes(room.bytes)} free`;
   }
   return room.files < files * GROWTH ? `node ${host} has no room for ${files} more files` : "";
-}
-
-/** What rsync needs to compare changed files (docs/benchmarks.md has a measured pause). */
-const COMPARED_BYTES_PER_MS = 400_000;
-const FILES_PER_MS = 22;
-
-export function lastCopyMs({ bytes, files }: DiskAmount): number {
-  return Math.ceil(bytes / COMPARED_BYTES_PER_MS + files / FILES_PER_MS);
 }

@@ -28,6 +28,13 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
   });
 }
 
+/** The volumes of stateful replicas on the node. They start with new ones if it is removed. */
+export function lostWithNode(view: StateView, nodeId: string): readonly string[] {
+  return [...view.table("volumes").all()]
+    .filter(row => row.nodeId === nodeId && row.kind === undefined && isHome(row))
+    .map(({ name }) => name);
+}
+
 export interface Rejoin {
   readonly volume: SlotVolume;
   /** It has the host name of the volume's node, and may be the same host. */

@@ -5,6 +5,7 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { SlotVolume, VolumeFields } from "../../model/state/volume-rows.ts";
+import { awaitsRestore } from "../../model/volumes/backups.ts";
 import { homesOf, putVolume } from "../../model/volumes/homes.ts";
 import {
   hasSameVolumesOnAllNodes,
@@ -175,7 +176,11 @@ function changesOf(
   const found = home === undefined ? [] : foundOn(search, answers, home).map(({ name }) => name);
   const added = found.filter(name => !tied.includes(name));
   const knownVolumes = [...tied, ...added];
-  const volumeNote = noteOf(view, search, answers, { home, has: knownVolumes });
+  // The scheduler explains why the task waits.
+  const waits = keptNames(view, task).some(
+    name => awaitsRestore(view, name) && !found.includes(name),
+  );
+  const volumeNote = waits ? "" : noteOf(view, search, answers, { home, has: knownVolumes });
   return [
     ...corrections,
     ...added.map(name => {

@@ -36,6 +36,8 @@ export async function isEmptyFolder(path: string): Promise<boolean> {
 }
 
 export interface RunningContainer {
+  readonly id: string;
+  readonly isPaused: boolean;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly volumes: readonly string[];
@@ -47,7 +49,9 @@ export async function runningContainers(
   signal: AbortSignal,
 ): Promise<readonly RunningContainer[]> {
   const containers = await engine.docker(signal).listContainers();
-  return containers.map(({ Names: [name = ""], Labels, Mounts }) => ({
+  return containers.map(({ Names: [name = ""], Id, State, Labels, Mounts }) => ({
+    id: Id,
+    isPaused: State === "paused",
     name: name.slice(1),
     labels: Labels,
     volumes: Mounts.flatMap(({ Name }) => Name ?? []),

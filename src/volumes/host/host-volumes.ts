@@ -3,6 +3,12 @@ import type { Duplex } from "node:stream";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import type {
+  BackupJob,
+  BackupResult,
+  RestoreJob,
+  UpkeepJob,
+} from "../../model/node/backup-work.ts";
 import type { Answerers, Question } from "../../model/node/questions.ts";
 import type { TunnelTarget } from "../../model/node/tunnel.ts";
 import type { JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
@@ -20,8 +26,18 @@ import { exportFolder, importFolder } from "./tar.ts";
 
 /** Stages of moves that nobody has finished are removed this often. */
 const SWEEP_MS = 600_000;
+/** In place of a stage's id, so that the jobs that use stills run one after another. */
+const STILLS = "stills";
+
+/** Does the jobs that use the bucket. */
+export interface BucketWorker {
+  backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult>;
+  restore(job: RestoreJob, signal: AbortSignal): Promise<void>;
+  maintain(job: UpkeepJob, signal: AbortSignal): Promise<void>;
+}
 
 export interface HostVolumesDeps {
+  readonly bucket: BucketWorker;
   readonly engine: Engine;
   /** Only a manager can do this. */
   readonly openTunnel: (
@@ -143,16 +159,22 @@ export class HostVolumes {
   }
 
   #start(id: string, job: LocalJob): void {
-    const stageId = "stageId" in job ? job.stageId : "";
+    const usesStills = job.action === "backup" || job.action === "keep-stills";
+    let result: BackupResult | undefined;
     this.#jobs.start({
       id,
-      stageId,
-      isInterruptible: false,
-      run: signal => this.#work(job, signal),
+      stageId: "stageId" in job ? job.stageId : usesStills ? STILLS : "",
+      // The stage of a restore that was canceled is discarded.
+      isInterruptible: job.action === "restore",
+      result: () => result,
+      run: async signal => {
+        if (job.action === "backup") result = await this.#deps.bucket.backUp(job, signal);
+        else await this.#work(job, signal);
+      },
     });
   }
 
-  async #work(job: LocalJob, signal: AbortSignal): Promise<void> {
+  async #work(job: Exclude<LocalJob, { action: "backup" }>, signal: AbortSignal): Promise<void> {
     if (job.action === "flush") {
       for (const name of job.names)
         await flush(await folderOf(this.#deps.engine, name, signal), signal);
@@ -162,6 +184,11 @@ export class HostVolumes {
         throw new SwarmError("failed_precondition", `the new data of volume ${name} is gone`);
       }
       await this.#stages.install(job.stageId, job.volumes, signal);
+    } else if (job.action === "restore") {
+      await this.#deps.bucket.restore(job, signal);
+      for (const { name } of job.volumes) this.#complete.add(`${job.stageId}/${name}`);
+    } else if (job.action !== "discard") {
+      await this.#deps.bucket.maintain(job, signal);
     } else {
       for (const key of this.#complete)
         if (key.startsWith(`${job.stageId}/`)) this.#complete.delete(key);

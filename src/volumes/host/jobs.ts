@@ -1,6 +1,7 @@
 import { newDeferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import type { BackupResult } from "../../model/node/backup-work.ts";
 import type { JobReport } from "../../model/node/volume-work.ts";
 
 /** A question about a job that runs is answered after this time. */
@@ -15,6 +16,7 @@ export interface JobOrder {
   /** Whether a later job of its stage ends it. Otherwise that one waits. */
   readonly isInterruptible: boolean;
   readonly bytes?: () => number;
+  readonly result?: () => BackupResult | undefined;
   readonly run: (signal: AbortSignal, startedAtMs: number) => Promise<void>;
 }
 
@@ -65,7 +67,9 @@ export class Jobs {
     await withSignal(Promise.race([job.ended, late.promise]), signal).finally(() => timer.cancel());
     const { end, startedAtMs, order } = job;
     const state = end === null ? "running" : end.error === null ? "done" : "failed";
-    return { state, error: end?.error ?? "", startedAtMs, bytes: order.bytes?.() ?? 0 };
+    const result = order.result?.();
+    const bytes = order.bytes?.() ?? 0;
+    return { state, error: end?.error ?? "", startedAtMs, bytes, ...(result && { result }) };
   }
 
   get isEmpty(): boolean {

@@ -144,6 +144,12 @@ async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSi
   return { bytes, files, changedAtMs: changedAtS * 1000 };
 }
 
+/** The disk space of the folder. */
+export async function bytesOf(dir: string, signal: AbortSignal): Promise<number> {
+  const [bytes = 0] = await du(["--block-size=1"], dir, signal);
+  return bytes;
+}
+
 /** `du` fails if a file vanishes while it counts, but prints its sum. */
 async function du(
   flags: readonly string[],

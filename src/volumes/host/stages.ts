@@ -40,7 +40,7 @@ export class Stages {
       volumes.map(({ name }) => name),
       signal,
     );
-    for (const { name, labels, needsEmpty } of volumes) {
+    for (const { name, labels, needsEmpty, keptAs } of volumes) {
       const stage = await inspectVolume(engine, stageName(stageId, name), signal);
       if (stage === null)
         throw new SwarmError("not_found", `the new data of volume ${name} is gone`);
@@ -49,9 +49,22 @@ export class Stages {
       if (needsEmpty && !(await isEmptyFolder(dir))) {
         throw new SwarmError("failed_precondition", `volume ${name} is not empty any more`);
       }
-      await exchangeFolders(stage.Mountpoint, dir);
+      const isKept = keptAs !== undefined && !(await isEmptyFolder(dir));
+      const fresh = isKept ? await this.#moveTo(keptAs, stage, signal) : stage.Mountpoint;
+      await exchangeFolders(fresh, dir);
       await syncDir(dirname(dir));
     }
+  }
+
+  /** The new data goes there first. So the old data is never in a stage, which may be removed. */
+  async #moveTo(name: string, stage: EngineVolume, signal: AbortSignal): Promise<string> {
+    await this.#engine.docker(signal).createVolume({ Name: name });
+    const dir = await folderOf(this.#engine, name, signal);
+    if (!(await isEmptyFolder(dir))) {
+      throw new SwarmError("failed_precondition", `volume ${name} exists, and is not empty`);
+    }
+    await exchangeFolders(stage.Mountpoint, dir);
+    return dir;
   }
 
   /** Removes the stages whose ids pass the test. */
@@ -69,7 +82,7 @@ export class Stages {
 }
 
 /** A stage may have millions of files. */
-const REMOVAL_TIMEOUT_MS = 3_600_000;
+export const REMOVAL_TIMEOUT_MS = 3_600_000;
 
 function prefixOf(stageId: string): string {
   return `swarmd-stage-${stageId}-`;

@@ -11,8 +11,11 @@ export type ContainerPhase =
   /** The Engine is removing it. */
   | "removing";
 
-/** `none` when the container has no healthcheck. */
-export type ContainerHealth = "none" | "starting" | "healthy" | "unhealthy";
+/**
+ * `none` when the container has no healthcheck. `unsure`: the Engine calls a container unhealthy from a
+ * pause until its next good check, and sends no event if the checks fail instead.
+ */
+export type ContainerHealth = "none" | "starting" | "healthy" | "unhealthy" | "unsure";
 
 /** A task's container at the last look. */
 export interface ContainerView {
@@ -20,6 +23,8 @@ export interface ContainerView {
   /** Empty when absent. */
   readonly id: string;
   readonly health: ContainerHealth;
+  /** By `docker pause`, or for a backup. It then answers no check. */
+  readonly isPaused?: true;
   readonly pid: number;
   readonly exitCode: number;
   readonly oomKilled: boolean;

@@ -232,7 +232,13 @@ function start(input: MachineInput): Decision {
     return report(input, { err: "", containerId: container.id, pid: container.pid });
   }
   if (container.health === "starting") return WAIT;
+  if (container.health === "unsure") return awaitHealth(input, container);
   return input.checks.isReady ? reportRunning(input, container) : awaitReady(input);
+}
+
+/** The end of a pause has an event. The checks that fail afterwards have none. */
+function awaitHealth(input: MachineInput, container: ContainerView): Decision {
+  return container.isPaused ? WAIT : step("inspect", recheck(input));
 }
 
 /** Says what the task waits for, as long as it does. */
@@ -265,7 +271,12 @@ function run(input: MachineInput): Decision {
   if (container.pid !== input.status.pid) return reportRunning(input, container);
   const isSaid = isUnhealthy(input.status);
   const reason = reasonToStop(input, container);
-  if (!isSaid && reason === null) return sayReadiness(input);
+  if (!isSaid && reason === null) {
+    const decision = sayReadiness(input);
+    return decision === WAIT && container.health === "unsure"
+      ? awaitHealth(input, container)
+      : decision;
+  }
   // Report this first, so that other nodes send no more connections. Stop the container afterwards.
   if (!isSaid && input.stopReason === null) {
     const err = reason === "disconnected" ? DISCONNECTED_TEXT : UNHEALTHY_TEXT;

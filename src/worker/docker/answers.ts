@@ -22,11 +22,12 @@ export interface InspectAnswer {
     readonly OOMKilled: boolean;
     readonly Error: string;
     readonly FinishedAt: string;
-    readonly Health?: { readonly Status: string } | undefined;
+    readonly Health?: { readonly Status: string; readonly FailingStreak?: number } | undefined;
   };
   readonly Config: {
     readonly Labels: Readonly<Record<string, string>> | null;
     readonly Tty: boolean;
+    readonly Healthcheck?: { readonly Retries?: number | undefined } | null | undefined;
   };
   readonly NetworkSettings: {
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>>;
@@ -70,6 +71,16 @@ const HEALTH: ReadonlyMap<string, ContainerHealth> = new Map([
   ["unhealthy", "unhealthy"],
 ]);
 
+/** The Engine's default. */
+const HEALTH_RETRIES = 3;
+
+function healthOf({ State, Config }: InspectAnswer): ContainerHealth {
+  const { Status = "", FailingStreak = Number.POSITIVE_INFINITY } = State.Health ?? {};
+  const health = HEALTH.get(Status) ?? "none";
+  const hasFailed = FailingStreak >= (Config.Healthcheck?.Retries || HEALTH_RETRIES);
+  return health === "unhealthy" && (State.Status === "paused" || !hasFailed) ? "unsure" : health;
+}
+
 export function containerView(answer: InspectAnswer): ContainerView {
   const { State: state } = answer;
   return {
@@ -77,7 +88,8 @@ export function containerView(answer: InspectAnswer): ContainerView {
     // Later Engines may have more states.
     phase: PHASES.get(state.Status) ?? (state.Pid > 0 ? "running" : "exited"),
     id: answer.Id,
-    health: HEALTH.get(state.Health?.Status ?? "") ?? "none",
+    health: healthOf(answer),
+    ...(state.Status === "paused" && { isPaused: true }),
     pid: state.Pid,
     exitCode: state.ExitCode,
     oomKilled: state.OOMKilled,

@@ -76,7 +76,17 @@ const REMOVE_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 30_000;
 
 /** Events after which the container is inspected again. */
-const WATCHED_EVENTS = ["kill", "start", "die", "oom", "destroy", "health_status", "disconnect"];
+const WATCHED_EVENTS = [
+  "kill",
+  "start",
+  "die",
+  "oom",
+  "destroy",
+  "health_status",
+  "disconnect",
+  "pause",
+  "unpause",
+];
 /** The default signal of `docker kill`. `docker stop` and `restart` begin with another one. */
 const SIGKILL = "9";
 

@@ -48,6 +48,14 @@ export class BareHost {
     return must(this.name, this.command(command), options);
   }
 
+  /** Ends all its processes at once, and takes it off the network. */
+  async destroy(): Promise<void> {
+    await this.sh(
+      "for link in $(ip -o link | grep -o 'eth[0-9]'); do ip link set $link down; done",
+    );
+    process.kill(this.#pid, "SIGKILL");
+  }
+
   /** Runs a script of the shell. */
   sh(script: string): Promise<string> {
     return this.exec(["sh", "-ec", script]);

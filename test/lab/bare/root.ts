@@ -13,13 +13,13 @@ import { must } from "../run.ts";
 
 const RELEASE = "bookworm";
 /** The number changes with the packages below. */
-const ROOT = join(CACHE, "bare", `${RELEASE}-4`);
+const ROOT = join(CACHE, "bare", `${RELEASE}-5`);
 const INSTALLED = [
   ...["systemd", "systemd-sysv", "dbus", "openssh-server", "sudo", "iproute2", "procps"],
   ...["ca-certificates", "netbase", "apt-utils", "fish", "tcsh"],
 ];
 const INSTALLABLE =
-  "docker.io conntrack iptables nftables libstdc++6 wireguard-tools haproxy rsync apparmor";
+  "docker.io conntrack iptables nftables libstdc++6 wireguard-tools haproxy rsync restic apparmor";
 const TIMEOUT_MS = 1_800_000;
 
 /** Makes the folder `/srv/packages` the only source of packages. */

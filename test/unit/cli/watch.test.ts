@@ -269,6 +269,7 @@ t.test("a reader whose connection breaks misses nothing", async t => {
   const asked: (string | undefined)[] = [];
   const folder = mkdtempSync(join(tmpdir(), "swarmd-watch-"));
   const server = createServer(({ url }, response) => {
+    if (url?.startsWith("/events")) return void response.writeHead(200).flushHeaders();
     const lines = answers[asked.length];
     asked.push(url?.replace(/^.*\/watch/, ""));
     if (lines === undefined) response.writeHead(400).end(JSON.stringify({ message: "enough" }));
@@ -302,6 +303,7 @@ t.test("events go on when the manager has restarted, and end when it was demoted
   let answer: (typeof answers)[number] | undefined;
   const folder = mkdtempSync(join(tmpdir(), "swarmd-watch-"));
   const server = createServer(({ url = "" }, response) => {
+    if (url.startsWith("/events")) return void response.writeHead(200).flushHeaders();
     if (url.endsWith("/status")) {
       const node = { localNodeState: "active", isManager: answer === starting };
       return response.end(JSON.stringify({ node }));

@@ -10,6 +10,7 @@ import type { Planner } from "../../../src/model/state/planner.ts";
 import type { RaftNode } from "../../../src/raft/ports.ts";
 import { type Duty, onChanges } from "../../../src/state/on-changes.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { NO_CLUSTER_BACKUP } from "../../support/no-bucket.ts";
 import { aCluster, aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -60,6 +61,7 @@ t.test("the duties end if the term was over before all of them had started", asy
     store,
     raft,
     planners,
+    cluster: NO_CLUSTER_BACKUP,
     clock,
     ids: new RngIdSource(new SeededRng(1)),
     logger: silentLogger,

@@ -164,6 +164,16 @@ t.test("answers of the Engine", async t => {
     containerView({ ...answer, State: { ...state, Status, Pid } }).phase;
   t.equal(phaseOf("a state of a later Engine", 9), "running");
   t.equal(phaseOf("a state of a later Engine", 0), "exited");
+  const healthOf = (Status: string, FailingStreak: number): string =>
+    containerView({
+      ...answer,
+      State: { ...state, Status, Health: { Status: "unhealthy", FailingStreak } },
+    }).health;
+  t.same(
+    [healthOf("paused", 0), healthOf("running", 2), healthOf("running", 3)],
+    ["unsure", "unsure", "unhealthy"],
+    "the Engine says unhealthy during a pause, and after it",
+  );
   const description = nodeDescription({
     Name: "h",
     Architecture: "x86_64",

@@ -86,6 +86,14 @@ function failed(step: StepKind, kind: StepFailure["kind"], message = "boom"): St
   return { step, kind, message };
 }
 
+t.test("a paused container is not replaced, and is watched until its next check", async t => {
+  const unsure: ContainerView = { ...RUNNING, health: "unsure" };
+  for (const state of ["starting", "running"] as const) {
+    t.equal(show(decide(given({ state, container: { ...unsure, isPaused: true } }))), "wait");
+    t.equal(show(decide(given({ state, container: unsure }))), "inspect*");
+  }
+});
+
 t.test("each situation has a step", async t => {
   const table: readonly (readonly [string, Given, string])[] = [
     ["new", {}, "-> accepted: accepted"],

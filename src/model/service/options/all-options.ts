@@ -2,6 +2,7 @@ import type { Labels } from "../../api/service-spec.ts";
 import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
+import { BACKUP } from "./backup.ts";
 import { CHECKS } from "./checks.ts";
 import { CLUSTER_IMAGE_OPTION } from "./cluster-image.ts";
 import { COMPANION } from "./companion.ts";
@@ -35,6 +36,7 @@ const OPTIONS = {
   stateful: STATEFUL,
   startsInOrder: START_IN_ORDER,
   data: DATA,
+  backup: BACKUP,
   schedule: SCHEDULE,
   restartBackoffMs: RESTART_BACKOFF,
   updateDeadlineMs: UPDATE_DEADLINE,

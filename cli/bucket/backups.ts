@@ -1,0 +1,120 @@
+import { MS_PER_S } from "../../src/base/units.ts";
+import type { BackupView } from "../../src/model/answers/bucket-views.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { humanDuration } from "../format/human.ts";
+import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { formatTable } from "../format/table.ts";
+import { patiently } from "../patience.ts";
+import { dateText } from "./times.ts";
+
+const POLL_MS = 100;
+
+export function agoText(atMs: number, nowMs: number): string {
+  return `${humanDuration(Math.max(0, nowMs - atMs))} ago`;
+}
+
+export function lastText({ last, schedule }: BackupView, nowMs: number): string {
+  if (schedule === "off") return "off";
+  return last === null ? "never" : agoText(last.atMs, nowMs);
+}
+
+const pauseText = (ms: number): string => `${(ms / MS_PER_S).toFixed(2)} s`;
+
+function columnsAt(nowMs: number): readonly Column<BackupView>[] {
+  const next = ({ isBusy, dueMs }: BackupView): string => {
+    if (isBusy || (dueMs !== null && dueMs <= nowMs)) return "now";
+    return dueMs === null ? "" : `in ${humanDuration(dueMs - nowMs).toLowerCase()}`;
+  };
+  return [
+    { name: "Name", title: "VOLUME", of: ({ name }) => name },
+    { name: "Schedule", title: "SCHEDULE", of: ({ schedule }) => schedule },
+    { name: "Last", title: "LAST BACKUP", of: backup => lastText(backup, nowMs) },
+    { name: "Size", title: "SIZE", of: ({ last }) => (last ? formatBytes(last.bytes) : "") },
+    {
+      name: "Pause",
+      title: "PAUSE",
+      of: ({ last }) => (last?.pauseMs ? pauseText(last.pauseMs) : ""),
+    },
+    { name: "Next", title: "NEXT", of: next },
+    { name: "Problem", title: "PROBLEM", of: ({ problem }) => problem },
+  ];
+}
+
+/** `swarmd bucket status`. It fails if anything needs attention, so that scripts notice. */
+export async function showStatus(context: CliContext, flags: ListFlags): Promise<void> {
+  const { address, backups } = await context.client().own("GET /swarmd/v1/bucket");
+  if (address === "")
+    throw new CliError("no bucket is set, so nothing is backed up: see swarmd bucket set --help");
+  if (flags.format === undefined && flags.json !== true) context.out(`Bucket: ${address}\n\n`);
+  printList(context, backups, columnsAt(context.nowMs()), flags, ({ name }) => name);
+  const faulty = backups.filter(({ problem }) => problem !== "").map(({ name }) => name);
+  if (faulty.length > 0) throw new CliError(`backups need attention: ${faulty.join(", ")}`);
+}
+
+/** Tells the end of each. Throws if `problemOf` finds one. */
+async function follow(
+  context: CliContext,
+  names: readonly string[],
+  way: {
+    readonly isOpen: (backup: BackupView) => boolean;
+    readonly problemOf: (backup: BackupView) => string;
+    readonly doneText: (backup: BackupView) => string;
+  },
+): Promise<void> {
+  const open = new Set(names);
+  const problems: string[] = [];
+  while (!context.signal.aborted) {
+    const { backups } = await patiently(context, () =>
+      context.client().own("GET /swarmd/v1/bucket"),
+    );
+    for (const name of open) {
+      const backup = backups.find(one => one.name === name);
+      if (backup !== undefined && way.isOpen(backup)) continue;
+      open.delete(name);
+      const problem = backup === undefined ? "it is no longer backed up" : way.problemOf(backup);
+      if (problem !== "") problems.push(`${name}: ${problem}`);
+      else if (backup !== undefined) context.out(`${name}: ${way.doneText(backup)}\n`);
+    }
+    if (open.size === 0) break;
+    await context.sleep(POLL_MS);
+  }
+  if (open.size > 0)
+    context.out("The rest continues in the background. See: swarmd bucket status\n");
+  if (problems.length > 0) throw new CliError(problems.join("\n"));
+}
+
+/** An empty name means everything. */
+export async function backUp(context: CliContext, volume: string): Promise<void> {
+  const names = await context.client().own("POST /swarmd/v1/bucket/backup", { query: { volume } });
+  await follow(context, names, {
+    isOpen: ({ isBusy }) => isBusy,
+    problemOf: ({ failure }) => failure?.message ?? "",
+    doneText: ({ last }) =>
+      `backed up ${formatBytes(last?.bytes ?? 0)}` +
+      (last?.pauseMs ? `, with a pause of ${pauseText(last.pauseMs)}` : ""),
+  });
+}
+
+export async function checkBucket(context: CliContext): Promise<void> {
+  await follow(context, await context.client().own("POST /swarmd/v1/bucket/check"), {
+    isOpen: ({ isChecking }) => isChecking,
+    problemOf: ({ check }) => check?.problem ?? "",
+    doneText: () => "the newest backup is complete",
+  });
+}
+
+export async function listBackups(context: CliContext, name: string): Promise<void> {
+  const all = await context
+    .client()
+    .own("GET /swarmd/v1/bucket/volumes/{name}", { params: { name } });
+  const rows = all.map(({ id, atMs, bytes, isLive }) => [
+    dateText(atMs),
+    agoText(atMs, context.nowMs()),
+    formatBytes(bytes),
+    isLive ? "no" : "yes",
+    id.slice(0, 8),
+  ]);
+  context.out(formatTable(["TIME", "AGE", "SIZE", "PAUSED", "SNAPSHOT"], rows));
+}

@@ -1,0 +1,154 @@
+import type { RecoveryView, RestoreView } from "../../src/model/answers/bucket-views.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
+import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
+import type { ApiClient } from "../client.ts";
+import { confirm } from "../confirm.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, faultText } from "../errors.ts";
+import { followMoves, type MoveFlags } from "../volume/moves.ts";
+import { agoText } from "./backups.ts";
+import { bodyOf } from "./recovery-file.ts";
+import { dateText, parseAt } from "./times.ts";
+
+const RESTORE = "POST /swarmd/v1/bucket/volumes/{name}/restore";
+
+function whenText(atMs: number, nowMs: number): string {
+  return `${dateText(atMs)} (${agoText(atMs, nowMs).toLowerCase()})`;
+}
+
+function offerText({ volumes, to, services, silentHosts }: RestoreView, nowMs: number): string {
+  const lines = volumes.flatMap(({ name, bytes, atMs, isLive }) => [
+    `Restoring ${name} (${formatBytes(bytes)}) on ${to}, as it was at ${whenText(atMs, nowMs)}.`,
+    ...(isLive
+      ? ["It was copied without a pause: a database in it is damaged, so load its dump."]
+      : []),
+  ]);
+  if (volumes.some(({ keptAs }) => keptAs !== ""))
+    lines.push("The present data is kept under another name.");
+  if (services.length > 0) lines.push(`Then ${services.join(", ")} will start with that data.`);
+  for (const host of silentHosts)
+    lines.push(`Make sure that ${host} is off: it may still run them.`);
+  return `${lines.join("\n")}\n`;
+}
+
+/** `swarmd volume restore`. */
+export async function restoreVolume(
+  context: CliContext,
+  name: string,
+  node: string,
+  flags: MoveFlags & { readonly at?: string },
+): Promise<void> {
+  const request = (to: string, at: number, plan: boolean): Promise<RestoreView> =>
+    context.client().own(RESTORE, { params: { name }, query: { to, at, plan, force: true } });
+  const at = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
+  let restore = await request(node, at, flags.yes !== true);
+  context.out(offerText(restore, context.nowMs()));
+  if (flags.yes !== true) {
+    await confirm(context, "Continue?");
+    // A further backup may have been made meanwhile.
+    const shownMs = Math.max(...restore.volumes.map(({ atMs }) => atMs));
+    restore = await request(node || restore.to, at || shownMs, false);
+  }
+  if (flags.detach === true || !(await followMoves(context, [restore.id]))) return;
+  const kept = restore.volumes.flatMap(({ keptAs }) =>
+    keptAs === "" ? [] : `${restore.to}/${keptAs}`,
+  );
+  if (kept.length > 0)
+    context.out(`The earlier data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
+}
+
+interface Addresses {
+  readonly advertiseAddr?: string;
+  readonly listenAddr?: string;
+  readonly dataPathAddr?: string;
+  readonly force?: boolean;
+}
+
+/** Makes a node without a cluster the only manager of the one in the bucket. */
+export async function restoreCluster(
+  context: CliContext,
+  client: ApiClient,
+  access: BucketAccess,
+  { advertiseAddr = "", listenAddr = "", dataPathAddr = "", force = false }: Addresses,
+): Promise<void> {
+  const addresses = {
+    AdvertiseAddr: advertiseAddr,
+    ListenAddr: listenAddr,
+    DataPathAddr: dataPathAddr,
+  };
+  const { atMs, warnings } = await client.own("POST /swarmd/v1/bucket/restore-cluster", {
+    body: { ...bodyOf(access), ...addresses },
+    query: { force },
+    signal: context.interrupt,
+  });
+  for (const warning of warnings) context.warn(warning);
+  context.out(`The cluster's state is that of ${whenText(atMs, context.nowMs())}.\n`);
+}
+
+/** `swarmd bucket restore`. */
+export async function confirmAndRestoreAll(
+  context: CliContext,
+  flags: { readonly yes?: boolean },
+): Promise<void> {
+  if (flags.yes !== true) {
+    const plan = await context
+      .client()
+      .own("POST /swarmd/v1/bucket/recover", { query: { plan: true } });
+    if (plan.removed.length > 0) {
+      context.out(`These nodes have not come back, and are removed: ${plan.removed.join(", ")}\n`);
+      await confirm(context, "Continue?");
+    }
+  }
+  await restoreAll(context);
+}
+
+/** Gives a restored cluster its volumes. One that fails does not stop the others. It can be repeated. */
+export async function restoreAll(context: CliContext): Promise<void> {
+  const client = context.client();
+  const { lost, unmet } = await client.own("POST /swarmd/v1/bucket/recover");
+  const open = unmet.map(({ service, constraints }) => {
+    return `no node meets the constraints of ${service}: ${constraints.join(", ")}`;
+  });
+  const done = new Set<string>();
+  for (const volume of lost) {
+    const { name } = volume;
+    // An interrupted run has left a restore that is under way.
+    const moves = await client.own("GET /swarmd/v1/moves");
+    const running = moves.find(move => {
+      return move.volumes.includes(name) && move.phase !== "done" && move.phase !== "failed";
+    });
+    if (done.has(name)) continue;
+    try {
+      if (running === undefined) checkRestorable(volume);
+      const restore = running ?? (await client.own(RESTORE, { params: { name } }));
+      if ("silentHosts" in restore) context.out(offerText(restore, context.nowMs()));
+      if (!(await followMoves(context, [restore.id]))) break;
+      for (const one of restore.volumes) done.add(typeof one === "string" ? one : one.name);
+    } catch (error) {
+      open.push(`volume ${name} is not restored: ${faultText(error)}`);
+    }
+  }
+  if (context.signal.aborted) open.push("the command was interrupted");
+  context.out(
+    "This cluster writes nothing to the bucket. Unless this is a drill, run: swarmd bucket resume\n",
+  );
+  if (open.length === 0) return;
+  throw new CliError(`${open.join("\n")}\nFix this, and then run: swarmd bucket restore`);
+}
+
+function checkRestorable({
+  name,
+  isBackedUp,
+  foundOn: [host],
+}: RecoveryView["lost"][number]): void {
+  if (host !== undefined) {
+    throw new CliError(
+      `${host} has a copy, which may be newer. Choose: swarmd volume use ${host}/${name}, ` +
+        `or swarmd volume restore ${name}`,
+    );
+  }
+  if (isBackedUp) return;
+  throw new CliError(
+    "its labels exclude it from backups. To start it empty: swarmd service release",
+  );
+}

@@ -1,0 +1,103 @@
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { rm, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { MS_PER_S } from "../../src/base/units.ts";
+import { replaceFile, syncDir } from "../../src/files/durable.ts";
+import type { BackupView } from "../../src/model/answers/bucket-views.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
+import { type BucketAccess, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
+import { lastCopyMs } from "../../src/model/volumes/moves.ts";
+import { ApiError } from "../client.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
+import { formatTable } from "../format/table.ts";
+import type { Volume } from "../volume/lookup.ts";
+import { bodyOf, readRecoveryFile, readVariables, recoveryText } from "./recovery-file.ts";
+
+export interface SetFlags {
+  readonly credentialsFile?: string;
+  readonly recoveryFile: string;
+}
+
+const PASSWORD_BYTES = 32;
+const BAD_REQUEST = 400;
+
+/** `swarmd bucket set`. The password is on this machine's disk before anything is encrypted with it. */
+export async function setBucket(
+  context: CliContext,
+  given: string,
+  flags: SetFlags,
+): Promise<void> {
+  const { recoveryFile: path, credentialsFile } = flags;
+  const address = given.replace(/(?<=.)\/+$/, "");
+  const known = existsSync(path) ? readRecoveryFile(path) : null;
+  if (known !== null && known.address !== address) {
+    throw new CliError(
+      `${path} is the key to ${known.address}: name a new recovery file`,
+      EXIT_USAGE,
+    );
+  }
+  const access: BucketAccess = {
+    address,
+    credentials:
+      credentialsFile === undefined ? (known?.credentials ?? {}) : readVariables(credentialsFile),
+    password: known?.password ?? randomBytes(PASSWORD_BYTES).toString("base64url"),
+  };
+  if (known === null) {
+    await writeFile(path, recoveryText(access), { flag: "wx", mode: 0o600, flush: true });
+    await syncDir(dirname(path));
+  }
+  try {
+    await context.client().own("POST /swarmd/v1/bucket", { body: bodyOf(access) });
+  } catch (error) {
+    // After other errors the cluster may have stored the password.
+    const isRefused = error instanceof ApiError && [BAD_REQUEST, 403, 404].includes(error.status);
+    if (known === null && isRefused) await rm(path);
+    throw error;
+  }
+  if (known !== null) await replaceFile(path, recoveryText(access));
+  context.out(`Backups go to ${address}.\n\n`);
+  await tellVolumes(context);
+  context.out(
+    `Nothing can be restored without ${path}. Store it in a password manager, away from these hosts.\n` +
+      "The first backups start now. See: swarmd bucket status\n",
+  );
+}
+
+async function tellVolumes(context: CliContext): Promise<void> {
+  const client = context.client();
+  const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true } });
+  const used = all.filter(({ state }) => state === "in use");
+  const { backups } = await client.own("GET /swarmd/v1/bucket");
+  const rows = backups
+    .filter(({ name }) => name !== CLUSTER_BACKUP)
+    .map(backup =>
+      rowOf(
+        backup,
+        used.find(({ name }) => name === backup.name),
+      ),
+    );
+  const titles = ["VOLUME", "NODE", "SCHEDULE", "EXTRA DISK SPACE", "EXPECTED PAUSE"];
+  if (rows.length > 0) context.out(`${formatTable(titles, rows)}\n`);
+  const others = used.filter(({ name, data }) => {
+    return data !== "disposable" && !backups.some(backup => backup.name === name);
+  });
+  if (others.length === 0) return;
+  const names = [...new Set(others.map(({ name }) => name))].sort().join(", ");
+  context.out(
+    `These volumes are NOT backed up, because their services lack the label swarmd.data=keep: ${names}\n\n`,
+  );
+}
+
+/** The pause is longest if all files have changed. */
+function rowOf({ name, schedule, pauseLimitMs }: BackupView, volume: Volume | undefined): string[] {
+  const { hostname = "", size } = volume ?? {};
+  if (schedule === "off") return [name, hostname, schedule, "", ""];
+  if (!size) return [name, hostname, schedule, "unknown", "unknown"];
+  const ms = lastCopyMs(size);
+  const over =
+    ms > pauseLimitMs ? `, and fails at ${pauseLimitMs / MS_PER_S} s: see swarmd.backup.pause` : "";
+  const pause = pauseLimitMs === 0 ? "none" : `up to ${Math.ceil(ms / MS_PER_S)} s${over}`;
+  return [name, hostname, schedule, formatBytes(size.bytes), pause];
+}

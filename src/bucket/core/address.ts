@@ -1,0 +1,40 @@
+import { refusal } from "../../model/api/validate-errors.ts";
+import type { BucketAccess } from "../../model/state/bucket-rows.ts";
+
+/** Which addresses and credentials restic gets. It runs as root, so it gets no other variables. */
+
+const S3_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
+const S3_VARIABLES = [...S3_KEYS, "AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION"];
+
+const S3 = /^s3:(?:https?:\/\/)?[\w.:[\]-]+(?:\/[\w.=+-]+)+$/;
+const SFTP = /^sftp:(?:\/\/)?(?:\w[\w.-]*@)?[\w[][\w.:[\]-]*[:/][\w./=+-]+$/;
+const FOLDER = /^(?:\/[\w.=+@-]+)+$/;
+const LENGTH_MAX = 4_096;
+const PASSWORD = /^[\w-]{32,256}$/;
+
+/** Throws invalid_argument. Its messages quote nothing that may be secret. */
+export function checkAccess({ address, credentials, password }: BucketAccess): void {
+  if (address.length > LENGTH_MAX || ![S3, SFTP, FOLDER].some(form => form.test(address))) {
+    throw refusal(
+      "invalid bucket address: use s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or the absolute " +
+        "path of a directory, without a password in it",
+    );
+  }
+  if (!PASSWORD.test(password)) {
+    throw refusal("invalid password: use 32 to 256 letters, digits, hyphens or underscores");
+  }
+  const isS3 = S3.test(address);
+  for (const [name, value] of Object.entries(credentials)) {
+    if (!isS3) throw refusal("only S3 takes credentials: sftp uses root's ssh key on each host");
+    if (!S3_VARIABLES.includes(name)) {
+      throw refusal(`the credentials may only have the variables ${S3_VARIABLES.join(", ")}`);
+    }
+    if (value.length > LENGTH_MAX || !/^[!-&(-~]+$/.test(value)) {
+      throw refusal(`invalid value of ${name}: it must not be empty, or have spaces or quotes`);
+    }
+  }
+  // Without keys, restic would ask the metadata service of the host's provider.
+  if (isS3 && S3_KEYS.some(name => credentials[name] === undefined)) {
+    throw refusal(`S3 needs credentials: add --credentials-file with ${S3_KEYS.join(" and ")}`);
+  }
+}

@@ -1,0 +1,91 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
+import type { BackupView } from "../../model/answers/bucket-views.ts";
+import { BACKED_UP_AT_ONCE } from "../../model/node/backup-work.ts";
+import { CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
+import { hostnameOf } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { backupOf } from "../../model/volumes/backups.ts";
+import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { moveOf } from "../../model/volumes/moves.ts";
+import { groupOf } from "../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { OFF } from "./policy.ts";
+
+/** What the leader does next with the bucket. */
+
+export interface Errand {
+  readonly kind: "backup" | "check";
+  /** Volumes that are copied at one moment, or `CLUSTER_BACKUP`. */
+  readonly names: readonly string[];
+  /** The node of the volumes. Empty if they have none. */
+  readonly nodeId: string;
+  /** Why that node cannot do it; empty if it can. */
+  readonly obstacle: string;
+}
+
+/** Changes of labels, and of the cluster's objects, are noticed within this time. */
+export const LOOK_AGAIN_MS = MS_PER_MINUTE;
+
+export function placeOf(view: StateView, name: string): Pick<Errand, "nodeId" | "obstacle"> {
+  if (name === CLUSTER_BACKUP) return { nodeId: "", obstacle: "" };
+  const [home, other] = homesOf(view, name);
+  if (home === undefined) return { nodeId: "", obstacle: "no node has the volume" };
+  if (other !== undefined) {
+    return {
+      nodeId: "",
+      obstacle: "several nodes have the volume: choose one with swarmd volume use",
+    };
+  }
+  const node = nodeOf(view, home.nodeId);
+  if (node === undefined || isGone(node)) {
+    return { nodeId: "", obstacle: `node ${hostOfVolume(view, home)} is down or was removed` };
+  }
+  const obstacle = `node ${hostnameOf(node)} runs an older swarmd: upgrade it`;
+  return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
+}
+
+/** In the order in which to start them. A volume may be in several. */
+export function errandsOf(
+  view: StateView,
+  backups: readonly BackupView[],
+  nowMs: number,
+): readonly Errand[] {
+  const free = backups.filter(({ name }) => moveOf(view, name) === undefined);
+  const byName = new Map(free.map(backup => [backup.name, backup]));
+  const backUp = (first: BackupView): Errand => {
+    const place = placeOf(view, first.name);
+    const isAlike = (name: string): boolean => {
+      const other = byName.get(name);
+      const isSame =
+        other?.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs;
+      return isSame && placeOf(view, name).nodeId === place.nodeId;
+    };
+    const { names } = groupOf(view, [first.name], isAlike);
+    return { kind: "backup", names: names.slice(0, BACKED_UP_AT_ONCE), ...place };
+  };
+  // A job of an earlier leader comes first, and then the volume that has waited longest.
+  const startOf = ({ name, isBusy, dueMs }: BackupView): number =>
+    backupOf(view, name)?.run ? -1 : isBusy ? 0 : (dueMs ?? Number.POSITIVE_INFINITY);
+  const due = free.filter(one => startOf(one) <= nowMs).sort((a, b) => startOf(a) - startOf(b));
+  const checks = free.filter(({ isChecking }) => isChecking);
+  return [
+    ...due.map(backUp),
+    ...checks.map(({ name }): Errand => ({ kind: "check", names: [name], ...placeOf(view, name) })),
+  ];
+}
+
+/** By node id: the volumes whose stills are needed again. */
+export function stillsOf(
+  view: StateView,
+  backups: readonly BackupView[],
+): ReadonlyMap<string, readonly string[]> {
+  const nodes = view
+    .table("nodes")
+    .unordered()
+    .filter(({ status, description }) => status.state === "ready" && description?.backsUp);
+  const stills = new Map(nodes.map(({ id }): [string, string[]] => [id, []]));
+  for (const { name, schedule } of backups) {
+    if (schedule !== OFF) stills.get(placeOf(view, name).nodeId)?.push(name);
+  }
+  return stills;
+}

@@ -1,0 +1,89 @@
+import type { BackupJob } from "../../model/node/backup-work.ts";
+import { volumeNames } from "../../model/service/local-volumes.ts";
+import { BEFORE_LABEL } from "../../model/service/options/backup.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { Retention } from "../../model/state/bucket-rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { tasksMounting } from "../../model/volumes/homes.ts";
+import { isKept, usersOf, type VolumeUser } from "../../model/volumes/users.ts";
+import { isInUse } from "../../volumes/core/listing.ts";
+
+/** Which volumes are backed up, and how. */
+
+export interface BackupPolicy {
+  /** A cron expression, or `off`. */
+  readonly schedule: string;
+  readonly keep: Retention;
+  /** 0: no pause. */
+  readonly pauseLimitMs: number;
+}
+
+export const OFF = "off";
+export const DEFAULT_POLICY: BackupPolicy = {
+  schedule: "@hourly",
+  keep: { hours: 24, days: 14, weeks: 8 },
+  pauseLimitMs: 5_000,
+};
+
+function skips({ service, slot }: VolumeUser, name: string): boolean {
+  const settings = readService(service.spec);
+  const { skipped } = settings.backup;
+  const mounts = settings.mounts.filter(({ Target = "" }) => skipped.includes(Target));
+  const place = { slot: String(slot ?? 1), globalDrivers: [] };
+  return volumeNames({ ...settings, mounts }, service.id, place).includes(name);
+}
+
+/** Where the users of a volume disagree, the safer value counts: a schedule, a pause, more backups. */
+export function policyOf(view: StateView, name: string): BackupPolicy {
+  const users = usersOf(view, name);
+  const labels = users.map(({ service }) => readService(service.spec).backup);
+  const schedules = labels.flatMap(({ schedule }) => schedule ?? []).sort();
+  const keeps = labels.flatMap(({ keep }) => keep ?? []);
+  const pauses = labels.flatMap(({ pauseMs }) => pauseMs ?? []);
+  const most = (key: keyof Retention): number => Math.max(...keeps.map(keep => keep[key]));
+  const schedule = schedules.find(one => one !== OFF) ?? schedules[0] ?? DEFAULT_POLICY.schedule;
+  return {
+    schedule: users.some(user => skips(user, name)) ? OFF : schedule,
+    keep:
+      keeps.length === 0
+        ? DEFAULT_POLICY.keep
+        : { hours: most("hours"), days: most("days"), weeks: most("weeks") },
+    pauseLimitMs: pauses.length === 0 ? DEFAULT_POLICY.pauseLimitMs : Math.max(...pauses),
+  };
+}
+
+/** The kept volumes that services use, also if only the bucket has them. Sorted. */
+export function keptNames(view: StateView): readonly string[] {
+  const homes = view
+    .table("volumes")
+    .unordered()
+    .filter(row => isInUse(view, row));
+  const awaited = view
+    .table("backups")
+    .unordered()
+    .filter(({ isAwaited }) => isAwaited);
+  const names = new Set([...homes.map(({ name }) => name), ...awaited.map(({ id }) => id)]);
+  return [...names].filter(name => isKept(view, name)).sort();
+}
+
+/**
+ * The commands to run before a backup, one for each service with the label, or why one cannot run. A
+ * service that is stopped changes no data, so its last dump stays valid.
+ */
+export function commandsBefore(
+  view: StateView,
+  nodeId: string,
+  names: readonly string[],
+): BackupJob["before"] | string {
+  const tasks = tasksMounting(view, nodeId, names).filter(task => isWanted(task.desiredState));
+  const commands: BackupJob["before"][number][] = [];
+  for (const serviceId of new Set(tasks.map(task => task.serviceId))) {
+    const { name, backup } = readService(view.table("services").get(serviceId)?.spec);
+    if (backup.before === null) continue;
+    const task = tasks.find(one => one.serviceId === serviceId && one.status.state === "running");
+    if (task === undefined) return `${name} has no running task for ${BEFORE_LABEL}`;
+    commands.push({ service: name, containerId: task.status.containerId, command: backup.before });
+  }
+  return commands;
+}

@@ -1,0 +1,124 @@
+import { MS_PER_DAY, MS_PER_MINUTE } from "../../base/units.ts";
+import type { BackupView, BucketView } from "../../model/answers/bucket-views.ts";
+import type { ReadDueTimes } from "../../model/service/schedule.ts";
+import { type BackupFields, type Bucket, CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
+import { homesOf } from "../../model/volumes/homes.ts";
+import { usersOf } from "../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { DEFAULT_POLICY, keptNames, OFF, policyOf } from "./policy.ts";
+
+/** The last backup, the next one and the problem of each volume, from the state alone. */
+
+/** The wait doubles with each failure, because each attempt may pause a database. */
+const RETRY_MS = 2 * MS_PER_MINUTE;
+/** A deployment reaches the bucket this long after the last backup of the state. */
+const CHANGES_WAIT_MS = 5 * MS_PER_MINUTE;
+/** The lock of a host that died prevents the clean-up for a while, which needs no attention. */
+const CLEAN_UP_PATIENCE_MS = 3 * MS_PER_DAY;
+
+export function newBackup(id: string, nowMs: number): BackupFields {
+  return {
+    id,
+    generation: nowMs,
+    isAwaited: false,
+    last: null,
+    failure: null,
+    run: null,
+    isRequested: false,
+    isCheckRequested: false,
+    check: null,
+    cleanUp: { atMs: nowMs, problem: "" },
+  };
+}
+
+export function bucketView(view: StateView, nowMs: number, read: ReadDueTimes): BucketView {
+  const bucket = bucketOf(view);
+  if (bucket === undefined) return { address: "", isPaused: false, backups: [] };
+  const backups = [CLUSTER_BACKUP, ...keptNames(view)].map(name => {
+    return standingOf(view, bucket, name, { nowMs, read });
+  });
+  return { address: bucket.address, isPaused: bucket.isPaused, backups };
+}
+
+function standingOf(
+  view: StateView,
+  bucket: Bucket,
+  name: string,
+  { nowMs, read }: { readonly nowMs: number; readonly read: ReadDueTimes },
+): BackupView {
+  const isCluster = name === CLUSTER_BACKUP;
+  const { schedule, pauseLimitMs } = isCluster
+    ? { ...DEFAULT_POLICY, pauseLimitMs: 0 }
+    : policyOf(view, name);
+  const stored = backupOf(view, name);
+  const row = stored ?? newBackup(name, nowMs);
+  const { last, failure, check } = row;
+  const next = (afterMs: number | null): number | null =>
+    schedule === OFF || afterMs === null ? null : read(schedule, "UTC").next(afterMs);
+  const changedMs = isCluster && last && hasChanged(view, last.atMs) ? CHANGES_WAIT_MS : null;
+  const isRunning = !bucket.isPaused && schedule !== OFF;
+  const shown = {
+    name,
+    service: isCluster ? "" : (usersOf(view, name)[0]?.service.spec.Name ?? ""),
+    schedule,
+    pauseLimitMs,
+    last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
+    failure: failure && schedule !== OFF ? { atMs: failure.atMs, message: failure.message } : null,
+    dueMs: isRunning ? dueOf(row, next, changedMs) : null,
+    lateAtMs: next(next(last?.atMs ?? stored?.createdAtMs ?? nowMs)),
+    isBusy: row.isRequested || row.run !== null,
+    isChecking: row.isCheckRequested,
+    check,
+    isLost: !isCluster && homesOf(view, name).every(({ nodeId }) => isGone(nodeOf(view, nodeId))),
+  };
+  return { ...shown, problem: problemOf(shown, row, bucket, nowMs) };
+}
+
+function dueOf(
+  { last, failure, generation }: BackupFields,
+  next: (afterMs: number) => number | null,
+  changedMs: number | null,
+): number | null {
+  if (failure !== null) {
+    const retryMs = failure.atMs + RETRY_MS * 2 ** (failure.count - 1);
+    return Math.min(retryMs, next(failure.atMs) ?? retryMs);
+  }
+  if (last?.generation !== generation) return generation;
+  const dueMs = next(last.atMs);
+  return changedMs === null || dueMs === null ? dueMs : Math.min(dueMs, last.atMs + changedMs);
+}
+
+/** Whether something was written since then that users would miss after a restore. */
+function hasChanged(view: StateView, sinceMs: number): boolean {
+  const tables = [
+    "serviceSpecs",
+    "secrets",
+    "configs",
+    "networks",
+    "certificates",
+    "volumes",
+  ] as const;
+  return tables.some(table => {
+    const rows: readonly { readonly updatedAtMs: number }[] = view.table(table).unordered();
+    return rows.some(({ updatedAtMs }) => updatedAtMs > sinceMs);
+  });
+}
+
+function problemOf(
+  { name, failure, check, lateAtMs, isLost, last }: Omit<BackupView, "problem">,
+  { cleanUp, isAwaited }: BackupFields,
+  bucket: Bucket,
+  nowMs: number,
+): string {
+  if (isLost && (isAwaited || last !== null)) {
+    return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
+  }
+  if (check !== null && check.problem !== "") return `the check failed: ${check.problem}`;
+  if (bucket.isPaused) return lateAtMs === null ? "" : "paused: run swarmd bucket resume";
+  if (failure !== null) return failure.message;
+  if (lateAtMs !== null && nowMs >= lateAtMs) return "no backup for two periods";
+  const isOverdue = cleanUp.problem !== "" && nowMs - cleanUp.atMs > CLEAN_UP_PATIENCE_MS;
+  return isOverdue ? `old backups cannot be removed: ${cleanUp.problem}` : "";
+}

@@ -1,0 +1,156 @@
+import { createHash } from "node:crypto";
+import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { orNull, SwarmError } from "../../base/errors.ts";
+import { MIB } from "../../base/units.ts";
+import { formatBytes } from "../../model/service/resources.ts";
+import { type Engine, type EngineVolume, folderOf } from "../../volumes/host/folders.ts";
+import { bytesOf } from "../../volumes/host/measure.ts";
+import { flush, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
+import { copyFolder, prepareNextRound } from "../../volumes/host/rsync.ts";
+import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
+import { type PauseDeps, whilePaused } from "./pause.ts";
+
+/**
+ * A still is a copy of a volume at one moment, which restic can read at its own pace. It is a volume
+ * itself, so it is on the same file system. docs/design/bucket.md has the reasons for each step.
+ */
+
+/** Its value is the name of the volume. */
+const STILL_LABEL = "swarmd.still";
+const HASH_CHARS = 16;
+/** Left for the services. */
+const SPARE_BYTES = 256 * MIB;
+
+function stillName(name: string): string {
+  return `swarmd-still-${createHash("sha256").update(name).digest("hex").slice(0, HASH_CHARS)}`;
+}
+
+interface Still {
+  readonly from: string;
+  readonly to: string;
+  /** Changes when the volume gets another folder, and with each boot. */
+  readonly origin: string;
+  /** The file system shares the blocks of both, so nothing is copied before the pause. */
+  readonly isClone: boolean;
+}
+
+export interface Moment {
+  /** In the order of the names. */
+  readonly folders: readonly string[];
+  readonly atMs: number;
+  readonly pauseMs: number;
+}
+
+export class Stills {
+  readonly #runDir: string;
+  readonly #deps: PauseDeps;
+
+  constructor(runDir: string, deps: PauseDeps) {
+    this.#runDir = runDir;
+    this.#deps = deps;
+  }
+
+  /** Copies all volumes at one moment. With a limit of 0, their containers are not paused. */
+  async take(names: readonly string[], limitMs: number, signal: AbortSignal): Promise<Moment> {
+    const { clock } = this.#deps;
+    const stills: Still[] = [];
+    let atMs = clock.nowMs();
+    for (const name of names) stills.push(await this.#prepare(name, limitMs > 0, signal));
+    const finish = async (inner: AbortSignal): Promise<void> => {
+      atMs = clock.nowMs();
+      for (const { from, to, isClone } of stills) {
+        if (isClone) await outputOf([...WITH_DAEMON, ...CLONE, `${from}/.`, to], inner);
+        else await copyFolder({ from, to, gaps: "none" }, this.#runDir, inner);
+      }
+    };
+    const pauseMs =
+      limitMs === 0 ? 0 : await whilePaused({ names, limitMs }, finish, this.#deps, signal);
+    for (const { from, origin } of stills) {
+      if ((await originOf(from)) === origin) continue;
+      throw new SwarmError("unavailable", "the volume's data was replaced during the copy");
+    }
+    return { folders: stills.map(({ to }) => to), atMs, pauseMs };
+  }
+
+  /** Does all that can be done while the containers run. */
+  async #prepare(name: string, willPause: boolean, signal: AbortSignal): Promise<Still> {
+    const { engine, clock } = this.#deps;
+    const from = await folderOf(engine, name, signal);
+    const Name = stillName(name);
+    await engine.docker(signal).createVolume({ Name, Labels: { [STILL_LABEL]: name } });
+    const to = await folderOf(engine, Name, signal);
+    const origin = await originOf(from);
+    const notePath = join(dirname(to), "flushed");
+    const note = await readFile(notePath, "utf8").catch(() => "");
+    const isClone = willPause && (await canClone(dirname(to), signal));
+    if (isClone) await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
+    else await checkRoom(name, from, to, signal);
+    // What was being written during the last copy may have changed since, without a new time.
+    const [before, beforeMs] = note.split(" ");
+    await prepareNextRound(to, (before === origin && Number(beforeMs)) || 0, signal);
+    const flushedAtMs = clock.nowMs();
+    await writeFile(notePath, `${origin} ${flushedAtMs}`);
+    await flush(from, signal);
+    if (isClone) return { from, to, origin, isClone };
+    await copyFolder({ from, to, gaps: willPause ? "any" : "vanished" }, this.#runDir, signal);
+    if (willPause) await prepareNextRound(to, flushedAtMs, signal);
+    return { from, to, origin, isClone };
+  }
+}
+
+const CLONE = ["cp", "--archive", "--reflink=always"];
+
+async function originOf(dir: string): Promise<string> {
+  const boot = await readFile("/proc/sys/kernel/random/boot_id", "utf8");
+  const { ino, birthtimeMs } = await stat(dir);
+  return `${boot.trim()}/${ino}/${birthtimeMs}`;
+}
+
+async function canClone(dir: string, signal: AbortSignal): Promise<boolean> {
+  const [probe, copy] = [join(dir, "probe"), join(dir, "probe-copy")];
+  try {
+    await writeFile(probe, "probe");
+    return (await runProgram([...CLONE, probe, copy], { signal })).code === 0;
+  } finally {
+    for (const path of [probe, copy]) await rm(path, { force: true });
+  }
+}
+
+/** A full disk would stop the database that the backup is for. */
+async function checkRoom(
+  name: string,
+  from: string,
+  to: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const [all, copied] = await Promise.all([bytesOf(from, signal), bytesOf(to, signal)]);
+  await needRoom(to, all - copied, `a copy of volume ${name}`);
+}
+
+export async function needRoom(dir: string, bytes: number, what: string): Promise<void> {
+  const { bavail, bsize } = await statfs(dir);
+  const [needed, free] = [bytes + SPARE_BYTES, bavail * bsize];
+  if (bytes <= 0 || free >= needed) return;
+  throw new SwarmError(
+    "resource_exhausted",
+    `not enough disk space for ${what}: ${formatBytes(needed)} needed, ${formatBytes(free)} free`,
+  );
+}
+
+/** Removes the stills of all other volumes. */
+export async function keepStills(
+  engine: Engine,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const docker = engine.docker(signal, REMOVAL_TIMEOUT_MS);
+  const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } =
+    await docker.listVolumes({ filters: { label: [STILL_LABEL] } });
+  for (const { Name, Labels } of Volumes ?? []) {
+    const name = Labels?.[STILL_LABEL] ?? "";
+    // Users choose the labels of their volumes, but not such a name.
+    if (Name === stillName(name) && !names.includes(name))
+      await orNull(docker.getVolume(Name).remove());
+  }
+}

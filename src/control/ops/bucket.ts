@@ -1,0 +1,203 @@
+import { errorMessage } from "../../base/errors.ts";
+import { checkAccess } from "../../bucket/core/address.ts";
+import { OFF } from "../../bucket/core/policy.ts";
+import { bucketView, newBackup } from "../../bucket/core/standing.ts";
+import type { BackupView, BucketView } from "../../model/answers/bucket-views.ts";
+import { askAll, askNode } from "../../model/node/ask.ts";
+import { BACKUP_LABEL, BUCKET_FEATURE } from "../../model/service/options/backup.ts";
+import { DATA_LABEL } from "../../model/service/options/data.ts";
+import {
+  type BackupFields,
+  BUCKET_ID,
+  type Bucket,
+  type BucketAccess,
+  CLUSTER_BACKUP,
+} from "../../model/state/bucket-rows.ts";
+import type { Change } from "../../model/state/change.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
+import { backupOf, bucketOf, newGeneration } from "../../model/volumes/backups.ts";
+import { newDueTimesReader } from "../../orchestrator/due-times.ts";
+import { repositoryOf } from "../../recovery/repositories.ts";
+import type { Asked } from "../access/powers.ts";
+import { sees, shownText } from "../access/sight.ts";
+import { ADMINS, ofAnyProject, ofCluster } from "../access/subjects.ts";
+import { ofVolumeGroup } from "../access/volumes.ts";
+import { askerOf, type OperationContext } from "../context.ts";
+import { hostOf } from "../core/lookup.ts";
+import { operation } from "../operation.ts";
+import type { None } from "../views.ts";
+import { clusterOf } from "./swarm.ts";
+import { refuse } from "./volume-moves.ts";
+import { readyNodes } from "./volume-reports.ts";
+import { submitInParts } from "./volumes.ts";
+
+/** Sets the bucket, and requests backups. The leader's `Backups` makes them. */
+
+const SET_TIMEOUT_MS = 30_000;
+/** Nodes without restic that are named one by one. */
+const NAMED_MAX = 10;
+
+export function theBucket(view: StateView): Bucket {
+  return bucketOf(view) ?? refuse("no bucket is set: see swarmd bucket set --help");
+}
+
+function status({ view, nowMs }: OperationContext): BucketView {
+  return bucketView(view, nowMs, newDueTimesReader());
+}
+
+function shownStatus(asked: Asked, bucket: BucketView): BucketView {
+  const backups = bucket.backups
+    .filter(({ service }) => sees(asked, service))
+    .map(({ problem, failure, check, ...backup }) => ({
+      ...backup,
+      problem: shownText(asked, problem),
+      failure: failure && { ...failure, message: shownText(asked, failure.message) },
+      check: check && { ...check, problem: shownText(asked, check.problem) },
+    }));
+  return { ...bucket, backups };
+}
+
+function deletions(view: StateView): readonly Change[] {
+  return [...view.table("backups").all()].map(({ id }) => ({ op: "delete", table: "backups", id }));
+}
+
+/** Nothing is stored unless the leader can open the bucket. */
+async function setBucket(ctx: OperationContext, access: BucketAccess): Promise<None> {
+  const { view, signal } = ctx;
+  checkAccess(access);
+  const older = managerWithout(view, BUCKET_FEATURE);
+  if (older !== null) refuse(`manager ${older} runs an older swarmd: upgrade it first`);
+  const { nodeId } = ctx.status();
+  const question = {
+    kind: "open-bucket",
+    repository: repositoryOf(access, CLUSTER_BACKUP),
+  } as const;
+  const { clusterId } = await askNode(askerOf(ctx), nodeId, question, signal).catch(error => {
+    signal.throwIfAborted();
+    return refuse(`node ${hostOf(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`);
+  });
+  if (clusterId !== "" && clusterId !== clusterOf(view).id) {
+    refuse(
+      "the bucket has the backups of another cluster. Restore that one with swarmd up --restore, " +
+        "or add a new path to the address",
+    );
+  }
+  await ctx.exclusive(["bucket"], async () => {
+    const { address, credentials, password } = access;
+    const row = { id: BUCKET_ID, address, credentials, password, isPaused: false };
+    const known = bucketOf(view);
+    if (known?.address === address && known.password === password) {
+      return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields: { credentials } }]);
+    }
+    await removeBucket(ctx);
+    await ctx.submit([{ op: "create", table: "bucket", row }]);
+  });
+  const ids = readyNodes(ctx).map(({ id }) => id);
+  const { silent } = await askAll(askerOf(ctx), ids, { kind: "backup-programs" }, signal);
+  for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
+    ctx.warn(`node ${hostOf(view, id)} cannot make backups: ${why}`);
+  }
+  return {};
+}
+
+/** The bucket goes first, so that the leader adds no rows meanwhile. */
+async function removeBucket(ctx: OperationContext): Promise<None> {
+  if (bucketOf(ctx.view)) await ctx.submit([{ op: "delete", table: "bucket", id: BUCKET_ID }]);
+  await submitInParts(ctx, deletions(ctx.view));
+  return {};
+}
+
+/** What this cluster writes from now on counts more than all that the bucket has. */
+async function resume(ctx: OperationContext): Promise<None> {
+  const { view, nowMs } = ctx;
+  if (!theBucket(view).isPaused) return {};
+  const names = [...view.table("backups").all()].map(({ id }) => id);
+  await submitInParts(ctx, [
+    ...newGeneration(view, names, nowMs),
+    { op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: false } },
+  ]);
+  return {};
+}
+
+/** Sets fields of the rows, which the leader may not have created yet. */
+export function patchBackups(
+  { view, nowMs }: OperationContext,
+  names: readonly string[],
+  fields: Partial<Omit<BackupFields, "id">>,
+): readonly Change[] {
+  return names.map(id => {
+    if (backupOf(view, id) !== undefined) return { op: "patch", table: "backups", id, fields };
+    return { op: "create", table: "backups", row: { ...newBackup(id, nowMs), ...fields } };
+  });
+}
+
+/** Returns the names for which the client can wait. An empty name means all, with the cluster's state. */
+async function requestBackup(
+  ctx: OperationContext,
+  { name }: { readonly name: string },
+): Promise<readonly string[]> {
+  if (theBucket(ctx.view).isPaused) {
+    refuse(
+      "this cluster was restored, and writes nothing to the bucket before swarmd bucket resume",
+    );
+  }
+  const listed = status(ctx).backups.filter(one => name === "" || one.name === name);
+  const names = listed.filter(({ schedule }) => schedule !== OFF).map(one => one.name);
+  if (listed.length === 0) {
+    refuse(`no service keeps a volume ${name}: give its service the label ${DATA_LABEL}=keep`);
+  }
+  if (names.length === 0)
+    refuse(`the labels ${BACKUP_LABEL} of its service exclude volume ${name}`);
+  await submitInParts(ctx, patchBackups(ctx, names, { isRequested: true }));
+  return names;
+}
+
+async function requestCheck(ctx: OperationContext): Promise<readonly string[]> {
+  theBucket(ctx.view);
+  const isMeant = ({ schedule }: BackupView): boolean => schedule !== OFF;
+  const names = status(ctx)
+    .backups.filter(isMeant)
+    .map(({ name }) => name);
+  await submitInParts(ctx, patchBackups(ctx, names, { isCheckRequested: true }));
+  return names;
+}
+
+export const BUCKET_OPERATIONS = {
+  /** The address, and the backups of each kept volume. Never the keys. */
+  "bucket.status": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject, show: shownStatus },
+    run: status,
+  }),
+  "bucket.set": operation({
+    kind: "write",
+    repeatable: true,
+    timeoutMs: SET_TIMEOUT_MS,
+    access: ADMINS,
+    run: setBucket,
+  }),
+  /** Ends the backups. Nothing in the bucket is removed. */
+  "bucket.unset": operation({
+    kind: "write",
+    repeatable: true,
+    access: ADMINS,
+    run: (ctx: OperationContext) => ctx.exclusive(["bucket"], () => removeBucket(ctx)),
+  }),
+  "bucket.resume": operation({ kind: "write", repeatable: true, access: ADMINS, run: resume }),
+  "bucket.check": operation({ kind: "write", repeatable: true, access: ADMINS, run: requestCheck }),
+  /** A backup pauses all services that are connected with the volume. */
+  "bucket.backUp": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: ({ name }) => (isAll(name) ? "admin" : "deploy"),
+      on: (asked, args) => (isAll(args.name) ? ofCluster() : ofVolumeGroup(asked, args)),
+    },
+    run: requestBackup,
+  }),
+};
+
+function isAll(name: string): boolean {
+  return name === "" || name === CLUSTER_BACKUP;
+}

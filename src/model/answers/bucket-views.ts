@@ -1,0 +1,81 @@
+import type { Snapshot } from "../node/backup-work.ts";
+
+/** The bucket and its backups as users see them. */
+
+export interface BackupView {
+  /** The name of a volume, or `(cluster)` for the state and the images. */
+  readonly name: string;
+  /** One of the volume's users. */
+  readonly service: string;
+  /** A cron expression, or `off`. */
+  readonly schedule: string;
+  /** The longest pause. 0: none. */
+  readonly pauseLimitMs: number;
+  readonly last: {
+    readonly atMs: number;
+    readonly bytes: number;
+    readonly pauseMs: number;
+  } | null;
+  /** The last attempt, if it has failed. */
+  readonly failure: { readonly atMs: number; readonly message: string } | null;
+  /** When the next attempt starts. Null: none will. */
+  readonly dueMs: number | null;
+  /** When two due times will have passed without a backup. Null: never. */
+  readonly lateAtMs: number | null;
+  /** Whether a backup is running, or was requested. */
+  readonly isBusy: boolean;
+  readonly isChecking: boolean;
+  /** The last check. `problem` is empty if it passed. */
+  readonly check: { readonly atMs: number; readonly problem: string } | null;
+  /** No node that is up has the volume. */
+  readonly isLost: boolean;
+  /** What needs a user's attention; empty if nothing does. */
+  readonly problem: string;
+}
+
+export interface BucketView {
+  /** Empty if no bucket is set. */
+  readonly address: string;
+  /** The cluster was restored, and writes nothing to the bucket. */
+  readonly isPaused: boolean;
+  readonly backups: readonly BackupView[];
+}
+
+/** A restore that would start, or has started. */
+export interface RestoreView {
+  /** The id of its move. Empty if it was only planned. */
+  readonly id: string;
+  readonly to: string;
+  readonly volumes: readonly (Snapshot & {
+    readonly name: string;
+    /** The volume that gets the data which the node has now. Empty if it has none. */
+    readonly keptAs: string;
+  })[];
+  /** The services that restart. */
+  readonly services: readonly string[];
+  /** Hosts that are down, and may still run the services. */
+  readonly silentHosts: readonly string[];
+}
+
+export interface RestoredCluster {
+  readonly nodeId: string;
+  /** When its state was backed up. */
+  readonly atMs: number;
+  readonly warnings: readonly string[];
+}
+
+/** What remains to be done in a restored cluster. */
+export interface RecoveryView {
+  /** The hosts that have not come back. */
+  readonly removed: readonly string[];
+  /** Their kept volumes. */
+  readonly lost: readonly {
+    readonly name: string;
+    /** False if labels exclude it. */
+    readonly isBackedUp: boolean;
+    /** Hosts that have data under this name, which may be newer than the backup. */
+    readonly foundOn: readonly string[];
+  }[];
+  /** Services that no node can run. */
+  readonly unmet: readonly { readonly service: string; readonly constraints: readonly string[] }[];
+}

@@ -1,0 +1,63 @@
+import type { RowMeta } from "./row-meta.ts";
+
+/** All that is needed to read and write a bucket. The recovery file has the same. */
+export interface BucketAccess {
+  /** As restic takes it: `s3:…`, `sftp:…` or an absolute path. */
+  readonly address: string;
+  /** Variables for restic's environment. */
+  readonly credentials: Readonly<Record<string, string>>;
+  /** The password of each repository is derived from it. Only managers have it. */
+  readonly password: string;
+}
+
+/** The only row of its table. It exists while a bucket is set (docs/design/bucket.md). */
+export interface Bucket extends RowMeta, BucketAccess {
+  /** The cluster was restored from a backup, and writes nothing to the bucket. */
+  readonly isPaused: boolean;
+}
+
+/** All backups of the last `hours`, and the last one of so many days and weeks. */
+export interface Retention {
+  readonly hours: number;
+  readonly days: number;
+  readonly weeks: number;
+}
+
+export const BUCKET_ID = "bucket";
+/** The id of the row for the cluster's state and images. No volume can have this name. */
+export const CLUSTER_BACKUP = "(cluster)";
+
+/** The backups of one volume, whose name is the id. Times are the leader's, of the start. */
+export interface Backup extends RowMeta {
+  /**
+   * When the volume last got other data, by a restore or a fresh start. The bucket's newest backup is
+   * one of the highest generation, whatever a host of an earlier one has written since.
+   */
+  readonly generation: number;
+  /** If no node has the volume, its tasks wait for a restore. False after a user gave up the data. */
+  readonly isAwaited: boolean;
+  readonly last: {
+    readonly atMs: number;
+    readonly bytes: number;
+    readonly pauseMs: number;
+    readonly generation: number;
+  } | null;
+  /** The last attempt, if it has failed. `count` is the number of failures in a row. */
+  readonly failure: {
+    readonly atMs: number;
+    readonly message: string;
+    readonly count: number;
+  } | null;
+  /** The job that is running, so that another leader can wait for it. */
+  readonly run: { readonly id: string; readonly nodeId: string; readonly atMs: number } | null;
+  /** A user has requested a backup that has not started. */
+  readonly isRequested: boolean;
+  /** A user has requested a check that has not ended. */
+  readonly isCheckRequested: boolean;
+  /** The last check. `problem` is empty if it passed. */
+  readonly check: { readonly atMs: number; readonly problem: string } | null;
+  /** When expired backups were last removed, and why that has failed since. */
+  readonly cleanUp: { readonly atMs: number; readonly problem: string };
+}
+
+export type BackupFields = Omit<Backup, "version" | "createdAtMs" | "updatedAtMs">;

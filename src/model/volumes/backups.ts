@@ -1,0 +1,50 @@
+import { type Backup, BUCKET_ID, type Bucket } from "../state/bucket-rows.ts";
+import type { Change } from "../state/change.ts";
+import type { StateView } from "../state/view.ts";
+import { homesOf } from "./homes.ts";
+
+/** What a backup means for the tasks of its volume. */
+
+export function bucketOf(view: StateView): Bucket | undefined {
+  return view.table("bucket").get(BUCKET_ID);
+}
+
+export function backupOf(view: StateView, name: string): Backup | undefined {
+  return view.table("backups").get(name);
+}
+
+/** Whether no task may start with a new, empty volume of this name. */
+export function isAwaited(view: StateView, name: string): boolean {
+  return backupOf(view, name)?.isAwaited === true;
+}
+
+/** Whether only the bucket has the volume. */
+export function awaitsRestore(view: StateView, name: string): boolean {
+  return isAwaited(view, name) && homesOf(view, name).length === 0;
+}
+
+/** Begins a new generation of the volumes. With `isAwaited: false`, their tasks may start empty. */
+export function newGeneration(
+  view: StateView,
+  names: readonly string[],
+  nowMs: number,
+  fields: Pick<Partial<Backup>, "isAwaited"> = {},
+): readonly Change[] {
+  return names.flatMap((id): readonly Change[] => {
+    const row = backupOf(view, id);
+    if (row === undefined) return [];
+    const generation = Math.max(nowMs, row.generation + 1);
+    return [
+      { op: "patch", table: "backups", id, fields: { ...fields, generation, failure: null } },
+    ];
+  });
+}
+
+/** The changes when a user gives up the data of these volumes. Their backups stay in the bucket. */
+export function giveUpData(
+  view: StateView,
+  names: readonly string[],
+  nowMs: number,
+): readonly Change[] {
+  return newGeneration(view, names, nowMs, { isAwaited: false });
+}

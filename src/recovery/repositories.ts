@@ -1,0 +1,15 @@
+import { createHash } from "node:crypto";
+import type { Repository } from "../model/node/backup-work.ts";
+import { type BucketAccess, CLUSTER_BACKUP } from "../model/state/bucket-rows.ts";
+
+export const CLUSTER_PATH = "cluster";
+
+/**
+ * The repository of a volume, or of `CLUSTER_BACKUP`. The recovery file derives the same password with
+ * sha256sum, so this never changes.
+ */
+export function repositoryOf(access: BucketAccess, name: string): Repository {
+  const path = name === CLUSTER_BACKUP ? CLUSTER_PATH : `volumes/${name}`;
+  const password = createHash("sha256").update(`${path}:${access.password}`).digest("hex");
+  return { bucket: access.address, path, credentials: access.credentials, password };
+}

@@ -1,0 +1,184 @@
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import t from "tap";
+import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
+import { DIGITALOCEAN, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
+import { writeImages } from "../lab/images.ts";
+import { clientAddr } from "../lab/plan.ts";
+import { prepareProgram, programChanges, programsUnavailable } from "../lab/programs.ts";
+import { must, plainEnv, type RunResult } from "../lab/run.ts";
+import { AcmeAuthority } from "../support/acme-authority.ts";
+import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { PGBENCH_SUMS, transactionsIn } from "../support/pgbench.ts";
+import { S3Server, s3Unavailable } from "../support/s3-server.ts";
+import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
+import { testFolder } from "../support/test-labs.ts";
+
+/** A site loses all its servers, and then the one with its database. */
+
+const WAIT = { timeoutMs: 900_000, everyMs: 500 };
+const SITE = "shop.example.com";
+const STACK = `
+services:
+  db:
+    image: shop/db:1
+    environment: { POSTGRES_PASSWORD: example }
+    volumes: ["db:/var/lib/postgresql/data"]
+    secrets: [token]
+    deploy: { labels: { swarmd.data: keep, swarmd.backup.pause: 2m } }
+  web:
+    image: swarmd/web:1
+    deploy: { labels: { swarmd.host: ${SITE} } }
+  report:
+    image: swarmd/web:1
+    deploy: { placement: { constraints: [node.labels.disk==ssd] } }
+volumes: { db: {} }
+secrets: { token: { file: token } }
+`;
+
+const skip = serversUnavailable() ?? programsUnavailable() ?? s3Unavailable() ?? false;
+t.setTimeout(NO_TIMEOUT);
+
+t.test("everything comes back from the bucket", { skip }, async t => {
+  const lab = await BareHosts.create(testFolder("drill"), DIGITALOCEAN);
+  t.teardown(() => lab.down());
+  const [old, program] = await Promise.all([lab.boot(), installOnLaptop(lab)]);
+  const tryTo = (...args: string[]): Promise<RunResult> => lab.onLaptop([program, ...args], WAIT);
+  const swarmd = async (...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await tryTo(...args);
+    if (code === 0) return stdout;
+    throw new Error(`swarmd ${args.join(" ")}: ${stdout}${stderr}`);
+  };
+  const place = (name: string) => ({
+    addr: clientAddr(PUBLIC_NETWORK),
+    dir: join(lab.dir, name),
+    command: (command: readonly string[]) => lab.laptopCommand(command),
+  });
+  const s3 = await S3Server.start(place("s3"));
+  t.teardown(() => s3.stop());
+  const authority = await AcmeAuthority.start(place("acme"), old.addr);
+  t.teardown(() => authority.stop());
+
+  await swarmd("up", "--yes", "--label", "disk=ssd", `root@${old.addr}`);
+  const images = join(lab.dir, "images.tar");
+  await writeImages(images);
+  const docker = (...args: string[]): Promise<string> =>
+    must("docker", lab.laptopCommand(["docker", "-H", `ssh://root@${old.addr}`, ...args]), {
+      env: plainEnv({ HOME: "/root" }),
+      ...WAIT,
+    });
+  await docker("load", "-q", "-i", images);
+  await docker(
+    "import",
+    ...programChanges("postgres"),
+    await prepareProgram("postgres"),
+    "shop/db:1",
+  );
+  await old.sh(`echo '${old.addr} ${SITE}' >>/etc/hosts`);
+  await swarmd("edge", "on", ...authority.flags);
+  await mkdir(join(lab.home, "shop"));
+  await writeFile(join(lab.home, "shop/compose.yaml"), STACK);
+  await writeFile(join(lab.home, "shop/token"), "the secret");
+  await swarmd("stack", "deploy", "-c", "shop/compose.yaml", "shop");
+
+  const inDb = (...command: string[]): Promise<string> =>
+    eventually(() => swarmd("exec", "shop_db.1", ...command), {
+      what: command.join(" "),
+      ...WAIT,
+      timeoutMs: 180_000,
+    });
+  const transactions = async (): Promise<number> =>
+    transactionsIn(
+      await inDb(
+        "env",
+        "PGPASSWORD=example",
+        "psql",
+        "-h127.0.0.1",
+        "-Upostgres",
+        "-Atc",
+        PGBENCH_SUMS,
+      ),
+    );
+  const pgbench = "PGPASSWORD=example PGUSER=postgres pgbench -h127.0.0.1";
+  const startLoad = (): Promise<string> =>
+    inDb("sh", "-c", `${pgbench} -n -t 20 && (${pgbench} -n -c 2 -R 50 -T 3600 >/dev/null 2>&1 &)`);
+  const untilServed = ({ addr }: BareHost): Promise<unknown> => {
+    const curl = [
+      "curl",
+      "-sf",
+      "--cacert",
+      authority.issuingRoot,
+      "--resolve",
+      `${SITE}:443:${addr}`,
+    ];
+    return eventually(async () => (await lab.onLaptop([...curl, `https://${SITE}/`])).code === 0, {
+      what: `${addr} answers at https://${SITE}`,
+      everyMs: 500,
+    });
+  };
+  await inDb("sh", "-c", `${pgbench} --initialize --quiet`);
+  await startLoad();
+  await untilServed(old);
+  await swarmd(
+    "bucket",
+    "set",
+    s3.address,
+    "--credentials-file",
+    s3.credentialsFile,
+    "--recovery-file",
+    "shop.recovery",
+  );
+  let acknowledged = await transactions();
+  await swarmd("bucket", "backup");
+  const bucketSums = (): Promise<string> =>
+    must("sums", ["sh", "-c", `cd ${s3.dir}; find . -type f -printf '%p %s %T@\\n' | sort`]);
+
+  // The certificate must come from the bucket too.
+  authority.stop();
+  await old.destroy();
+  const fresh = await Promise.all([lab.boot(), lab.boot(), lab.boot()]);
+  const before = await bucketSums();
+  const restore = [
+    "up",
+    "--yes",
+    "--restore",
+    "shop.recovery",
+    ...fresh.map(({ addr }) => `root@${addr}`),
+  ];
+  t.match(await tryTo(...restore), {
+    code: 1,
+    stdout: /shop_db is restored on[\s\S]*swarmd bucket resume/,
+    stderr: /no node meets the constraints of shop_report: node.labels.disk==ssd/,
+  });
+  t.ok((await transactions()) >= acknowledged, "the database has all that it had acknowledged");
+  t.equal(await inDb("cat", "/run/secrets/token"), "the secret");
+  for (const host of fresh) await untilServed(host);
+  t.equal(
+    (await swarmd("node", "ls")).match(/^\w+ /gm)?.length,
+    1 + fresh.length,
+    "the old node is gone",
+  );
+  t.match(await tryTo("volume", "backup", "shop_db"), { code: 1, stderr: /bucket resume/ });
+  t.equal(await bucketSums(), before, "a drill writes nothing");
+
+  await swarmd("bucket", "resume");
+  await startLoad();
+  acknowledged = await transactions();
+  await swarmd("volume", "backup", "shop_db");
+  const home = (await swarmd("volume", "ls", "--format", "{{.Node}}")).trim();
+  await fresh.find(({ name }) => name === home)?.destroy();
+  const survivor = ["-H", `ssh://root@${fresh.find(({ name }) => name !== home)?.addr}`];
+  await eventually(
+    async () => /host is down/.test((await tryTo(...survivor, "bucket", "status")).stdout),
+    {
+      what: "the problem",
+      everyMs: 500,
+    },
+  );
+  t.match(
+    await swarmd(...survivor, "volume", "restore", "shop_db", "--yes"),
+    `Make sure that ${home} is off`,
+  );
+  t.ok((await transactions()) >= acknowledged, "the same after the loss of its host");
+  t.match(await swarmd(...survivor, "volume", "ls"), new RegExp(`^shop_db +${home} .* Left`, "m"));
+});

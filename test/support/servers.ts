@@ -1,0 +1,27 @@
+import { join } from "node:path";
+import packageJson from "../../package.json" with { type: "json" };
+import type { BareHosts } from "../lab/bare/hosts.ts";
+import { isBareRootPrepared } from "../lab/bare/root.ts";
+import { must } from "../lab/run.ts";
+import { labUnavailable } from "./e2e.ts";
+
+/** The first package waits until npm has fetched Node.js. */
+const TIMEOUT_MS = 900_000;
+
+/** Why no test with servers that have only ssh can run here; null if they can. */
+export function serversUnavailable(): string | null {
+  const isPrepared = isBareRootPrepared() || process.env["CI"] === "true";
+  return labUnavailable() ?? (isPrepared ? null : "needs `npm run lab -- prepare servers`");
+}
+
+/** Unpacks swarmd as installed on the laptop. From there, it makes the package that hosts install. */
+export async function installOnLaptop(lab: BareHosts): Promise<string> {
+  const packages = join(lab.dir, "packages");
+  const make = ["--import=tsx", "scripts/package.ts", "--fast", "--arch", process.arch];
+  const { NODE_OPTIONS: _, ...env } = process.env;
+  const command = [process.execPath, ...make, "--out", packages];
+  await must("packages", command, { env, timeoutMs: TIMEOUT_MS });
+  const archive = join(packages, `swarmd-${packageJson.version}-linux-${process.arch}.tar.gz`);
+  await must("laptop", ["tar", "-xzf", archive, "-C", packages]);
+  return join(packages, "bin/swarmd");
+}

@@ -1,0 +1,224 @@
+import t, { type Test } from "tap";
+import { RngIdSource } from "../../../src/base/ids.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { Backups } from "../../../src/bucket/backups.ts";
+import { bucketView, newBackup } from "../../../src/bucket/core/standing.ts";
+import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import type { LocalJob } from "../../../src/model/node/volume-work.ts";
+import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
+import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
+import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { elapse } from "../../support/virtual-run.ts";
+
+/** When the leader backs up what, and what a backup means for the tasks of its volume. */
+
+const PASSWORD = "p".repeat(32);
+
+/** `db` keeps volume `data` on n1. */
+function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}) {
+  const sim = new DataCluster(3);
+  const { store, clock } = sim;
+  const spec = dataSpec("db", { data: "keep", host: "==n1", ...form });
+  sim.addService("db", { ...spec, Labels: { ...spec.Labels, ...labels } });
+  sim.rest();
+  const row = {
+    id: BUCKET_ID,
+    address: "/mnt",
+    credentials: {},
+    password: PASSWORD,
+    isPaused: false,
+  };
+  store.put({ op: "create", table: "bucket", row });
+  const jobs = new Map<string, LocalJob & { readonly nodeId: string }>();
+  const node = { error: "", isSlow: false, states: 0 };
+  const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
+    if (question.kind !== "volume-job" || question.start === undefined)
+      throw new Error(question.kind);
+    const job = question.start;
+    jobs.set(question.id, { ...job, nodeId });
+    if (job.action !== "backup") return { state: "done" };
+    if (node.isSlow) {
+      await new Promise<void>(resolve => clock.setTimer("job", 1_000, resolve));
+      return { state: "running" };
+    }
+    const result = { pauseMs: 7, bytes: job.volumes.map(() => 100) };
+    return node.error === "" ? { state: "done", result } : { state: "failed", error: node.error };
+  };
+  const cluster = {
+    backUp: async () => ++node.states,
+    expire: async () => undefined,
+    verify: async () => undefined,
+  };
+  const lead = (): AbortController => {
+    const term = new AbortController();
+    t.teardown(() => term.abort());
+    const deps = { store, clock, ids: new RngIdSource(sim.rng), logger: silentLogger, cluster };
+    new Backups({ ...deps, carrier: { ask }, nodeId: "n3" })
+      .run(term.signal)
+      .catch(() => undefined);
+    return term;
+  };
+  const view = () => bucketView(store.view, clock.nowMs(), newDueTimesReader());
+  const pass = async (minutes: number): Promise<void> => {
+    for (let i = 0; i < minutes; i += 1) await elapse(clock, MS_PER_MINUTE);
+  };
+  return {
+    sim,
+    node,
+    lead,
+    pass,
+    view,
+    status: () => view().backups.find(({ name }) => name === "data"),
+    done: <A extends LocalJob["action"]>(action: A) =>
+      [...jobs.values()].filter((job): job is typeof job & { action: A } => job.action === action),
+  };
+}
+
+t.test(
+  "kept volumes are backed up at once and then hourly, those of a service together",
+  async t => {
+    const { sim, lead, pass, done, status, node } = world(t, { volumes: ["data", "wal"] });
+    sim.deploy("web", { volumes: ["uploads"] }).rest();
+    lead();
+    await pass(1);
+    t.match(done("backup"), [
+      { nodeId: "n1", pauseLimitMs: 5_000, volumes: [{ name: "data" }, { name: "wal" }] },
+    ]);
+    t.notMatch(
+      JSON.stringify(done("backup")),
+      PASSWORD,
+      "a node gets only the passwords of its volumes",
+    );
+    t.match(status(), { last: { bytes: 100, pauseMs: 7 }, problem: /^$/ });
+    await pass(120);
+    t.same([done("backup").length, node.states, done("expire").length], [3, 3, 0]);
+    sim.clock.advance(MS_PER_DAY);
+    await pass(1);
+    t.same([done("backup").length, done("expire").length], [4, 2], "missed times are not made up");
+  },
+);
+
+t.test("a deployment reaches the bucket within minutes", async t => {
+  const { sim, lead, pass, node } = world(t);
+  sim.clock.advance(MS_PER_HOUR - (sim.clock.nowMs() % MS_PER_HOUR));
+  lead();
+  await pass(10);
+  t.equal(node.states, 1);
+  sim.deploy("web");
+  await pass(2);
+  t.equal(node.states, 2);
+});
+
+t.test("labels choose the schedule, the pause and the volumes", async t => {
+  const labels = {
+    "swarmd.backup": "@daily",
+    "swarmd.backup.pause": "none",
+    "swarmd.backup.skip": "/wal",
+  };
+  const { lead, pass, done } = world(
+    t,
+    { volumes: ["data", "wal"] },
+    { ...labels, "swarmd.backup.before": "dump" },
+  );
+  lead();
+  await pass(1);
+  t.match(done("backup"), [{ pauseLimitMs: 0, before: [{ service: "db", command: "dump" }] }]);
+  t.same(
+    done("backup")[0]?.volumes.map(({ name }) => name),
+    ["data"],
+  );
+  const off = world(t, {}, { "swarmd.backup": "off" });
+  off.lead();
+  await off.pass(1);
+  t.same([off.done("backup"), off.status()?.problem], [[], ""]);
+});
+
+t.test("a failure is a problem until the next backup, and attempts become rarer", async t => {
+  const { sim, lead, pass, done, status, node, view } = world(t);
+  const isOk = () => bucketFamilies(view())[0]?.samples.map(({ value }) => value);
+  sim.clock.advance(MS_PER_HOUR - (sim.clock.nowMs() % MS_PER_HOUR));
+  node.error = "the disk is full";
+  lead();
+  await pass(59);
+  t.equal(done("backup").length, 5, "after 0, 2, 6, 14 and 30 minutes");
+  t.same([status()?.problem, isOk()], ["node n1: the disk is full", [1, 0]]);
+  node.error = "";
+  await pass(2);
+  t.same([status()?.problem, isOk()], ["", [1, 1]]);
+});
+
+t.test("a backup that does not end is late, and a new leader waits for the same job", async t => {
+  const { sim, lead, pass, done, status, node } = world(t);
+  node.isSlow = true;
+  const first = lead();
+  await pass(1);
+  first.abort();
+  lead();
+  sim.clock.advance(2 * MS_PER_HOUR);
+  await pass(1);
+  t.match(status(), { isBusy: true, problem: "no backup for two periods" });
+  node.isSlow = false;
+  await pass(1);
+  t.equal(done("backup").length, 2, "that one, and the one that is due since");
+});
+
+t.test("only the home is backed up, and a paused cluster writes nothing", async t => {
+  const { sim, lead, pass, done, status, node } = world(t, { host: "!=n3" });
+  const home = sim.wanted("db")[0]?.nodeId ?? "";
+  const other = home === "n1" ? "n2" : "n1";
+  lead();
+  await pass(1);
+  sim.setNode(home, "down", "active");
+  await pass(60);
+  t.match(status()?.problem, /swarmd volume restore data/);
+  sim.setNode(home, "ready", "active");
+  sim.move(["data"], home, other);
+  await pass(60);
+  t.equal(done("backup").filter(({ nodeId }) => nodeId === home).length, 1);
+  t.equal(done("backup").at(-1)?.nodeId, other);
+  t.same(done("keep-stills").findLast(({ nodeId }) => nodeId === home)?.names, []);
+  sim.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: true } });
+  const counts = () => [done("backup").length, done("expire").length, node.states];
+  const before = counts();
+  sim.clock.advance(2 * MS_PER_DAY);
+  await pass(2);
+  t.same(counts(), before);
+  t.match(status()?.problem, /bucket resume/);
+});
+
+const WAITS = "waits for swarmd volume restore data, because no node has that volume";
+
+for (const data of ["keep", "stateful"] as const) {
+  t.test(`a volume with a backup never starts empty by itself (${data})`, async t => {
+    const sim = new DataCluster(1).deploy("db", { data }).rest();
+    const row = { ...newBackup("data", 1), isAwaited: true };
+    sim.store.put({ op: "create", table: "backups", row });
+    sim.remove("db").rest().pruneVolumes("n1");
+    t.equal(sim.deploy("db", { data }).where("db"), WAITS);
+    t.match(sim.release("db").where("db"), /^n1/);
+    t.ok((sim.store.view.table("backups").get("data")?.generation ?? 0) > 1);
+  });
+
+  t.test(
+    `a restore brings it to another node, and the old one's copy is left (${data})`,
+    async t => {
+      const sim = new DataCluster(2).deploy("db", { data }).rest();
+      const home = sim.wanted("db")[0]?.nodeId ?? "";
+      const toId = home === "n1" ? "n2" : "n1";
+      sim.store.put({
+        op: "create",
+        table: "backups",
+        row: { ...newBackup("data", 1), isAwaited: true },
+      });
+      sim.setNode(home, "down", "active");
+      const id = sim.rest().hold({ kind: "restore", names: ["data"], fromId: "", toId });
+      sim.volumes.set(toId, new Map([["data", sim.clock.nowMs()]]));
+      t.ok(sim.rest().finish(id));
+      sim.setNode(home, "ready", "active");
+      t.match(sim.where("db"), new RegExp(`^${toId}`));
+      t.same(sim.listing(), [`${home}/data left`, `${toId}/data in use`].sort());
+    },
+  );
+}
