@@ -1,0 +1,164 @@
+import t from "tap";
+import { GIB } from "../../../src/base/units.ts";
+import { newBackup } from "../../../src/bucket/core/standing.ts";
+import type { NodeAsker } from "../../../src/control/ports.ts";
+import type { Snapshot } from "../../../src/model/node/backup-work.ts";
+import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
+import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
+import { anId, create, never, refusal } from "../../support/control-calls.ts";
+import { controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { aNode, aStatus, aTask } from "../../support/rows.ts";
+
+/** What the operations of the bucket refuse, and where a restore goes. */
+
+const ACCESS = { address: "/mnt/backups", credentials: {}, password: "p".repeat(32) };
+const RESTORE = { id: "restore", name: "data", to: "", atMs: null, force: false, isPlan: false };
+
+function aSnapshot(digit: number, bytes = 100): Snapshot {
+  return { id: String(digit).repeat(64), atMs: digit, bytes, generation: 1, isLive: false };
+}
+
+/** `db` runs on w1 with the volumes `data` and `wal`. w2 is empty. */
+async function world(form: DataForm = { data: "keep" }) {
+  const bucket = { clusterId: "", snapshots: [aSnapshot(2), aSnapshot(1)], hasRestic: true };
+  const filled: Record<string, readonly string[]> = { w1: ["data", "wal"] };
+  const ask: NodeAsker["ask"] = async (nodeId, question) => {
+    if (question.kind === "backup-programs" && nodeId === "w2" && !bucket.hasRestic)
+      throw new Error("restic is not installed");
+    if (question.kind !== "measure-volumes") return bucket;
+    const names = question.names.filter(name => filled[nodeId]?.includes(name));
+    return {
+      volumes: names.map(name => ({ name })),
+      room: { bytes: GIB, files: 1e6 },
+      hasRsync: true,
+    };
+  };
+  const rig = controlRig({ asker: { ask, progress: () => null, expected: () => null } });
+  const { store, client } = rig;
+  const spec = { Role: "manager", Availability: "drain" } as const;
+  store.put({
+    op: "patch",
+    table: "nodes",
+    id: SELF_ID,
+    fields: { spec, stateFeatures: OWN_FEATURES },
+  });
+  for (const id of ["w1", "w2"]) {
+    const { description, ...node } = aNode({ id });
+    const row = { ...node, description: description && { ...description, backsUp: true as const } };
+    store.put({ op: "create", table: "nodes", row });
+  }
+  const serviceId = await create(rig, dataSpec("db", { volumes: ["data", "wal"], ...form }));
+  const task = aTask({
+    id: anId(),
+    serviceId,
+    serviceName: "db",
+    nodeId: "w1",
+    status: aStatus("running"),
+  });
+  store.put({ op: "create", table: "tasks", row: task });
+  await client.call("bucket.set", ACCESS, never);
+  for (const name of ["data", "wal"]) {
+    const place = { id: slotVolumeId("w1", name), name, nodeId: "w1", releasedTask: null };
+    const kind = form.data === "keep" && ({ kind: "kept" } as const);
+    const last = { atMs: 0, bytes: 100, pauseMs: 1, generation: 0 };
+    store.put(
+      { op: "create", table: "volumes", row: { ...place, serviceName: "db", slot: 1, ...kind } },
+      { op: "create", table: "backups", row: { ...newBackup(name, 0), last, isAwaited: true } },
+    );
+  }
+  const warnings: string[] = [];
+  return {
+    ...rig,
+    bucket,
+    filled,
+    warnings,
+    warn: (text: string) => void warnings.push(text),
+    isAwaited: () => store.view.table("backups").get("data")?.isAwaited,
+    loseHost: () => {
+      const status = { state: "down", message: "", addr: "" } as const;
+      store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
+    },
+  };
+}
+
+t.test(
+  "bucket set names hosts without restic, and leaves the backups of another cluster alone",
+  async t => {
+    const rig = await world();
+    rig.bucket.hasRestic = false;
+    await rig.client.call("bucket.set", ACCESS, never, rig.warn);
+    t.same(rig.warnings, ["node w2 cannot make backups: restic is not installed"]);
+    t.equal(rig.isAwaited(), true, "the same bucket keeps its rows");
+    rig.bucket.clusterId = "another";
+    t.match(await refusal(rig, "bucket.set", { ...ACCESS, address: "/mnt/b" }), /another cluster/);
+    const status = await rig.client.call("bucket.status", {}, never);
+    t.equal(status.address, ACCESS.address);
+    t.notMatch(JSON.stringify(status), ACCESS.password);
+  },
+);
+
+t.test("a restore in place changes only the named volume, and keeps its data", async t => {
+  const rig = await world();
+  const { to, volumes } = await rig.client.call("volume.restore", { ...RESTORE, atMs: 1 }, never);
+  t.equal(to, "w1");
+  t.match(volumes, {
+    length: 1,
+    0: { name: "data", atMs: 1, keptAs: /^data\.before-\d{8}-\d{6}$/ },
+  });
+  t.match(await refusal(rig, "volume.restore", { ...RESTORE, id: "again" }), /is being moved/);
+  t.match(
+    await refusal(rig, "volume.restore", { ...RESTORE, name: "../cluster" }),
+    /not a valid volume name/,
+  );
+});
+
+t.test("after the loss of a host, all volumes of the service go to one node", async t => {
+  const rig = await world();
+  rig.loseHost();
+  t.match(await refusal(rig, "volume.restore", RESTORE), /w1 is down and may still run db/);
+  rig.bucket.snapshots = [aSnapshot(2, 1), aSnapshot(1)];
+  const plan = await rig.client.call(
+    "volume.restore",
+    { ...RESTORE, isPlan: true },
+    never,
+    rig.warn,
+  );
+  t.match(plan, { to: "w2", silentHosts: ["w1"], volumes: [{ name: "data" }, { name: "wal" }] });
+  t.match(rig.warnings[0], /has 1 B, and an earlier one has 100 B/);
+  t.equal(rig.store.view.table("moves").size, 0);
+  rig.bucket.snapshots = [aSnapshot(2, GIB)];
+  t.match(await refusal(rig, "volume.restore", { ...RESTORE, force: true }), /w2 has no room/);
+});
+
+t.test("node rm lets a stateful replica start empty, and names its backup", async t => {
+  const rig = await world({ data: "stateful" });
+  rig.loseHost();
+  await rig.client.call("node.remove", { ref: "w1", force: true }, never, rig.warn);
+  t.match(rig.warnings[0], /volume data has a backup .* swarmd volume restore data --at /);
+  t.equal(rig.isAwaited(), false);
+});
+
+t.test("a restored cluster removes its old nodes without giving up their data", async t => {
+  const rig = await world({ data: "stateful", host: "==w1" });
+  rig.loseHost();
+  t.match(await refusal(rig, "bucket.recover", { isPlan: false }), /was not restored/);
+  rig.store.put(
+    { op: "patch", table: "bucket", id: "bucket", fields: { isPaused: true } },
+    { op: "delete", table: "backups", id: "data" },
+  );
+  rig.filled["w2"] = ["wal"];
+  const lost = [
+    { name: "data", isBackedUp: true, foundOn: [] },
+    { name: "wal", isBackedUp: true, foundOn: ["w2"] },
+  ];
+  const unmet = [{ service: "db", constraints: ["node.hostname==w1"] }];
+  for (const removed of [["w1"], []]) {
+    t.same(await rig.client.call("bucket.recover", { isPlan: false }, never), {
+      removed,
+      lost,
+      unmet,
+    });
+  }
+  t.equal(rig.isAwaited(), true, "also if the state is older than the volume's first backup");
+});
