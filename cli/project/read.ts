@@ -32,7 +32,7 @@ export interface ProjectOptions {
   readonly envFiles: readonly string[];
   readonly profiles: readonly string[];
   readonly directory?: string | undefined;
-  /** Limits the project to these services and their dependencies, and activates their profiles. */
+  /** Selects these services and their dependencies, and activates their profiles. */
   readonly services: readonly string[];
 }
 
@@ -141,8 +141,8 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
     options.profiles.length > 0
       ? options.profiles
       : commaList(variables.lookUp("COMPOSE_PROFILES"));
-  const selected = [...selectedServices(all, profiles, options.services)];
-  const unselected = without(all, selected);
+  const { enabled, selected } = selectedServices(all, profiles, options.services);
+  const unselected = without(all, [...enabled]);
   const faults = new Faults(locate);
   const reading = {
     variables,
@@ -170,6 +170,7 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
       inactive: new Map(Object.entries(inactive)),
     },
     unselected,
+    selected,
     variable: key => variables.lookUp(key) ?? files.values.get(key),
     localPaths: localPathsOf(files, directory, deps.environment["HOME"]),
   };

@@ -32,6 +32,12 @@ export interface PlacedObjects {
   readonly paths: readonly string[];
 }
 
+function usedObjects(file: ComposeFile, section: Section): Readonly<Record<string, Dict>> {
+  const references = servicesOf(file).flatMap(([, service]) => service[section] ?? []);
+  const used = new Set(references.map(({ source }) => source));
+  return Object.fromEntries(Object.entries(file[section]).filter(([key]) => used.has(key)));
+}
+
 function place(
   { file, paths }: PlacedObjects,
   section: Section,
@@ -39,12 +45,9 @@ function place(
   look: (path: string) => PathFacts,
 ): PlacedObjects {
   const { directory, bytesEnd } = KINDS[section];
-  const used = new Set(
-    servicesOf(file).flatMap(([, one]) => (one[section] ?? []).map(({ source }) => source)),
-  );
   const mounted = new Map<string, string>();
   const objects: Record<string, Dict> = {};
-  for (const [key, object] of Object.entries(file[section]).filter(([name]) => used.has(name))) {
+  for (const [key, object] of Object.entries(usedObjects(file, section))) {
     const { file: path } = fileObjectOf(object);
     const facts = path === undefined ? null : look(path);
     const fits =
@@ -109,7 +112,7 @@ export function objectSpecs(
 ): readonly ApiObject[] {
   const { project, read, differ } = deps;
   const { kind } = KINDS[section];
-  return planObjects(project.name, kind, file[section]).map(object => {
+  return planObjects(project.name, kind, usedObjects(file, section)).map(object => {
     const content = contentOf(object, project, read);
     if (content.length === 0)
       differ(`${kind} ${object.name}: it cannot be empty, so it is one empty line`);

@@ -14,6 +14,7 @@ import { dictOf } from "../../compose/core/dict.ts";
 import { unusedAddresses } from "../../compose/core/fixed-addresses.ts";
 import { type ComposeFile, type ComposeService, volumeOf } from "../../compose/core/model.ts";
 import { isBuiltInNetwork } from "../../compose/core/names.ts";
+import { isWithin } from "../../compose/core/paths.ts";
 import { hostTies } from "./host-ties.ts";
 import { ignoredIn } from "./ignored.ts";
 import { projectImages } from "./images.ts";
@@ -21,10 +22,10 @@ import { withLabels } from "./labels.ts";
 import { withLifecycles } from "./lifecycle.ts";
 import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
-import type { Differ, Notes } from "./notes.ts";
+import type { Differ, Notes, ServiceNote } from "./notes.ts";
 import { type ContentReader, objectSpecs } from "./objects.ts";
 import type { Project } from "./project.ts";
-import { type Look, projectPaths } from "./project-paths.ts";
+import { type Look, type ProjectPath, type ProjectPaths, projectPaths } from "./project-paths.ts";
 import { servicesOf, withServices } from "./services.ts";
 import type { ImageSource, ReadyImage, ReadyImages, Sources } from "./sources.ts";
 import { localVolumes, volumeName, withStorage } from "./storage.ts";
@@ -57,10 +58,22 @@ export function fullName({ name: project }: Project, service: string): string {
 
 /** The images and files that a project needs. `pull` replaces the policies of the file. */
 export function sourcesOf(project: Project, look: Look, pull?: ImageSource["pull"]): Sources {
+  const order = startOrder(project.file).filter(name => project.selected.has(name));
   return {
-    images: projectImages(project, startOrder(project.file), pull).sources,
-    files: [...projectPaths(project, look).paths.values()].flatMap(({ source }) => source ?? []),
+    images: projectImages(project, order, pull).sources,
+    files: selectedPaths(project, projectPaths(project, look)).flatMap(
+      ({ source }) => source ?? [],
+    ),
   };
+}
+
+/** Those that selected services mount, also inside other paths. */
+function selectedPaths({ selected }: Project, { paths }: ProjectPaths): readonly ProjectPath[] {
+  const all = [...paths.values()];
+  const mounted = all.filter(({ services }) => services.some(name => selected.has(name)));
+  const isNested = ({ path, volume }: ProjectPath): boolean =>
+    volume !== null && mounted.some(one => isWithin(one.path, path));
+  return all.filter(one => mounted.includes(one) || isNested(one));
 }
 
 function withInnerNames(file: ComposeFile, project: string, differ: Differ): ComposeFile {
@@ -151,9 +164,16 @@ export function translate(
   const ties = hostTies(
     withLabels(withLifecycles(withNetworks(stored, project, differ), differ), differ),
   );
-  const { file, stopping } = withUpdateOrders(ties.file, {
+  const { file: whole, stopping } = withUpdateOrders(ties.file, {
     builtImage: service => (built.has(sourceOf(service)) ? sourceOf(service) : null),
   });
+  const others = Object.keys(whole.services).filter(name => !project.selected.has(name));
+  const file = {
+    ...whole,
+    services: Object.fromEntries(servicesOf(whole).filter(([name]) => project.selected.has(name))),
+  };
+  const isSelected = ({ service }: ServiceNote): boolean => project.selected.has(service);
+  const tied = ties.tied.filter(isSelected);
   unusedAddresses(file).forEach(differ);
   const named = withInnerNames(
     withServices(file, (one, name) => ({ ...one, image: sourceOf(name) })),
@@ -167,15 +187,15 @@ export function translate(
     Secrets: objectSpecs(file, "secrets", { project, read, differ }),
     Configs: objectSpecs(file, "configs", { project, read, differ }),
     Services: planServices(stack, named).map(({ trial }) => withImage(trial, readyOf)),
-    OnOneHost: ties.tied.map(({ service }) => fullName(project, service)),
-    HostPaths: ties.hostPaths,
+    OnOneHost: tied.map(({ service }) => fullName(project, service)),
+    HostPaths: tied.length === 0 ? [] : ties.hostPaths,
     ExternalVolumes: volumes.external,
   };
-  const paths = [...planned.paths.values()];
+  const paths = selectedPaths(project, planned);
   return {
     request: decodeJson(STACK_REQUEST_SHAPE, request) ?? {},
     serviceNames: new Map(Object.keys(file.services).map(name => [name, fullName(project, name)])),
-    inactive: Object.keys(project.unselected).map(name => fullName(project, name)),
+    inactive: [...Object.keys(project.unselected), ...others].map(name => fullName(project, name)),
     volumes: volumes.own,
     externalNetworks: networks.external.filter(name => !isBuiltInNetwork(name)),
     localData: paths.flatMap(({ shown, volume, localData: why }) =>
@@ -184,8 +204,8 @@ export function translate(
     notes: {
       paths: paths.map(({ shown, services, is, volume }) => ({ shown, services, is, volume })),
       data: dataNotes(stack, file),
-      tied: ties.tied,
-      stopping,
+      tied,
+      stopping: stopping.filter(isSelected),
       differences,
     },
   };

@@ -43,15 +43,16 @@ t.test("files are read as people save them", async t => {
 t.test("named services bring their profiles and dependencies, and nothing else", async t => {
   const directory = writeProject(t, {
     "compose.yaml": `services:
-      web: {image: a, env_file: missing.env}
+      web: {image: a}
+      debug: {image: a, profiles: [debug], env_file: missing.env}
       db: {image: a}
       vpn: {image: a, profiles: [tools]}
       other: {image: a, profiles: [tools]}
       console: {image: a, profiles: [tools], links: [db], network_mode: "service:vpn"}`,
   });
-  const { file, unselected } = await readIn(directory, { services: ["console"] });
-  t.same(Object.keys(file.services), ["console", "db", "vpn"]);
-  t.same(Object.keys(unselected), ["web", "other"]);
+  const { selected, unselected } = await readIn(directory, { services: ["console"] });
+  t.same([...selected], ["console", "db", "vpn"]);
+  t.same(Object.keys(unselected), ["debug"]);
   await t.rejects(readIn(directory, { services: ["wep"] }), { message: /no such service: "wep"/ });
 });
 

@@ -112,6 +112,27 @@ t.test("identical builds are one image, also for a service that only names it", 
   t.same(part.inactive.toSorted(), ["shop_admin", "shop_cron", "shop_pulled", "shop_web"]);
 });
 
+t.test("a service means the same when it is deployed alone", async t => {
+  const text = `services:
+      app:
+        image: app
+        secrets: [key]
+        links: ["step:other"]
+        depends_on: {step: {condition: service_completed_successfully}}
+        volumes: ["./shared:/a", "./own:/b:ro", "/var/run/docker.sock:/s"]
+      step: {image: a, volumes: ["./shared:/a:ro"]}
+secrets: {key: {file: own}}`;
+  const files = { "shared/a": "a", own: "a" };
+  const whole = await translated(t, text, files);
+  const { request, sources } = await translated(t, text, files, { services: ["step"] });
+  t.same(request.Services, [whole.spec("step")]);
+  t.same([request.OnOneHost, request.Secrets], [["shop_step"], []]);
+  t.same(
+    [...sources.images.map(({ name }) => name), ...sources.files.map(({ shown }) => shown)],
+    ["a", "./shared"],
+  );
+});
+
 t.test("paths of the project are sent or become volumes", async t => {
   const { mounts, sources, localData, notes, spec } = await translated(
     t,

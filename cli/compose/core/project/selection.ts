@@ -12,7 +12,13 @@ export function impliedDependencies(service: Dict): readonly string[] {
     .map(text => text.split(":", 1)[0] ?? "");
 }
 
-function needs(service: Dict): readonly string[] {
+function needs(service: Dict, services: Dict): readonly string[] {
+  const containers = [service["network_mode"], ...listOf(service["volumes_from"])].flatMap(
+    one => /^container:([^:]*)/.exec(textOf(one))?.[1] ?? [],
+  );
+  const owners = Object.keys(services).filter(name =>
+    containers.includes(textOf(dictOf(services[name])["container_name"])),
+  );
   const shared = ["network_mode", "ipc", "pid"].flatMap(
     key => /^service:(.*)$/.exec(textOf(service[key]))?.[1] ?? [],
   );
@@ -20,18 +26,22 @@ function needs(service: Dict): readonly string[] {
     ...Object.keys(dictOf(service["depends_on"])),
     ...impliedDependencies(service),
     ...shared,
+    ...owners,
   ];
 }
 
-/**
- * The services whose profiles are active. If the user names services, their profiles become active,
- * and only they and their dependencies count.
- */
+export interface Selection {
+  /** The services whose profiles are active. Those of named services are. */
+  readonly enabled: ReadonlySet<string>;
+  /** The named services and their dependencies. Without names, all enabled ones. */
+  readonly selected: ReadonlySet<string>;
+}
+
 export function selectedServices(
   services: Dict,
   profiles: readonly string[],
   named: readonly string[],
-): ReadonlySet<string> {
+): Selection {
   const names = Object.keys(services);
   const unknown = named.find(name => !names.includes(name));
   if (unknown !== undefined) {
@@ -46,10 +56,11 @@ export function selectedServices(
       return own.length === 0 || active.has(ALL) || own.some(one => active.has(one));
     }),
   );
-  if (named.length === 0) return enabled;
+  if (named.length === 0) return { enabled, selected: enabled };
   const selected = new Set(named);
   for (const name of selected) {
-    for (const other of needs(dictOf(services[name]))) if (enabled.has(other)) selected.add(other);
+    for (const other of needs(dictOf(services[name]), services))
+      if (enabled.has(other)) selected.add(other);
   }
-  return selected;
+  return { enabled, selected };
 }
