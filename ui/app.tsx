@@ -2,13 +2,11 @@ import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Picture } from "../src/feed/core/picture.ts";
 import type { SiteView } from "../src/model/answers/edge-view.ts";
 import { type ClusterView, clusterView, freeOf } from "./core/cluster.ts";
-import { problemsOf } from "./core/problems.ts";
 import { stacksOf } from "./core/stacks.ts";
 import { bytes, plural, rounded } from "./core/text.ts";
 import type { ClusterFeed } from "./feed.ts";
 import { useSites } from "./sites.ts";
 import { UsageContext, useUsage } from "./usage.ts";
-import { BackupProblems } from "./views/backups.tsx";
 import { EventsPage } from "./views/events-page.tsx";
 import { HostMap } from "./views/host-map.tsx";
 import { HostPage } from "./views/host-page.tsx";
@@ -178,8 +176,7 @@ function Page({ feed, view, sites, route, filter }: PageProps) {
   if (route === "#/managers") return <ManagersPage {...common} />;
   return (
     <>
-      <Problems problems={problemsOf(picture, view, sites, nowMs)} />
-      <BackupProblems nowMs={nowMs} />
+      <Problems />
       {view.services.size === 0 && <Welcome />}
       <HostMap view={view} filter={filter} />
     </>

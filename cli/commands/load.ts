@@ -21,6 +21,7 @@ const MODULES: readonly CommandModule[] = [
     load: async () => (await import("./container.ts")).addContainerCommands,
   },
   { names: ["events", "top"], load: async () => (await import("./watch.ts")).addWatchCommands },
+  { names: ["status"], load: async () => (await import("./status.ts")).addStatusCommand },
   { names: ["ui"], load: async () => (await import("../ui/command.ts")).addUiCommand },
   { names: ["stack"], load: async () => (await import("./stack.ts")).addStackCommands },
   { names: ["service"], load: async () => (await import("./service.ts")).addServiceCommands },
@@ -41,6 +42,7 @@ const MODULES: readonly CommandModule[] = [
     load: async () => (await import("./swarm.ts")).addSwarmCommands,
   },
   { names: ["node"], load: async () => (await import("./node.ts")).addNodeCommands },
+  { names: ["notify"], load: async () => (await import("./notify.ts")).addNotifyCommands },
   { names: ["access"], load: async () => (await import("./access.ts")).addAccessCommands },
   { names: ["bucket"], load: async () => (await import("./bucket.ts")).addBucketCommands },
   {

@@ -4,7 +4,10 @@ import { EXAMPLES } from "./examples.ts";
 
 /** The groups of `swarmd --help`, in their order. */
 const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])[] = [
-  ["What runs:", ["ps", "logs", "scale", "exec", "cp", "forward", "stats", "top", "events", "ui"]],
+  [
+    "What runs:",
+    ["status", "ps", "logs", "scale", "exec", "cp", "forward", "stats", "top", "events", "ui"],
+  ],
   [
     "What should run:",
     ["stack", "service", "plan", "cron", "edge", "secret", "config", "network", "volume", "image"],
@@ -24,7 +27,7 @@ const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])
         "unlock",
         "unlock-key",
       ],
-      ...["access", "bucket", "backup", "restore", "swarm"],
+      ...["access", "notify", "bucket", "backup", "restore", "swarm"],
     ],
   ],
   ["This host:", ["info", "version", "daemon", "debug", "dial-stdio", "completion", "help"]],

@@ -196,6 +196,7 @@ export interface Size {
 export function draw(
   parts: {
     readonly summary: string;
+    readonly problems?: readonly string[];
     readonly hosts: TopTable;
     readonly list: TopTable;
     /** The result of the last change. */
@@ -212,7 +213,8 @@ export function draw(
   const all = shownRows(parts.list, screen);
   const selected = Math.min(screen.selected, Math.max(0, all.length - 1));
   const reason = cutReason(parts.list, all[selected], columns);
-  const room = Math.max(1, rows - hostLines - 6 - reason.length);
+  const { problems = [] } = parts;
+  const room = Math.max(1, rows - hostLines - 6 - reason.length - problems.length);
   const first = Math.max(0, selected - room + 1);
   const filter = screen.filter === "" && !screen.isTyping ? "" : `  /${screen.filter}`;
   const place =
@@ -221,6 +223,7 @@ export function draw(
       : "";
   return [
     `${BOLD}${cut(parts.summary, columns)}${PLAIN}`,
+    ...problems.map(line => `${RED}${cut(line, columns)}${PLAIN}`),
     "",
     ...table({ header: parts.hosts.header, rows: hosts.slice(0, hostLines) }, columns, -1),
     cut(`${filter}${place}`.trim(), columns),

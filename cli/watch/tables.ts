@@ -2,6 +2,7 @@ import { GIB, MIB } from "../../src/base/units.ts";
 import type { FeedObjects } from "../../src/feed/core/objects.ts";
 import { nodeLabel, type Picture, taskLabel } from "../../src/feed/core/picture.ts";
 import { counted, serviceCounts } from "../../src/feed/core/service-counts.ts";
+import type { Problem } from "../../src/model/answers/problem.ts";
 import { UNKNOWN_USAGE, type Usage, type UsageById } from "../../src/model/node/usage.ts";
 import { isNotReady } from "../../src/model/service/task-counts.ts";
 import {
@@ -210,6 +211,16 @@ export function eventTable(events: readonly ClusterEvent[]): TopTable {
     return row(event.attributes["name"] ?? event.id, isBad, [at, words.join(" ")]);
   });
   return { header: ["TIME", "EVENT"], rows };
+}
+
+const PROBLEMS_SHOWN = 3;
+
+export function problemLines(problems: readonly Problem[]): readonly string[] {
+  const lines = problems
+    .slice(0, PROBLEMS_SHOWN)
+    .map(({ text, detail }) => visibleCell(`! ${text}${detail && `: ${detail}`}`));
+  const more = problems.length - lines.length;
+  return more > 0 ? [...lines, `! ${more} more: swarmd status`] : lines;
 }
 
 export function summary(picture: Picture): string {

@@ -3,6 +3,7 @@ import { emitKeypressEvents } from "node:readline";
 import { aborted } from "../../src/base/async.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
+import { needsAttention, type Problem } from "../../src/model/answers/problem.ts";
 import { UNKNOWN_USAGE, type UsageById, usageById } from "../../src/model/node/usage.ts";
 import { execInTask } from "../container/exec.ts";
 import type { CliContext } from "../context.ts";
@@ -27,6 +28,7 @@ import {
 import {
   eventTable,
   hostTable,
+  problemLines,
   serviceTable,
   summary,
   type TopRow,
@@ -58,7 +60,7 @@ export async function runTop(context: CliContext, flags: TopFlags): Promise<void
   const { picture, changes } = following;
   if (flags.once === true || flags.json === true || !context.stdoutIsTty) {
     for await (const _change of changes) if (picture.isWhole && picture.leader !== "") break;
-    printOnce(context, picture, await readUsage(context), flags.json === true);
+    printOnce(context, picture, await readFigures(context), flags.json === true);
     return;
   }
   await new Top(context, picture).run(changes).finally(() => following.stop());
@@ -75,13 +77,27 @@ async function readUsage(context: CliContext): Promise<UsageById> {
   }
 }
 
-function printOnce(context: CliContext, picture: Picture, usage: UsageById, asJson: boolean): void {
+/** What the feed does not contain. */
+interface Figures {
+  readonly usage: UsageById;
+  readonly problems: readonly Problem[];
+}
+
+async function readFigures(context: CliContext): Promise<Figures> {
+  const asked = context.client().own("GET /swarmd/v1/problems", { isQuiet: true });
+  // As with the load, the tables stay useful without them.
+  const [usage, problems] = await Promise.all([readUsage(context), asked.catch(() => [])]);
+  return { usage, problems: problems.filter(needsAttention) };
+}
+
+function printOnce(context: CliContext, picture: Picture, figures: Figures, asJson: boolean): void {
+  const { usage, problems } = figures;
   if (asJson) {
     const { node, service, task } = picture.tables;
     const [hosts, services, tasks] = [node, service, task].map(rows => [...rows.values()]);
     const used = { hosts: Object.fromEntries(usage.hosts), tasks: Object.fromEntries(usage.tasks) };
     const { leader } = picture;
-    context.out(`${JSON.stringify({ leader, hosts, services, tasks, used })}\n`);
+    context.out(`${JSON.stringify({ leader, hosts, services, tasks, used, problems })}\n`);
     return;
   }
   const nowMs = context.nowMs();
@@ -92,7 +108,8 @@ function printOnce(context: CliContext, picture: Picture, usage: UsageById, asJs
   ];
   const width = context.stdoutIsTty ? context.columns : Number.POSITIVE_INFINITY;
   const parts = tables.map(one => table(one, width, null).join("\n"));
-  context.out(`${[summary(picture), ...parts].join("\n\n")}\n`);
+  const head = [summary(picture), ...problemLines(problems)].join("\n");
+  context.out(`${[head, ...parts].join("\n\n")}\n`);
 }
 
 /** The live screen. */
@@ -101,6 +118,7 @@ class Top {
   readonly #picture: Picture;
   readonly #events: ClusterEvent[] = [];
   #usage = UNKNOWN_USAGE;
+  #problems: readonly Problem[] = [];
   #screen: Screen = FIRST_SCREEN;
   #drawnAtMs = 0;
   #measuredAtMs = Number.NEGATIVE_INFINITY;
@@ -166,7 +184,9 @@ class Top {
   async #measure(nowMs: number): Promise<void> {
     // No other measurement starts before this one has ended.
     this.#measuredAtMs = Number.POSITIVE_INFINITY;
-    this.#usage = await readUsage(this.#context);
+    const { usage, problems } = await readFigures(this.#context);
+    this.#usage = usage;
+    this.#problems = problems;
     this.#measuredAtMs = nowMs;
     this.#hasNews = true;
   }
@@ -260,6 +280,7 @@ class Top {
     this.#hasNews = false;
     const parts = {
       summary: summary(this.#picture),
+      problems: problemLines(this.#problems),
       hosts: hostTable(this.#picture, this.#usage),
       list: this.#list(),
       notice: visibleCell(this.#notice),

@@ -17,6 +17,8 @@ import { NETWORK_OPERATIONS } from "./ops/networks.ts";
 import { NODE_OPERATIONS } from "./ops/nodes.ts";
 import { OBJECT_NAME_OPERATIONS } from "./ops/object-names.ts";
 import { PRIVILEGED_OPERATIONS } from "./ops/privileged.ts";
+import { PROBLEM_OPERATIONS } from "./ops/problems.ts";
+import { RECEIVER_OPERATIONS } from "./ops/receivers.ts";
 import { SECRET_OPERATIONS } from "./ops/secrets.ts";
 import { SERVICE_PORT_OPERATIONS } from "./ops/service-ports.ts";
 import { SERVICE_OPERATIONS } from "./ops/services.ts";
@@ -45,6 +47,8 @@ const DECLARED = {
   ...NODE_OPERATIONS,
   ...OBJECT_NAME_OPERATIONS,
   ...PRIVILEGED_OPERATIONS,
+  ...PROBLEM_OPERATIONS,
+  ...RECEIVER_OPERATIONS,
   ...AUDIT_LOG_OPERATIONS,
   ...SECRET_OPERATIONS,
   ...SERVICE_OPERATIONS,

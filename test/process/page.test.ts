@@ -79,7 +79,7 @@ t.test("texts of users stay text, and a task has a shell", { skip: browserObstac
   const spec = { Role: "manager", Availability: "active", Name: MARKUP } as const;
   cluster.rig.store.put({ op: "patch", table: "nodes", id: node?.id ?? "", fields: { spec } });
   await page.getByText(MARKUP).first().waitFor();
-  await page.getByText(/^3 tasks of auth without a host$/).click();
+  await page.getByText(/^auth has \d+ of \d+ tasks$/).click();
   await page.getByRole("heading", { name: "auth" }).waitFor();
   await page.getByText("Log", { exact: true }).click();
   await page.getByText("<b>slow</b>: 1204 ms").first().waitFor();

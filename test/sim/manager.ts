@@ -102,6 +102,8 @@ export class SimManager {
         onBroken,
         carrier: deps.carrier,
         cluster: NO_CLUSTER_BACKUP,
+        managers: () => this.service.status().managers,
+        call: () => Promise.reject(new Error("the simulated cluster has no receivers")),
       },
     );
     this.service = new ControlService(

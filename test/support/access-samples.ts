@@ -220,6 +220,11 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
     return { query: `version=${cluster?.version}`, json: cluster?.spec };
   },
   "POST /swarmd/v1/access": () => ({ json: { Name: "eve", Role: "view", PublicKey: "" } }),
+  "POST /swarmd/v1/receivers": () => ({
+    json: { Name: "ops", URL: "https://hooks.example.com/x" },
+  }),
+  "DELETE /swarmd/v1/receivers/{name}": () => ({ params: ["none"] }),
+  "POST /swarmd/v1/receivers/{name}/test": () => ({ params: ["none"] }),
   "POST /swarmd/v1/privileged": () => ({ json: { Allowed: true } }),
   "GET /events": () => ({ query: "since=0&until=1" }),
   "GET /distribution/{name...}/json": () => ({ params: ["reg.io/app"] }),

@@ -52,6 +52,11 @@ export function taskLook(task: FeedTask): TaskLook {
   return state === "running" ? "running" : "starting";
 }
 
+/** Returns an empty string if the task has not failed. */
+export function failureText({ err, exitCode }: FeedTask): string {
+  return err || (exitCode === 0 ? "" : `exit code ${exitCode}`);
+}
+
 export function isJob({ mode }: FeedService): boolean {
   return mode.endsWith("-job");
 }

@@ -1,8 +1,7 @@
 import { NS_PER_MS } from "../../src/base/units.ts";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import { taskLabel, taskLook } from "./cluster.ts";
-import { failureText } from "./problems.ts";
+import { failureText, taskLabel, taskLook } from "./cluster.ts";
 
 /** An event of Docker's API. */
 export interface ApiEvent {

@@ -1,5 +1,7 @@
-import { GIB, KIB, MIB, MS_PER_S, TIB } from "../../src/base/units.ts";
+import { MS_PER_S } from "../../src/base/units.ts";
 import type { FeedPort } from "../../src/feed/core/objects.ts";
+
+export { bytes, plural, rounded } from "../../src/model/text/amounts.ts";
 
 /** Formats of numbers, times and names. */
 
@@ -11,23 +13,6 @@ const SHORT_ID = 12;
 
 /** Sorts w2 before w10. */
 export const byName = ORDER.compare;
-
-export function bytes(value: number): string {
-  if (value >= TIB) return `${rounded(value / TIB)} TiB`;
-  if (value >= GIB) return `${rounded(value / GIB)} GiB`;
-  return value >= MIB || value === 0
-    ? `${Math.round(value / MIB)} MiB`
-    : `${Math.ceil(value / KIB)} KiB`;
-}
-
-/** At most one digit after the point. */
-export function rounded(value: number): string {
-  return value.toLocaleString("en", { maximumFractionDigits: 1 });
-}
-
-export function plural(count: number, noun: string): string {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
-}
 
 export function shortId(id: string): string {
   return id.slice(0, SHORT_ID);

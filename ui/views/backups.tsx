@@ -1,20 +1,6 @@
 import { bytes } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 
-const REFRESH_MS = 60_000;
-
-/** The problems of backups, for the top of a page. */
-export function BackupProblems({ nowMs }: { readonly nowMs: number }) {
-  const { value } = useOwnAnswer("GET /swarmd/v1/bucket", {}, Math.floor(nowMs / REFRESH_MS));
-  const faulty = value?.backups.filter(({ problem }) => problem !== "") ?? [];
-  if (faulty.length === 0) return null;
-  return (
-    <p class="card urgent">
-      <a href="#/storage">Backups need attention</a>: {faulty.map(({ name }) => name).join(", ")}
-    </p>
-  );
-}
-
 export function Backups() {
   const { value } = useOwnAnswer("GET /swarmd/v1/bucket", {});
   if (value === null) return null;

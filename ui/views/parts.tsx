@@ -1,8 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useContext, useState } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
-import { type ClusterView, taskLabel, taskLook } from "../core/cluster.ts";
-import { failureText } from "../core/problems.ts";
+import { type ClusterView, failureText, taskLabel, taskLook } from "../core/cluster.ts";
 import { bytes, duration } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 

@@ -1,12 +1,14 @@
-import type { Problem } from "../core/problems.ts";
+import { useOwnAnswer } from "../use-answer.ts";
+import { useRounds } from "../use-rounds.ts";
 
 const SHOWN = 6;
+const EVERY_MS = 3_000;
 
-export function Problems({ problems }: { readonly problems: readonly Problem[] }) {
+export function Problems() {
+  const problems = useOwnAnswer("GET /swarmd/v1/problems", {}, useRounds(EVERY_MS)).value ?? [];
   if (problems.length === 0) return null;
-  const urgentFirst = [...problems].sort((a, b) => Number(b.isUrgent) - Number(a.isUrgent));
-  const items = urgentFirst.map(({ isUrgent, text, detail, link }) => (
-    <li key={link + text} class={isUrgent ? "urgent" : ""}>
+  const items = problems.map(({ key, level, text, detail, link }) => (
+    <li key={key} class={level === "urgent" ? "urgent" : ""}>
       <a href={link}>{text}</a> <bdi title={detail}>{detail}</bdi>
     </li>
   ));

@@ -5,8 +5,13 @@ import { readService } from "../../src/model/service/read-service.ts";
 import { specChanges } from "../../src/model/service/spec-changes.ts";
 import { updateText } from "../../src/model/state/update-text.ts";
 import { mayWrite } from "../access.ts";
-import { type ClusterView, isJob, type ServiceView, taskLook } from "../core/cluster.ts";
-import { failureText } from "../core/problems.ts";
+import {
+  type ClusterView,
+  failureText,
+  isJob,
+  type ServiceView,
+  taskLook,
+} from "../core/cluster.ts";
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
 import { siteText } from "../core/site-text.ts";
 import { bytes, duration, imageName, portText, rounded, time } from "../core/text.ts";

@@ -1,9 +1,8 @@
 import { useContext } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
 import { mayWrite } from "../access.ts";
-import { type ClusterView, taskLabel, taskLook } from "../core/cluster.ts";
+import { type ClusterView, failureText, taskLabel, taskLook } from "../core/cluster.ts";
 import type { LifeEvent } from "../core/life.ts";
-import { failureText } from "../core/problems.ts";
 import { bytes, dateTime, duration, imageName, shortId } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 import { useAnswer } from "../use-answer.ts";

@@ -13,6 +13,8 @@ import { NETWORK_ROUTES } from "./networks.ts";
 import { NODE_ROUTES } from "./nodes.ts";
 import { PLAN_ROUTES } from "./plan.ts";
 import { PRIVILEGED_ROUTES } from "./privileged.ts";
+import { PROBLEM_ROUTES } from "./problems.ts";
+import { RECEIVER_ROUTES } from "./receivers.ts";
 import { REQUEST_ROUTES } from "./requests.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
 import { SERVICE_ROUTES } from "./services.ts";
@@ -46,6 +48,8 @@ export const API_ROUTES = [
   ...WATCH_ROUTES,
   ...REQUEST_ROUTES,
   ...USAGE_ROUTES,
+  ...PROBLEM_ROUTES,
+  ...RECEIVER_ROUTES,
   ...ACCESS_ROUTES,
   ...BACKUP_ROUTES,
   ...BUCKET_ROUTES,

@@ -11,5 +11,6 @@ export type Lock =
   | "network doctor"
   | "networks"
   | "plan"
+  | "receivers"
   | "roles"
   | "swarm";

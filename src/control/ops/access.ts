@@ -1,6 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { MS_PER_DAY } from "../../base/units.ts";
 import type { Person, Role } from "../../model/access/person.ts";
+import { checkProjectName } from "../../model/access/projects.ts";
 import type { AccessGrant, AccessView } from "../../model/answers/access-view.ts";
 import { rightsOf, USE_STEP_MS } from "../../model/state/access-entries.ts";
 import { apiAddresses, DEFAULT_API_PORT } from "../../model/state/api-port.ts";
@@ -18,8 +19,6 @@ const LIFE_MS = 90 * MS_PER_DAY;
 const ENTRIES_MAX = 1_000;
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$/;
-/** An underscore ends the project in the names of its objects. */
-const PROJECT = /^[A-Za-z0-9][A-Za-z0-9.-]{0,62}$/;
 
 interface AddAccessArgs {
   readonly name: string;
@@ -83,11 +82,7 @@ function checked({ name, role, project, address }: AddAccessArgs): string {
         "digit first",
     );
   }
-  if (project !== "" && !PROJECT.test(project)) {
-    throw refuse(
-      `'${project}' is not a valid project name: use up to 63 letters, digits, dots and hyphens`,
-    );
-  }
+  checkProjectName(project);
   if (role === "admin" && project !== "") {
     throw refuse("an admin may do everything in the whole cluster: omit the project");
   }

@@ -10,6 +10,7 @@ import { lookAtName } from "../../edge/acme/look.ts";
 import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
+import { Notifier, type NotifyDeps } from "../../notify/notifier.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import { untilState } from "../../state/on-changes.ts";
@@ -23,7 +24,7 @@ import { logNotes } from "./plan-log.ts";
 import { RoleManager } from "./role-manager.ts";
 import { CertificateAudit, RootRotation } from "./root-rotation.ts";
 
-export interface LeaderDeps {
+export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly store: StateStore;
   readonly raft: RaftNode;
   readonly planners: () => readonly Planner[];
@@ -71,6 +72,7 @@ export class LeaderDuties {
     const carrier = this.#deps.carrier?.(dispatcher) ?? dispatcher;
     const volumes = { ...options, carrier, store, clock, ids, logger };
     const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
+    const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });
     const roles = new RoleManager({ store, raft, clock, logger });
     group.start("dispatcher", inner => dispatcher.run(inner));
     group.start("planners", inner => loop.run(inner));
@@ -82,6 +84,7 @@ export class LeaderDuties {
     group.start("root rotation", inner => rotation.run(inner));
     group.start("mesh rotation", inner => mesh.run(inner));
     group.start("certificates", inner => certificates.run(inner));
+    group.start("notifications", inner => notifier.run(inner));
     group.start("roles", inner => roles.run(inner));
     this.#dispatcher = dispatcher;
     try {

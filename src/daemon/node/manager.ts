@@ -20,6 +20,9 @@ import { mayTake, neededNames } from "../../images/core/rights.ts";
 import { ImageGiver } from "../../images/giver.ts";
 import { ImageOffers } from "../../images/offers.ts";
 import type { NodeImages } from "../../images/taker.ts";
+import type { NotifyDeps } from "../../notify/notifier.ts";
+import { watchQuorum } from "../../notify/quorum-watch.ts";
+import { callWebhook } from "../../notify/webhook.ts";
 import { newPlanners } from "../../orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import { RaftCore } from "../../raft/core/raft-core.ts";
@@ -105,6 +108,7 @@ export class Manager {
   readonly #options: ManagerOptions;
   readonly #sealer: AesGcmSealer;
   readonly #leadership: Leadership;
+  readonly #notify: NotifyDeps;
 
   private constructor(options: ManagerOptions, deps: ManagerDeps, parts: ManagerParts) {
     const { store, raft, transport, record, sealer } = parts;
@@ -126,9 +130,11 @@ export class Manager {
         takeState: signal => takeBackup(whose, { raft, store, clock }, signal),
       },
     );
+    const managers: NotifyDeps["managers"] = () => service.status().managers;
+    this.#notify = { nodeId, store, managers, call: callWebhook, clock, logger };
     const leadership = new Leadership(
       { nodeId },
-      { ...deps, store, raft, cluster, planners: () => newPlanners(newDueTimesReader()) },
+      { ...deps, ...this.#notify, raft, cluster, planners: () => newPlanners(newDueTimesReader()) },
     );
     this.#leadership = leadership;
     const external = new ExternalCa({ own: () => deps.identity.current(), clock, logger });
@@ -299,6 +305,7 @@ export class Manager {
       { raftDir },
       { ...this.#deps, store: this.store, sealer: this.#sealer },
     );
+    group.start("quorum", inner => watchQuorum(this.#notify, inner));
     group.start("keys", inner => guard.run(inner));
     const { store } = this;
     group.start("images", inner => keepCopies({ ...this.#deps, store }, inner));

@@ -1,3 +1,4 @@
+import { SwarmError } from "../../base/errors.ts";
 import { parseImageReference } from "../text/reference.ts";
 import { isAdmin, type Person, ROLES, type Role } from "./person.ts";
 
@@ -7,6 +8,18 @@ import { isAdmin, type Person, ROLES, type Role } from "./person.ts";
  */
 export function owns(project: string, name: string): boolean {
   return project === "" || name === project || name.startsWith(`${project}_`);
+}
+
+/** An underscore ends the project in the names of its objects. */
+const PROJECT = /^[A-Za-z0-9][A-Za-z0-9.-]{0,62}$/;
+
+/** Throws invalid_argument. */
+export function checkProjectName(project: string): void {
+  if (project === "" || PROJECT.test(project)) return;
+  throw new SwarmError(
+    "invalid_argument",
+    `'${project}' is not a valid project name: use up to 63 letters, digits, dots and hyphens`,
+  );
 }
 
 /** Whether the rules of access apply to requests of this person; null for a user of the socket. */

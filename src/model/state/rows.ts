@@ -15,6 +15,8 @@ import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
+import type { Disk } from "./disk.ts";
+import type { Receiver } from "./receiver-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
@@ -78,6 +80,8 @@ export interface NodeDescription extends Abilities {
    * Sites that do not work on this node, by host name, with a path for the fault "port". Absent: none.
    */
   readonly siteFaults?: Readonly<Record<string, SiteFault>>;
+  /** It is reported again when its use has changed by one percent. Absent: unknown. */
+  readonly disk?: Disk;
   /** Absent if the node has no overlay networks. */
   readonly overlay?: OverlayCapability;
 }
@@ -643,6 +647,7 @@ export interface Tables {
   readonly edge: Edge;
   readonly certificates: SiteCertificate;
   readonly maintenance: Maintenance;
+  readonly receivers: Receiver;
   readonly access: AccessEntry;
 }
 
@@ -662,6 +667,7 @@ export const TABLE_NAMES: readonly TableName[] = [
   "edge",
   "certificates",
   "maintenance",
+  "receivers",
   "access",
   "moves",
   "bucket",

@@ -31,6 +31,10 @@ export function rolledBackText(reason: string): string {
   return `${ROLLED_BACK} due to ${reason}`;
 }
 
+export function isAutomaticRollback(message: string): boolean {
+  return message.replace(/^rollback completed; /, "").startsWith(ROLLED_BACK);
+}
+
 /** The message of an automatic rollback, `before`, stays after its end, for the reason in it. */
 export function completedText(what: "update" | "rollback", before: string): string {
   const isKept = what === "rollback" && before.startsWith(ROLLED_BACK);

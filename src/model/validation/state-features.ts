@@ -1,5 +1,6 @@
 import { ALL_OPTIONS } from "../service/options/all-options.ts";
 import type { Change } from "../state/change.ts";
+import { NOTIFICATIONS_FEATURE } from "../state/receiver-rows.ts";
 import { hostnameOf, type Node } from "../state/rows.ts";
 import { fieldsFor, type StateFeature } from "../state/state-feature.ts";
 import type { StateView } from "../state/view.ts";
@@ -21,6 +22,7 @@ export const STATE_FEATURES: readonly StateFeature[] = [
     isIn: change => (fieldsFor("edge", change)?.front ?? null) !== null,
   },
   { name: "maintenance of host names", tables: ["maintenance"] },
+  { name: NOTIFICATIONS_FEATURE, tables: ["receivers"] },
   {
     // An earlier release would tell the nodes to send without encryption.
     name: "encryption of all networks",

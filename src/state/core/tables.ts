@@ -4,6 +4,7 @@ import { hasMounts } from "../../model/service/local-volumes.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
 import type { Backup, Bucket as BucketRow } from "../../model/state/bucket-rows.ts";
+import type { Receiver } from "../../model/state/receiver-rows.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import type {
   AccessEntry,
@@ -215,6 +216,7 @@ function newTables(): TableSet {
     edge: new Table<Edge>(),
     certificates: new Table<SiteCertificate>(),
     maintenance: new Table<Maintenance>(),
+    receivers: new Table<Receiver>(),
     access: new Table<AccessEntry>(),
   };
 }

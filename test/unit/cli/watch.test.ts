@@ -454,6 +454,10 @@ t.test("top acts, and ends at once", async t => {
       response.end();
       return;
     }
+    if (url.includes("/problems")) {
+      response.end(JSON.stringify([{ level: "urgent", text: "Host w1 is down", detail: "" }]));
+      return;
+    }
     const body = await text(request);
     if (body !== "") sent.push(JSON.parse(body));
     response.end(JSON.stringify(url.includes("/update") ? {} : url.includes("/usage") ? {} : one));
@@ -469,7 +473,7 @@ t.test("top acts, and ends at once", async t => {
   let pauses = 0;
   const press = (key: string): boolean => stdin.write(key);
   const steps: readonly (readonly [sign: RegExp, act: () => unknown])[] = [
-    [/web +replicated/, () => press("n")],
+    [/! Host w1 is down.*web +replicated/s, () => press("n")],
     [/Replicas of web: _/, () => press("4\r")],
     [/web scaled to 4/, () => press("q")],
   ];

@@ -62,6 +62,8 @@ t.test("the duties end if the term was over before all of them had started", asy
     raft,
     planners,
     cluster: NO_CLUSTER_BACKUP,
+    managers: () => [],
+    call: () => Promise.reject(new Error("there are no receivers")),
     clock,
     ids: new RngIdSource(new SeededRng(1)),
     logger: silentLogger,

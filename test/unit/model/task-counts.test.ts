@@ -10,7 +10,6 @@ import { exposition } from "../../../src/metrics/core/exposition.ts";
 import { stateFamilies } from "../../../src/metrics/core/state-families.ts";
 import type { Service, Task, TaskStatus } from "../../../src/model/state/rows.ts";
 import { clusterView } from "../../../ui/core/cluster.ts";
-import { problemsOf } from "../../../ui/core/problems.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 
@@ -87,11 +86,4 @@ t.test("tasks whose checks fail do not count as running, in any list", async t =
     const dto = serviceDto({ service, status });
     t.match(dto, { ServiceStatus: { RunningTasks: running } }, `${name}: Docker's API`);
   }
-});
-
-t.test("the page names a service that is not ready, with the reason", async t => {
-  const { picture } = clusterWith({}, [[{}, NOT_READY]]);
-  const problems = problemsOf(picture, clusterView(picture), [], 0);
-  const text = "1 task of web not ready";
-  t.match(problems.at(-1), { isUrgent: true, text, detail: NOT_READY.err });
 });

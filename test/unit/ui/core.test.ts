@@ -18,7 +18,6 @@ import { type ApiEvent, happeningsOf } from "../../../ui/core/events.ts";
 import { matches } from "../../../ui/core/filter.ts";
 import { TaskLives } from "../../../ui/core/life.ts";
 import { LogReader, mergeLines } from "../../../ui/core/log-lines.ts";
-import { problemsOf } from "../../../ui/core/problems.ts";
 import { mayFail, quorumText } from "../../../ui/core/quorum.ts";
 import { rolloutOf } from "../../../ui/core/rollout.ts";
 import { settingsOf } from "../../../ui/core/settings.ts";
@@ -118,45 +117,6 @@ t.test("a service on a schedule is not short of tasks between its runs", async t
   const object = feedService(row);
   if (object !== null) made.apply({ kind: "put", type: "service", object });
   t.match(clusterView(made).services.get("s"), { running: 0, wanted: 0 });
-});
-
-t.test("problems have the texts of the cluster", async t => {
-  const err = "no suitable node (insufficient resources on 2 nodes): 9 GiB memory asked";
-  const made = picture([
-    { id: "c", slot: 3, status: aStatus("pending", { err }) },
-    {
-      id: "f",
-      desiredState: "shutdown",
-      nodeId: "m1",
-      status: aStatus("failed", { timestampMs: 60_000, exitCode: 137 }),
-    },
-  ]);
-  const told = (nowMs: number): string[] =>
-    problemsOf(made, clusterView(made), [], nowMs).map(({ text, detail }) => `${text}: ${detail}`);
-  const lasting = ["1 host down: w1: heartbeat failure", `1 task of web without a host: ${err}`];
-  t.same(told(90_000), [...lasting, "1 task of web failed: 30 s ago: exit code 137"]);
-  t.same(told(60 * 60_000), lasting, "a failure of an hour ago is not listed");
-  made.apply({
-    kind: "status",
-    atMs: 0,
-    leader: "",
-    managers: [{ nodeId: "m1", reachable: false }],
-  });
-  t.same(
-    told(60 * 60_000)
-      .slice(0, 2)
-      .map(text => text.split(":")[0]),
-    ["There is no leader", "1 manager unreachable"],
-  );
-});
-
-t.test("a task that has left its data behind is a problem until it is replaced", async t => {
-  const volumeNote = "volume data stays behind on node w1 (down)";
-  const task = { id: "a", nodeId: "m1", status: aStatus("running"), volumeNote };
-  const told = (made: Picture) =>
-    problemsOf(made, clusterView(made), [], 0).filter(({ link }) => link === "#/storage");
-  t.match(told(picture([task])), [{ text: "web may run without its data", detail: volumeNote }]);
-  t.same(told(picture([{ ...task, desiredState: "shutdown" }])), []);
 });
 
 t.test("services keep their colours, and share them only if there are too few", async t => {

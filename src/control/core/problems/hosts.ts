@@ -1,0 +1,120 @@
+import { listed } from "../../../base/text.ts";
+import type { Problem } from "../../../model/answers/problem.ts";
+import { inodePercent, isUnderPressure, spacePercent } from "../../../model/state/disk.ts";
+import type { Node } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { bytes, plural } from "../../../model/text/amounts.ts";
+import { hostOf } from "../lookup.ts";
+
+export interface ManagerStanding {
+  readonly nodeId: string;
+  readonly leader: boolean;
+  readonly voter: boolean;
+  readonly reachable: boolean;
+}
+
+/** A cluster needs so many managers to survive the loss of one. */
+const SAFE_MANAGERS = 3;
+
+/** `ofServices` names the services that lack tasks because a host is down. */
+export function hostProblems(
+  view: StateView,
+  managers: readonly ManagerStanding[],
+  ofServices: readonly Problem[],
+): readonly Problem[] {
+  const voters = managers.filter(({ voter }) => voter);
+  const away = new Set(voters.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId));
+  const isAtLimit = voters.length - away.size - 1 <= voters.length / 2;
+  const affected = ofServices.filter(({ cause }) => cause === "down").map(({ owner }) => owner);
+  const problems = [quorumProblem(view, managers), fewManagers(view, voters.length)];
+  for (const node of view.table("nodes").all()) {
+    const isAway = away.has(node.id);
+    if (node.status.state === "ready" && !isAway) {
+      problems.push(diskProblem(view, node));
+      continue;
+    }
+    const effects = [
+      isAway && isAtLimit ? "the cluster cannot lose another manager" : "",
+      affected.length > 0 ? `short of tasks: ${listed(affected)}` : "",
+    ];
+    problems.push(absence(view, node, effects));
+  }
+  return problems.filter(problem => problem !== null);
+}
+
+/** Null while this manager knows a leader. */
+export function quorumProblem(
+  view: StateView,
+  managers: readonly ManagerStanding[],
+): Problem | null {
+  if (managers.some(({ leader }) => leader)) return null;
+  const away = managers.filter(({ reachable }) => !reachable).map(one => hostOf(view, one.nodeId));
+  const reason = away.length > 0 ? `unreachable managers: ${listed(away)}. ` : "";
+  return {
+    key: "quorum",
+    kind: "quorum",
+    level: "urgent",
+    text: "There is no leader",
+    detail: `${reason}Containers keep running, but nothing is changed or replaced`,
+    command: "swarmd info",
+    link: "#/managers",
+    owner: "",
+  };
+}
+
+function fewManagers(view: StateView, managers: number): Problem | null {
+  const nodes = view.table("nodes");
+  if (managers >= SAFE_MANAGERS || nodes.size <= 1) return null;
+  const workers = [...nodes.all()]
+    .filter(({ spec, status }) => spec.Role === "worker" && status.state === "ready")
+    .slice(0, SAFE_MANAGERS - managers)
+    .map(({ id }) => hostOf(view, id));
+  const canPromote = managers + workers.length === SAFE_MANAGERS;
+  return {
+    key: "managers",
+    kind: "managers",
+    // One manager is the best choice for two hosts.
+    level: managers === 1 && nodes.size < SAFE_MANAGERS ? "note" : "warning",
+    text: "The cluster cannot lose a manager",
+    detail: `it has ${plural(managers, "manager")}, and needs ${SAFE_MANAGERS}`,
+    command: canPromote ? `swarmd node promote ${workers.join(" ")}` : "swarmd up USER@HOST",
+    link: "#/managers",
+    owner: "",
+  };
+}
+
+function absence(view: StateView, { id, spec, status }: Node, effects: readonly string[]): Problem {
+  const name = hostOf(view, id);
+  const isDrained = spec.Availability === "drain";
+  const state = status.state === "ready" ? "unreachable" : status.state;
+  return {
+    key: `host/${id}`,
+    kind: isDrained ? "drained-host" : "host",
+    level: isDrained ? "warning" : "urgent",
+    text: `Host ${name} is ${state === "unknown" ? "not connected" : state}`,
+    detail: [status.message, ...effects].filter(text => text !== "").join("; "),
+    command: `swarmd node ps ${name}`,
+    link: `#/hosts/${id}`,
+    owner: "",
+  };
+}
+
+function diskProblem(view: StateView, { id, description }: Node): Problem | null {
+  const disk = description?.disk;
+  if (disk === undefined || !isUnderPressure(disk)) return null;
+  const name = hostOf(view, id);
+  const [space, inodes] = [spacePercent(disk), inodePercent(disk)];
+  return {
+    key: `disk/${id}`,
+    kind: "disk",
+    level: "urgent",
+    text: `The disk of ${name} is almost full`,
+    detail:
+      inodes > space
+        ? `${Math.ceil(inodes)}% of its inodes are used`
+        : `${Math.ceil(space)}% used, ${bytes(disk.freeBytes)} free`,
+    command: `swarmd host ssh ${name} docker system df`,
+    link: `#/hosts/${id}`,
+    owner: "",
+  };
+}

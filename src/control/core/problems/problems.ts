@@ -1,0 +1,33 @@
+import type { BackupView } from "../../../model/answers/bucket-views.ts";
+import type { SiteView } from "../../../model/answers/edge-view.ts";
+import type { Problem } from "../../../model/answers/problem.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { backupProblems } from "./backups.ts";
+import { type CertificateSpan, expiryProblems } from "./expiry.ts";
+import { hostProblems, type ManagerStanding } from "./hosts.ts";
+import { serviceProblems, siteProblems } from "./services.ts";
+
+/** What the replicated state does not contain. */
+export interface ProblemFacts {
+  readonly nowMs: number;
+  readonly managers: readonly ManagerStanding[];
+  /** With their traffic, if it is known. */
+  readonly sites: readonly SiteView[];
+  readonly backups: readonly BackupView[];
+  readonly certificates: readonly CertificateSpan[];
+}
+
+const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
+
+/** All that needs attention in the cluster, the most urgent first (docs/notifications.md). */
+export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
+  const { nowMs, managers, sites, backups, certificates } = facts;
+  const ofServices = serviceProblems(view, nowMs);
+  return [
+    ...hostProblems(view, managers, ofServices),
+    ...ofServices,
+    ...siteProblems(sites, ofServices),
+    ...backupProblems(backups),
+    ...expiryProblems(view, certificates, nowMs),
+  ].sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+}

@@ -1,0 +1,93 @@
+import type { SiteView } from "../../../model/answers/edge-view.ts";
+import type { Problem } from "../../../model/answers/problem.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import { isWanted } from "../../../model/state/task-state.ts";
+import { isAutomaticRollback, updateText } from "../../../model/state/update-text.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { visibleServices } from "../lookup.ts";
+import { type Finding, lastFailure, taskFinding } from "./tasks.ts";
+
+/** Marks a one-off job, whose user sees its result. */
+const RUN_LABEL = "swarmd.run";
+
+export function serviceProblems(view: StateView, nowMs: number): readonly Problem[] {
+  const problems: Problem[] = [];
+  for (const service of visibleServices(view)) {
+    const { name: owner, labels } = readService(service.spec);
+    if (RUN_LABEL in labels) continue;
+    const add = (topic: string, found: Finding | null, link = `#/services/${service.id}`): void => {
+      if (found !== null) problems.push({ ...found, key: `${topic}/${service.id}`, link, owner });
+    };
+    add("tasks", taskFinding(view, service, nowMs));
+    add("update", failedUpdate(service));
+    add("run", failedRun(view, service));
+    add("data", lackOfData(view, service), "#/storage");
+  }
+  return problems;
+}
+
+/** It lasts until the next update. A rollback that a user asked for is not a problem. */
+function failedUpdate({ spec, updateStatus }: Service): Finding | null {
+  if (updateStatus === null) return null;
+  const { state, message } = updateStatus;
+  const isPaused = state === "paused" || state === "rollback_paused";
+  if (!isPaused && !isAutomaticRollback(message)) return null;
+  const what = state === "rollback_paused" ? "rollback" : "update";
+  return {
+    kind: "update",
+    level: isPaused ? "urgent" : "warning",
+    text: `The ${what} of ${spec.Name} ${isPaused ? "is paused" : "was rolled back"}`,
+    detail: updateText(message),
+    command: `swarmd ps ${spec.Name}`,
+  };
+}
+
+/** It lasts until a run succeeds, or a user suspends the schedule. */
+function failedRun(view: StateView, { id, spec, schedule }: Service): Finding | null {
+  const last = schedule?.runs.find(({ endedAtMs }) => endedAtMs > 0);
+  if (last?.failed !== true || schedule?.suspended) return null;
+  const tasks = view.tasksOfService(id).filter(task => task.jobIteration === last.iteration);
+  return {
+    kind: "run",
+    level: "warning",
+    text: `The last run of ${spec.Name} failed`,
+    detail: lastFailure(tasks),
+    command: `swarmd logs ${spec.Name}`,
+  };
+}
+
+function lackOfData(view: StateView, { id, spec }: Service): Finding | null {
+  const task = view.tasksOfService(id).find(one => one.volumeNote && isWanted(one.desiredState));
+  if (task === undefined) return null;
+  return {
+    kind: "data",
+    level: "urgent",
+    text: `${spec.Name} may run without its data`,
+    detail: task.volumeNote ?? "",
+    command: "swarmd volume ls --all",
+  };
+}
+
+/** A site without a ready task adds nothing to the problem of its service. */
+export function siteProblems(
+  sites: readonly SiteView[],
+  ofServices: readonly Problem[],
+): readonly Problem[] {
+  const explained = new Set(
+    ofServices.filter(({ level }) => level !== "note").map(({ key }) => key),
+  );
+  return sites
+    .filter(({ problem }) => problem !== "")
+    .map(({ host, path, problem, service, serviceId, running, isInMaintenance }) => ({
+      key: `site/${host}${path}`,
+      kind: "site",
+      level:
+        running === 0 || isInMaintenance || explained.has(`tasks/${serviceId}`) ? "note" : "urgent",
+      text: `${host}${path} has a problem`,
+      detail: problem,
+      command: "swarmd edge ls",
+      link: `#/services/${serviceId}`,
+      owner: service,
+    }));
+}

@@ -1,0 +1,148 @@
+import { groupBy } from "../../../base/group-by.ts";
+import { MS_PER_MINUTE } from "../../../base/units.ts";
+import type { Problem } from "../../../model/answers/problem.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
+import { isServing, isSilent } from "../../../model/state/serving.ts";
+import { isWanted } from "../../../model/state/task-state.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { plural } from "../../../model/text/amounts.ts";
+import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
+import { isJob, serviceStatus } from "../status.ts";
+
+/** What a problem of a service has besides its key, link and owner. */
+export type Finding = Omit<Problem, "key" | "link" | "owner">;
+
+/** Starts, restarts and moves of tasks may take this long. */
+export const SHORT_MS = 2 * MS_PER_MINUTE;
+const FAILURES_OF_MS = 10 * MS_PER_MINUTE;
+/** So many failures of one replica within that time are a crash loop. */
+const LOOP_FAILURES = 3;
+
+/** The one most important thing that is wrong with the tasks of a service. */
+export function taskFinding(view: StateView, service: Service, nowMs: number): Finding | null {
+  const tasks = view.tasksOfService(service.id);
+  const failed = tasks.filter(task => hasFailed(task) && nowMs - task.endedAtMs < FAILURES_OF_MS);
+  const loop = failed.length > 0 ? crashLoop(service, tasks, failed) : null;
+  return loop ?? shortage(view, service, nowMs) ?? recentFailures(service, failed);
+}
+
+function hasFailed(task: Task): boolean {
+  return task.status.state !== "complete" && endedByItself(task);
+}
+
+function placeOf({ slot, nodeId }: Task): number | string {
+  return slot || nodeId;
+}
+
+function newest(tasks: readonly Task[]): Task | undefined {
+  return tasks.reduce<Task | undefined>(
+    (a, b) => (a !== undefined && a.createdAtMs > b.createdAtMs ? a : b),
+    undefined,
+  );
+}
+
+export function lastFailure(tasks: readonly Task[]): string {
+  const { err = "", exitCode = 0 } = newest(tasks.filter(hasFailed))?.status ?? {};
+  return err || (exitCode === 0 ? "" : `exit code ${exitCode}`);
+}
+
+/** Failures of an earlier spec do not count, so an update that fixes the service ends the problem. */
+function crashLoop(
+  service: Service,
+  tasks: readonly Task[],
+  failed: readonly Task[],
+): Finding | null {
+  if (isJob(service)) return null;
+  const byPlace = groupBy(failed, placeOf);
+  const isLooping = (task: Task): boolean => {
+    const own = (byPlace.get(placeOf(task)) ?? []).filter(
+      one => one.specVersion === task.specVersion,
+    );
+    // The history of tasks may be too short to count them.
+    return own.length > 0 && Math.max(own.length, task.fastFailures ?? 0) >= LOOP_FAILURES;
+  };
+  if (!tasks.some(task => isWanted(task.desiredState) && isLooping(task))) return null;
+  const name = service.spec.Name;
+  return {
+    kind: "crash-loop",
+    level: "urgent",
+    text: `${name} keeps failing`,
+    detail: lastFailure(failed),
+    command: `swarmd logs ${name}`,
+  };
+}
+
+function shortage(view: StateView, service: Service, nowMs: number): Finding | null {
+  const tasks = view.tasksOfService(service.id);
+  const lacking = tasks.filter(task => isLacking(view, task));
+  const name = service.spec.Name;
+  const command = `swarmd ps ${name}`;
+  if (isJob(service)) {
+    const stuck = lacking.filter(({ status }) => status.state === "pending" && status.err !== "");
+    if (stuck.length === 0) return null;
+    const text = `${plural(stuck.length, "task")} of ${name} without a host`;
+    return { kind: "tasks", level: "note", text, detail: stuck[0]?.status.err ?? "", command };
+  }
+  const { running, desired } = serviceStatus(view, service);
+  if (running >= desired) return null;
+  const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
+  const detail = service.startWait?.reason || reason || lastFailure(tasks);
+  const isLasting = nowMs - shortSinceMs(service, tasks, lacking) >= SHORT_MS;
+  if (!isLasting && detail === "") return null;
+  const cause = causeOf(view, tasks, lacking);
+  return {
+    kind: "tasks",
+    level: isLasting ? (running === 0 ? "urgent" : "warning") : "note",
+    text: `${name} has ${running} of ${plural(desired, "task")}`,
+    detail: detail || (lacking[0]?.status.message ?? ""),
+    command,
+    ...(cause !== null && { cause }),
+  };
+}
+
+/** A global service needs no task on a host that is down. */
+function isLacking(view: StateView, task: Task): boolean {
+  if (!isWanted(task.desiredState) || isServing(view, task)) return false;
+  return task.slot > 0 || !isSilent(view.table("nodes").get(task.nodeId)?.status.state);
+}
+
+/** Without lacking tasks, the replicas have given up: then the last change of a task counts. */
+function shortSinceMs(service: Service, tasks: readonly Task[], lacking: readonly Task[]): number {
+  if (lacking.length === 0) {
+    return tasks.reduce((ms, { updatedAtMs }) => Math.max(ms, updatedAtMs), service.updatedAtMs);
+  }
+  const sinceMs = ({ status, updatedAtMs, createdAtMs }: Task): number =>
+    status.state === "running" ? updatedAtMs : createdAtMs;
+  return lacking.reduce((ms, task) => Math.min(ms, sinceMs(task)), Number.POSITIVE_INFINITY);
+}
+
+/** Whether each lacking task waits for a host that is away, or replaces a task of such a host. */
+function causeOf(
+  view: StateView,
+  tasks: readonly Task[],
+  lacking: readonly Task[],
+): Required<Problem>["cause"] | null {
+  const before = groupBy(
+    tasks.filter(task => !isWanted(task.desiredState)),
+    placeOf,
+  );
+  const causes = lacking.map(task => {
+    const nodeId = task.nodeId || (newest(before.get(placeOf(task)) ?? [])?.nodeId ?? "");
+    const node = view.table("nodes").get(nodeId);
+    if (node?.spec.Availability === "drain") return "drain";
+    return isSilent(node?.status.state) ? "down" : null;
+  });
+  if (causes.length === 0 || causes.includes(null)) return null;
+  return causes.includes("down") ? "down" : "drain";
+}
+
+function recentFailures({ spec }: Service, failed: readonly Task[]): Finding | null {
+  if (failed.length === 0) return null;
+  return {
+    kind: "tasks",
+    level: "note",
+    text: `${plural(failed.length, "task")} of ${spec.Name} failed`,
+    detail: lastFailure(failed),
+    command: `swarmd logs ${spec.Name}`,
+  };
+}

@@ -1,0 +1,33 @@
+/** The file system of a node that has the least room, of those that Docker and swarmd use. */
+export interface Disk {
+  /** Without the blocks that are reserved for root, as in `df`. */
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** 0 if the file system has no fixed number of inodes. */
+  readonly totalInodes: number;
+  readonly freeInodes: number;
+}
+
+/** From this share on, a disk is under pressure. */
+export const PRESSURE_PERCENT = 85;
+
+function percent(free: number, total: number): number {
+  return total > 0 ? 100 * (1 - free / total) : 0;
+}
+
+export function spacePercent({ freeBytes, totalBytes }: Disk): number {
+  return percent(freeBytes, totalBytes);
+}
+
+export function inodePercent({ freeInodes, totalInodes }: Disk): number {
+  return percent(freeInodes, totalInodes);
+}
+
+/** The used share of space or of inodes, whichever is greater. */
+export function usedPercent(disk: Disk): number {
+  return Math.max(spacePercent(disk), inodePercent(disk));
+}
+
+export function isUnderPressure(disk: Disk | undefined): boolean {
+  return disk !== undefined && usedPercent(disk) > PRESSURE_PERCENT;
+}

@@ -1,0 +1,39 @@
+import type { RowMeta } from "./row-meta.ts";
+
+/** A leader of an earlier release would send nothing, and nobody would notice. */
+export const NOTIFICATIONS_FEATURE = "notifications";
+
+export const MESSAGE_FORMATS = ["slack", "discord", "ntfy", "json"] as const;
+export type MessageFormat = (typeof MESSAGE_FORMATS)[number];
+
+/** A problem whose beginning a receiver has accepted. */
+export interface ToldProblem {
+  readonly key: string;
+  readonly kind: string;
+  readonly text: string;
+  readonly owner: string;
+}
+
+export interface DeliveryFailure {
+  readonly sinceMs: number;
+  /** It never contains the URL. */
+  readonly message: string;
+}
+
+/** Where notifications go (docs/notifications.md). The id is its name. */
+export interface Receiver extends RowMeta {
+  /** Both URLs are secrets: they never leave the managers. One of them may be empty. */
+  readonly url: string;
+  readonly heartbeatUrl: string;
+  readonly format: MessageFormat;
+  /** Empty: the whole cluster. */
+  readonly project: string;
+  /** The problems that have begun and not ended, so that a new leader neither repeats nor forgets. */
+  readonly told: readonly ToldProblem[];
+  /** When it last accepted a message. 0: never. */
+  readonly sentAtMs: number;
+  readonly failure: DeliveryFailure | null;
+  readonly heartbeatFailure: DeliveryFailure | null;
+  /** A user waits for the result of a test. */
+  readonly isTestRequested: boolean;
+}

@@ -1,0 +1,67 @@
+import { backoffMs } from "../../base/backoff.ts";
+import { MS_PER_HOUR, MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
+import type { Problem, ProblemKind } from "../../model/answers/problem.ts";
+
+/** A problem is sent after it has lasted this long. A restart of a daemon takes less. */
+const HOLD_MS = 20 * MS_PER_S;
+const LONGER_HOLDS_MS: { readonly [Kind in ProblemKind]?: number } = {
+  // A new site waits for its certificate, and a new cluster for its managers.
+  site: 2 * MS_PER_MINUTE,
+  managers: 10 * MS_PER_MINUTE,
+  // The next attempt may succeed.
+  backup: 5 * MS_PER_MINUTE,
+  // Somebody works on the host.
+  "drained-host": 15 * MS_PER_MINUTE,
+  // The node removes images first.
+  disk: 40 * MS_PER_S,
+};
+/** A problem has ended after this time without it, which doubles each time that it comes back. */
+const QUIET = { baseMs: 30 * MS_PER_S, maxMs: 30 * MS_PER_MINUTE } as const;
+const FORGET_MS = MS_PER_HOUR;
+
+interface Episode {
+  readonly firstMs: number;
+  readonly lastMs: number;
+  /** How often the problem has come back. */
+  readonly returns: number;
+  readonly isPresent: boolean;
+}
+
+/** Decides when a problem has begun and ended, so that one that comes and goes is sent once. */
+export class Damper {
+  readonly #episodes = new Map<string, Episode>();
+  readonly #startedMs: number;
+
+  /** All times are of a monotonic clock. */
+  constructor(nowMs: number) {
+    this.#startedMs = nowMs;
+  }
+
+  observe(problems: readonly Problem[], nowMs: number): void {
+    const present = new Set(problems.map(({ key }) => key));
+    for (const [key, episode] of this.#episodes) {
+      if (present.has(key)) continue;
+      if (nowMs - episode.lastMs > FORGET_MS) this.#episodes.delete(key);
+      else this.#episodes.set(key, { ...episode, isPresent: false });
+    }
+    for (const key of present) {
+      const known = this.#episodes.get(key);
+      const firstMs = known === undefined || this.hasEnded(key, nowMs) ? nowMs : known.firstMs;
+      const returns = known === undefined ? 0 : known.returns + (known.isPresent ? 0 : 1);
+      this.#episodes.set(key, { firstMs, lastMs: nowMs, returns, isPresent: true });
+    }
+  }
+
+  hasBegun({ key, kind }: Problem): boolean {
+    const episode = this.#episodes.get(key);
+    const holdMs = LONGER_HOLDS_MS[kind] ?? HOLD_MS;
+    return episode !== undefined && episode.lastMs - episode.firstMs >= holdMs;
+  }
+
+  /** A problem that an earlier leader has sent gets the same time, from the start of this one. */
+  hasEnded(key: string, nowMs: number): boolean {
+    const episode = this.#episodes.get(key);
+    const quietMs = backoffMs(QUIET, episode?.returns ?? 0);
+    return episode?.isPresent !== true && nowMs - (episode?.lastMs ?? this.#startedMs) >= quietMs;
+  }
+}

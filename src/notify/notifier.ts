@@ -1,0 +1,177 @@
+import { errorMessage } from "../base/errors.ts";
+import { MS_PER_MINUTE } from "../base/units.ts";
+import { hostOf } from "../control/core/lookup.ts";
+import type { ManagerStanding } from "../control/core/problems/hosts.ts";
+import { askTraffic } from "../control/core/site-traffic.ts";
+import { findProblems } from "../control/problems.ts";
+import { needsAttention, type Problem } from "../model/answers/problem.ts";
+import type { QuestionCarrier } from "../model/node/ask.ts";
+import type { Traffic } from "../model/node/edge-traffic.ts";
+import type { DeliveryFailure, Receiver } from "../model/state/receiver-rows.ts";
+import { type DutyDeps, onChanges } from "../state/on-changes.ts";
+import { Damper } from "./core/damper.ts";
+import { requestFor } from "./core/messages.ts";
+import { type News, newsFor, toldAfter } from "./core/news.ts";
+import { type CallWebhook, deliver, type Refusal, Retries } from "./webhook.ts";
+
+export const ROUND_MS = 10_000;
+const HEARTBEAT_MS = MS_PER_MINUTE;
+/** Each node of the edge is asked, and the counts cover several minutes. */
+const TRAFFIC_MS = MS_PER_MINUTE;
+const NO_NEWS: News = { begun: [], ended: [] };
+
+export interface NotifyDeps extends DutyDeps {
+  readonly nodeId: string;
+  readonly managers: () => readonly ManagerStanding[];
+  readonly call: CallWebhook;
+}
+
+/** What the leader knows about a receiver besides its row. */
+interface Line {
+  readonly createdAtMs: number;
+  readonly retries: Retries;
+  /** Its requests run one after the other, and beside those of other receivers. */
+  work: Promise<void> | null;
+  heartbeatDueMs: number;
+  /** The results that are not in the row yet. Nothing more is sent before they are. */
+  unsaved: Partial<Receiver>;
+}
+
+/** Runs on the leader, and tells the receivers when problems begin and end. Idle without receivers. */
+export class Notifier {
+  readonly #deps: NotifyDeps & { readonly carrier: QuestionCarrier };
+  readonly #damper: Damper;
+  readonly #lines = new Map<string, Line>();
+  #lasting: readonly Problem[] = [];
+  #roundDueMs = Number.NEGATIVE_INFINITY;
+  #traffic: ReadonlyMap<string, Traffic> = new Map();
+  #trafficDueMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: NotifyDeps & { readonly carrier: QuestionCarrier }) {
+    this.#deps = deps;
+    this.#damper = new Damper(deps.clock.monoMs());
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const step = (): Promise<number | null> => this.#step(signal);
+    try {
+      const failure = "cannot look for problems";
+      await onChanges({ tables: ["receivers"], failure, step }, this.#deps, signal);
+    } finally {
+      await Promise.all([...this.#lines.values()].map(({ work }) => work));
+    }
+  }
+
+  async #step(signal: AbortSignal): Promise<number | null> {
+    const { store, clock, logger } = this.#deps;
+    const table = store.view.table("receivers");
+    for (const [name, { createdAtMs }] of this.#lines) {
+      if (table.get(name)?.createdAtMs !== createdAtMs) this.#lines.delete(name);
+    }
+    if (table.size === 0) return null;
+    const isRound = clock.monoMs() >= this.#roundDueMs;
+    if (isRound) await this.#look(signal);
+    for (const receiver of table.all()) {
+      const line = this.#lineOf(receiver);
+      if (line.work !== null || !(isRound || receiver.isTestRequested)) continue;
+      line.work = this.#serve(receiver, line, signal)
+        .catch((error: unknown) => {
+          if (signal.aborted) return;
+          logger.warn("cannot record a notification", { error: errorMessage(error) });
+        })
+        .finally(() => {
+          line.work = null;
+        });
+    }
+    return Math.max(0, this.#roundDueMs - clock.monoMs());
+  }
+
+  #lineOf({ id, createdAtMs }: Receiver): Line {
+    const heartbeatDueMs = Number.NEGATIVE_INFINITY;
+    const fresh = { createdAtMs, retries: new Retries(), work: null, heartbeatDueMs, unsaved: {} };
+    const line = this.#lines.get(id) ?? fresh;
+    this.#lines.set(id, line);
+    return line;
+  }
+
+  async #look(signal: AbortSignal): Promise<void> {
+    const { store, clock, carrier, managers } = this.#deps;
+    // The nodes connect to a new leader during its first round.
+    if (clock.monoMs() >= this.#trafficDueMs) {
+      const isFirst = this.#trafficDueMs === Number.NEGATIVE_INFINITY;
+      this.#traffic = await askTraffic(store.view, carrier, signal);
+      this.#trafficDueMs = clock.monoMs() + (isFirst ? ROUND_MS : TRAFFIC_MS);
+    }
+    const facts = { nowMs: clock.nowMs(), managers: managers() };
+    const problems = findProblems(store.view, facts, this.#traffic).filter(needsAttention);
+    this.#damper.observe(problems, clock.monoMs());
+    this.#lasting = problems.filter(problem => this.#damper.hasBegun(problem));
+    this.#roundDueMs = clock.monoMs() + ROUND_MS;
+  }
+
+  async #serve(receiver: Receiver, line: Line, signal: AbortSignal): Promise<void> {
+    if (Object.keys(line.unsaved).length > 0) return this.#save(receiver, line, signal);
+    const [sent, beaten] = await Promise.all([
+      this.#send(receiver, line, signal),
+      this.#beat(receiver, line, signal),
+    ]);
+    line.unsaved = {
+      ...sent,
+      ...beaten,
+      ...(receiver.isTestRequested && { isTestRequested: false }),
+    };
+    if (Object.keys(line.unsaved).length > 0) await this.#save(receiver, line, signal);
+  }
+
+  /** A receiver of the same name may have replaced this one meanwhile. */
+  async #save({ id, createdAtMs }: Receiver, line: Line, signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    if (store.view.table("receivers").get(id)?.createdAtMs !== createdAtMs) return;
+    await store.submit([{ op: "patch", table: "receivers", id, fields: line.unsaved }], signal);
+    line.unsaved = {};
+  }
+
+  /** Returns the fields of the row that change. */
+  async #send(receiver: Receiver, line: Line, signal: AbortSignal): Promise<Partial<Receiver>> {
+    const { store, clock, nodeId } = this.#deps;
+    const { url, format, told, isTestRequested } = receiver;
+    if (url === "" || !(isTestRequested || line.retries.isDue(clock.monoMs()))) return {};
+    const hasEnded = (key: string): boolean => this.#damper.hasEnded(key, clock.monoMs());
+    const news = isTestRequested ? NO_NEWS : newsFor(store.view, receiver, this.#lasting, hasEnded);
+    if (!isTestRequested && news.begun.length + news.ended.length === 0) return {};
+    const origin = { from: hostOf(store.view, nodeId), atMs: clock.nowMs() };
+    const message = { ...news, ...origin, ...(isTestRequested && { isTest: isTestRequested }) };
+    const refusal = await deliver(requestFor(format, url, message), this.#deps, signal);
+    line.retries.record(refusal, clock.monoMs());
+    if (refusal === null)
+      return { told: toldAfter(told, news), sentAtMs: origin.atMs, failure: null };
+    const failure = this.#failureAfter(receiver, receiver.failure, refusal);
+    return failure === receiver.failure ? {} : { failure };
+  }
+
+  async #beat(receiver: Receiver, line: Line, signal: AbortSignal): Promise<Partial<Receiver>> {
+    const { heartbeatUrl: url, heartbeatFailure: before, isTestRequested } = receiver;
+    const nowMs = this.#deps.clock.monoMs();
+    if (url === "" || !(isTestRequested || nowMs >= line.heartbeatDueMs)) return {};
+    // Half a round early, so that it is not put off by a whole one.
+    line.heartbeatDueMs = nowMs + HEARTBEAT_MS - ROUND_MS / 2;
+    const refusal = await deliver(
+      { method: "GET", url, headers: {}, body: "" },
+      this.#deps,
+      signal,
+    );
+    const heartbeatFailure = refusal && this.#failureAfter(receiver, before, refusal);
+    return heartbeatFailure === before ? {} : { heartbeatFailure };
+  }
+
+  /** The same failure again is neither written nor logged. */
+  #failureAfter(
+    { id }: Receiver,
+    before: DeliveryFailure | null,
+    { message }: Refusal,
+  ): DeliveryFailure {
+    if (before?.message === message) return before;
+    this.#deps.logger.warn("cannot notify a receiver", { receiver: id, error: message });
+    return { sinceMs: before?.sinceMs ?? this.#deps.clock.nowMs(), message };
+  }
+}

@@ -1,0 +1,55 @@
+import { hostOf } from "../control/core/lookup.ts";
+import { quorumProblem } from "../control/core/problems/hosts.ts";
+import type { Problem } from "../model/answers/problem.ts";
+import type { Receiver, ToldProblem } from "../model/state/receiver-rows.ts";
+import { onChanges } from "../state/on-changes.ts";
+import { Damper } from "./core/damper.ts";
+import { requestFor } from "./core/messages.ts";
+import { newsFor, toldAfter } from "./core/news.ts";
+import { type NotifyDeps, ROUND_MS } from "./notifier.ts";
+import { deliver, Retries } from "./webhook.ts";
+
+interface Line {
+  readonly retries: Retries;
+  told: readonly ToldProblem[];
+}
+
+/**
+ * Runs on every manager. Without a leader, the one with the lowest id among those that reach each other
+ * reports it, and later its end. Nothing can be written then, so it remembers that only in memory.
+ */
+export async function watchQuorum(deps: NotifyDeps, signal: AbortSignal): Promise<void> {
+  const { store, clock, logger, nodeId } = deps;
+  const damper = new Damper(clock.monoMs());
+  const lines = new Map<string, Line>();
+  const hasEnded = (key: string): boolean => damper.hasEnded(key, clock.monoMs());
+
+  const tell = async (receiver: Receiver, lasting: readonly Problem[]): Promise<void> => {
+    const line = lines.get(receiver.id) ?? { retries: new Retries(), told: [] };
+    lines.set(receiver.id, line);
+    const news = newsFor(store.view, { ...receiver, told: line.told }, lasting, hasEnded);
+    if (news.begun.length + news.ended.length === 0 || !line.retries.isDue(clock.monoMs())) return;
+    const message = { ...news, from: hostOf(store.view, nodeId), atMs: clock.nowMs() };
+    const refusal = await deliver(requestFor(receiver.format, receiver.url, message), deps, signal);
+    line.retries.record(refusal, clock.monoMs());
+    if (refusal === null) line.told = toldAfter(line.told, news);
+    else logger.warn("cannot notify a receiver", { receiver: receiver.id, error: refusal.message });
+  };
+
+  const step = async (): Promise<number | null> => {
+    const receivers = [...store.view.table("receivers").all()].filter(({ url }) => url !== "");
+    if (receivers.length === 0) return null;
+    const managers = deps.managers();
+    const problems = [quorumProblem(store.view, managers)].filter(problem => problem !== null);
+    damper.observe(problems, clock.monoMs());
+    const isSpeaker = managers.every(one => !one.reachable || one.nodeId >= nodeId);
+    const lasting = problems.filter(problem => isSpeaker && damper.hasBegun(problem));
+    await Promise.all(receivers.map(receiver => tell(receiver, lasting)));
+    return ROUND_MS;
+  };
+  await onChanges(
+    { tables: ["receivers"], failure: "cannot watch the quorum", step },
+    deps,
+    signal,
+  );
+}

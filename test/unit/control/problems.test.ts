@@ -1,0 +1,287 @@
+import t from "tap";
+import { addStatusCommand } from "../../../cli/commands/status.ts";
+import { GIB, MS_PER_DAY, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { type ProblemFacts, problemsOf } from "../../../src/control/core/problems/problems.ts";
+import { problemsFor } from "../../../src/control/core/problems/sight.ts";
+import type { SiteView } from "../../../src/model/answers/edge-view.ts";
+import type { Problem } from "../../../src/model/answers/problem.ts";
+import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
+import { completedText, rolledBackText } from "../../../src/model/state/update-text.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { aSpec } from "../../support/control-calls.ts";
+import { MemoryStore } from "../../support/memory-store.ts";
+import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+const MANAGERS = ["m1", "m2", "m3"];
+const DOWN = { state: "down", message: "heartbeat failure", addr: "" } as const;
+
+/** Three managers, a worker, and the service `web` with one replica and no task yet. */
+class Cluster {
+  readonly clock = new VirtualClock();
+  readonly store = new MemoryStore(this.clock);
+  #tasks = 0;
+
+  constructor(service: Partial<Service> = {}) {
+    for (const id of [...MANAGERS, "w1"]) {
+      const spec = { Role: id === "w1" ? "worker" : "manager", Availability: "active" } as const;
+      this.store.put({ op: "create", table: "nodes", row: aNode({ id, spec }) });
+    }
+    const spec = aSpec("web", { Mode: { Replicated: { Replicas: 1 } } });
+    this.store.put(...createService(aService({ id: "s", spec, ...service })));
+  }
+
+  add(fields: Partial<Task> = {}): this {
+    this.#tasks += 1;
+    this.clock.advance(1);
+    const usual = { serviceId: "s", serviceName: "web", nodeId: "w1", status: aStatus("running") };
+    const row = aTask({ id: `t${this.#tasks}`, ...usual, ...fields });
+    this.store.put({ op: "create", table: "tasks", row });
+    return this;
+  }
+
+  addFailed(fields: Partial<Task> = {}): this {
+    const status = aStatus("failed", { exitCode: 3 });
+    return this.add({ status, desiredState: "shutdown", endedAtMs: this.clock.nowMs(), ...fields });
+  }
+
+  setNode(id: string, fields: Partial<Node>): this {
+    this.store.put({ op: "patch", table: "nodes", id, fields });
+    return this;
+  }
+
+  after(minutes: number): this {
+    this.clock.advance(minutes * MS_PER_MINUTE);
+    return this;
+  }
+
+  problems(facts: Partial<ProblemFacts> = {}): readonly Problem[] {
+    const usual = {
+      nowMs: this.clock.nowMs(),
+      managers: managers(),
+      sites: [],
+      backups: [],
+      certificates: [],
+    };
+    return problemsOf(this.store.view, { ...usual, ...facts });
+  }
+
+  lines(facts: Partial<ProblemFacts> = {}): readonly string[] {
+    return this.problems(facts).map(({ level, text, detail }) => `${level}: ${text}: ${detail}`);
+  }
+}
+
+function managers(away: readonly string[] = [], ids = MANAGERS): ProblemFacts["managers"] {
+  return ids.map(nodeId => ({
+    nodeId,
+    leader: nodeId === "m1" && away.length < 2,
+    voter: true,
+    reachable: !away.includes(nodeId),
+  }));
+}
+
+t.test(
+  "a service that lacks tasks is a note at first, and a problem after two minutes",
+  async t => {
+    t.same(new Cluster().add().after(60).lines(), []);
+    t.same(new Cluster().add({ status: aStatus("preparing") }).lines(), [], "a start is normal");
+    const waiting = new Cluster().add({
+      nodeId: "",
+      status: aStatus("pending", { err: "no room" }),
+    });
+    t.same(waiting.after(1.9).lines(), ["note: web has 0 of 1 task: no room"]);
+    t.same(waiting.after(0.1).lines(), ["urgent: web has 0 of 1 task: no room"]);
+    const unready = aStatus("running", { health: "notReady", err: "answered 503" });
+    t.match(new Cluster().add({ status: unready }).after(2).lines(), [/^urgent: .*answered 503$/]);
+    t.same(new Cluster().addFailed().after(20).lines(), [
+      "urgent: web has 0 of 1 task: exit code 3",
+    ]);
+  },
+);
+
+t.test("a crash loop", async t => {
+  t.same(new Cluster().addFailed().add().lines(), ["note: 1 task of web failed: exit code 3"]);
+  const looping = (): Cluster => new Cluster().addFailed().addFailed().addFailed();
+  t.same(looping().add().lines(), ["urgent: web keeps failing: exit code 3"]);
+  t.same(looping().add().after(10).lines(), [], "it ends when the task stays up");
+  t.match(looping().add({ specVersion: 2 }).lines(), [/^note/], "and with an update");
+  t.match(new Cluster().addFailed().add({ fastFailures: 7 }).lines(), [/keeps failing/]);
+  const spread = new Cluster().addFailed().addFailed({ slot: 2 }).addFailed({ slot: 3 }).add();
+  t.match(spread.lines(), [/^note/], "three replicas that fail once are none");
+  const spec = aSpec("web", { Labels: { "swarmd.run": "true" } });
+  t.same(
+    new Cluster({ spec }).addFailed().after(5).lines(),
+    [],
+    "a one-off job is never a problem",
+  );
+});
+
+t.test("a host that is away is the cause of what its services lack", async t => {
+  const stranded = (): Cluster =>
+    new Cluster()
+      .add({ desiredState: "shutdown", status: aStatus("shutdown") })
+      .add({ nodeId: "", status: aStatus("pending", { err: "no room" }) })
+      .after(2);
+  t.match(stranded().setNode("w1", { status: DOWN }).problems(), [
+    { kind: "host", text: "Host w1 is down", detail: "heartbeat failure; short of tasks: web" },
+    { kind: "tasks", cause: "down" },
+  ]);
+  const spec = { Role: "worker", Availability: "drain" } as const;
+  t.match(stranded().setNode("w1", { spec }).problems(), [{ kind: "tasks", cause: "drain" }]);
+  t.equal(stranded().problems()[0]?.cause, undefined);
+});
+
+t.test("managers", async t => {
+  const cluster = new Cluster().add();
+  t.same(cluster.lines({ managers: managers(["m2"]) }), [
+    "urgent: Host m2 is unreachable: the cluster cannot lose another manager",
+  ]);
+  t.match(cluster.lines({ managers: managers(["m1", "m2"]) })[0], /no leader: .*managers: m1; m2/);
+  t.match(cluster.problems({ managers: managers([], ["m1", "m2"]) }), [
+    { level: "warning", kind: "managers", command: "swarmd node promote w1" },
+  ]);
+  cluster.store.put(...["m2", "m3"].map(id => ({ op: "delete", table: "nodes", id }) as const));
+  t.match(cluster.lines({ managers: managers([], ["m1"]) }), [/^note/], "two hosts have no choice");
+});
+
+t.test("disks", async t => {
+  const linesWith = (freeBytes: number, freeInodes: number): readonly string[] => {
+    const disk = { totalBytes: 100 * GIB, freeBytes, totalInodes: 100, freeInodes };
+    const { description } = aNode({ id: "w1" });
+    return new Cluster()
+      .add()
+      .setNode("w1", { description: description && { ...description, disk } })
+      .lines();
+  };
+  t.same(linesWith(16 * GIB, 16), []);
+  t.same(linesWith(10 * GIB, 50), ["urgent: The disk of w1 is almost full: 90% used, 10 GiB free"]);
+  t.match(linesWith(50 * GIB, 0), [/100% of its inodes/]);
+});
+
+t.test("updates, runs and data", async t => {
+  const linesOf = (state: "paused" | "rollback_completed", message: string): readonly string[] =>
+    new Cluster({ updateStatus: { state, message, startedAtMs: 0, completedAtMs: 0 } })
+      .add()
+      .lines();
+  t.same(linesOf("paused", "why"), ["urgent: The update of web is paused: why"]);
+  const automatic = completedText("rollback", rolledBackText("a crash"));
+  t.match(linesOf("rollback_completed", automatic), [/was rolled back: .*a crash$/]);
+  t.same(
+    linesOf("rollback_completed", completedText("rollback", "manually requested rollback")),
+    [],
+  );
+
+  const scheduled = (...results: boolean[]): readonly string[] => {
+    const runs = results.map(failed => ({
+      iteration: 0,
+      dueMs: 0,
+      startedAtMs: 1,
+      endedAtMs: 2,
+      failed,
+    }));
+    const schedule = { suspended: false, open: [], runs, skipped: null, completed: 0, failed: 1 };
+    const spec = aSpec("web", { Labels: { "swarmd.cron": "0 3 * * *" } });
+    return new Cluster({ spec, schedule }).addFailed().after(60).lines();
+  };
+  t.same(scheduled(true), ["warning: The last run of web failed: exit code 3"]);
+  t.same(scheduled(false, true), []);
+
+  const volumeNote = "volume data stays behind";
+  t.same(new Cluster().add({ volumeNote }).lines(), [
+    `urgent: web may run without its data: ${volumeNote}`,
+  ]);
+  t.same(new Cluster().add({ volumeNote, desiredState: "shutdown" }).add().lines(), []);
+});
+
+t.test("sites, certificates and keys", async t => {
+  const cluster = new Cluster().add();
+  const counts = { target: 80, running: 1, wanted: 1, expiresAtMs: 0, nextTryMs: 0 };
+  const site: SiteView = {
+    host: "a.test",
+    path: "",
+    service: "web",
+    serviceId: "s",
+    problem: "5xx",
+    ...counts,
+  };
+  t.same(cluster.lines({ sites: [site] }), ["urgent: a.test has a problem: 5xx"]);
+  t.match(
+    cluster.lines({ sites: [{ ...site, running: 0 }] }),
+    [/^note/],
+    "its service is the problem",
+  );
+
+  const nowMs = cluster.clock.nowMs();
+  const span = (nodeId: string, days: number, left: number): Partial<ProblemFacts> => {
+    const notAfterMs = nowMs + left * MS_PER_DAY;
+    return { certificates: [{ nodeId, notBeforeMs: notAfterMs - days * MS_PER_DAY, notAfterMs }] };
+  };
+  t.match(cluster.lines(span("", 3650, 20)), [/root certificate .* 20 days left/]);
+  t.same(cluster.lines(span("w1", 90, 20)), [], "the node renews it by itself");
+  t.match(cluster.lines(span("w1", 90, 8)), [/not renewed: w1/]);
+
+  const addKey = (id: string): void => {
+    const expiresAtMs = cluster.clock.nowMs() + 365 * MS_PER_DAY;
+    const row = {
+      id,
+      name: "ci",
+      role: "deploy",
+      project: "shop",
+      address: "",
+      expiresAtMs,
+      usedAtMs: 0,
+    } as const;
+    cluster.store.put({ op: "create", table: "access", row });
+  };
+  addKey("a");
+  t.same(cluster.after(355 * 24 * 60).lines(), [
+    "warning: The key of ci expires soon: 10 days left",
+  ]);
+  addKey("b");
+  t.same(cluster.lines(), []);
+});
+
+t.test("backups", async t => {
+  const times = { pauseLimitMs: 0, last: null, failure: null, dueMs: 0, lateAtMs: 0, check: null };
+  const flags = { isBusy: false, isChecking: false, isLost: false };
+  const backup = {
+    name: "shop_db",
+    service: "db",
+    schedule: "",
+    problem: "late",
+    ...times,
+    ...flags,
+  };
+  const problemsWith = (fields: object) =>
+    new Cluster().add().problems({ backups: [{ ...backup, ...fields }] });
+  t.match(problemsWith({}), [{ kind: "backup", owner: "shop_db", detail: "late" }]);
+  t.match(problemsWith({ isLost: true }), [{ cause: "down" }]);
+  t.same(problemsWith({ problem: "" }), []);
+});
+
+t.test("a project sees its own problems, without the names of other services", async t => {
+  const cluster = new Cluster().add({ status: aStatus("pending", { err: "db has the port" }) });
+  cluster.store.put(...createService(aService({ id: "other", spec: aSpec("db") })));
+  const all = cluster.setNode("m2", { status: DOWN }).after(2).problems();
+  const person = { name: "ann", rights: [{ role: "view", project: "web" } as const] };
+  t.equal(all.length, 3);
+  t.same(
+    problemsFor(cluster.store.view, person, all).map(one => one.detail),
+    ["(hidden) has the port"],
+  );
+});
+
+t.test("swarmd status", async t => {
+  const status = async (cluster: Cluster) => {
+    const { socket } = await fakeDaemon(t, { "GET /swarmd/v1/problems": cluster.problems() });
+    return runProgram(socket, ["status"], addStatusCommand);
+  };
+  t.match(await status(new Cluster().addFailed().add()), {
+    out: "No problems.\n\nNote: 1 task of web failed\n  exit code 3\n",
+    error: null,
+  });
+  t.match(await status(new Cluster().add().setNode("m2", { status: DOWN })), {
+    out: "Host m2 is down\n  heartbeat failure\n  Next: swarmd node ps m2\n",
+    error: { exitCode: 1 },
+  });
+});

@@ -1,0 +1,287 @@
+import t, { type Test } from "tap";
+import { aborted } from "../../../src/base/async.ts";
+import { SwarmError } from "../../../src/base/errors.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { randomInt, SeededRng } from "../../../src/base/rng.ts";
+import { MS_PER_S } from "../../../src/base/units.ts";
+import type { Receiver } from "../../../src/model/state/receiver-rows.ts";
+import type { News } from "../../../src/notify/core/news.ts";
+import { Notifier, type NotifyDeps } from "../../../src/notify/notifier.ts";
+import { watchQuorum } from "../../../src/notify/quorum-watch.ts";
+import type { CallWebhook } from "../../../src/notify/webhook.ts";
+import { aSpec } from "../../support/control-calls.ts";
+import { controlRig } from "../../support/control-rig.ts";
+import { MemoryStore } from "../../support/memory-store.ts";
+import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { drive, elapse } from "../../support/virtual-run.ts";
+
+const MANAGERS = ["m1", "m2", "m3"];
+const WORKERS = ["w1", "w2", "w3"];
+const OK = { status: 200, retryAfter: "" };
+
+/** A cluster whose receivers are functions. A receiver's URL is `http://NAME`. */
+class World {
+  readonly clock: VirtualClock;
+  readonly store: MemoryStore;
+  /** The accepted messages: `ops +Host w1 is down`. */
+  readonly heard: string[] = [];
+  readonly calls: string[] = [];
+  readonly answers = new Map<string, CallWebhook>();
+  awayManagers: readonly string[] = [];
+  #term = new AbortController();
+  #led: Promise<void> = Promise.resolve();
+
+  constructor(t: Test, clock = new VirtualClock(), store = new MemoryStore(clock)) {
+    this.clock = clock;
+    this.store = store;
+    for (const id of [...MANAGERS, ...WORKERS]) {
+      store.put({ op: "create", table: "nodes", row: aNode({ id }) });
+    }
+    t.teardown(() => this.#term.abort());
+  }
+
+  deps(nodeId: string): NotifyDeps {
+    const managers: NotifyDeps["managers"] = () =>
+      MANAGERS.map(id => ({
+        nodeId: id,
+        leader: id === "m1" && this.awayManagers.length === 0,
+        voter: true,
+        reachable: !this.awayManagers.includes(id),
+      }));
+    const { store, clock } = this;
+    return { nodeId, store, clock, logger: silentLogger, managers, call: this.#call };
+  }
+
+  readonly #call: CallWebhook = async (request, signal) => {
+    const name = new URL(request.url).host;
+    this.calls.push(name);
+    const answer = (await this.answers.get(name)?.(request, signal)) ?? OK;
+    if (answer.status !== 200 || request.body === "") return answer;
+    const { begun, ended } = JSON.parse(request.body) as News;
+    const items = [...begun.map(one => `+${one.text}`), ...ended.map(one => `-${one.text}`)];
+    this.heard.push([name, ...items].join(" "));
+    return answer;
+  };
+
+  async changeLeader(): Promise<void> {
+    this.#term.abort();
+    await this.#led;
+    this.#term = new AbortController();
+    const carrier = { ask: () => Promise.reject(new Error("there is no edge")) };
+    this.#led = new Notifier({ ...this.deps("m1"), carrier }).run(this.#term.signal);
+  }
+
+  addReceiver(id: string, fields: Partial<Receiver> = {}): void {
+    const settings = {
+      id,
+      url: `http://${id}`,
+      heartbeatUrl: "",
+      format: "json",
+      project: "",
+    } as const;
+    const failures = { failure: null, heartbeatFailure: null };
+    const row = {
+      ...settings,
+      ...failures,
+      told: [],
+      sentAtMs: 0,
+      isTestRequested: false,
+      ...fields,
+    };
+    this.store.put({ op: "create", table: "receivers", row });
+  }
+
+  setHost(id: string, state: "down" | "ready"): void {
+    this.store.put({
+      op: "patch",
+      table: "nodes",
+      id,
+      fields: { status: { state, message: "", addr: "" } },
+    });
+  }
+
+  /** Returns the messages of these seconds. */
+  async pass(seconds: number): Promise<readonly string[]> {
+    await elapse(this.clock, seconds * MS_PER_S);
+    return this.heard.splice(0);
+  }
+}
+
+async function started(t: Test): Promise<World> {
+  const world = new World(t);
+  world.addReceiver("ops");
+  await world.changeLeader();
+  return world;
+}
+
+t.test("each problem is reported once, whenever the leader changes", async t => {
+  for (let seed = 1; seed <= 10; seed += 1) {
+    const rng = new SeededRng(seed);
+    const world = await started(t);
+    const unavailable = { status: 503, retryAfter: "" };
+    world.answers.set("ops", async () => (randomInt(rng, 4) === 0 ? unavailable : OK));
+    const down = new Set<string>();
+    for (let step = 0; step < 6; step += 1) {
+      const host = WORKERS[randomInt(rng, WORKERS.length)] ?? "";
+      const isBack = down.delete(host);
+      if (!isBack) down.add(host);
+      world.setHost(host, isBack ? "ready" : "down");
+      const heard: string[] = [];
+      for (let changes = 0; changes < 4; changes += 1) {
+        heard.push(...(await world.pass(randomInt(rng, 60))));
+        await world.changeLeader();
+      }
+      heard.push(...(await world.pass(400)));
+      t.same(
+        heard,
+        [`ops ${isBack ? "-" : "+"}Host ${host} is down`],
+        `seed ${seed}, step ${step}`,
+      );
+    }
+  }
+});
+
+t.test("a short problem is not sent, and one that comes and goes is sent once", async t => {
+  const world = await started(t);
+  world.setHost("w1", "down");
+  t.same(await world.pass(12), []);
+  world.setHost("w1", "ready");
+  t.same(await world.pass(4_000), []);
+  const heard: string[] = [];
+  for (let round = 0; round < 20; round += 1) {
+    world.setHost("w1", "down");
+    heard.push(...(await world.pass(15)));
+    world.setHost("w1", "ready");
+    heard.push(...(await world.pass(round === 0 ? 15 : 40)));
+  }
+  t.same(heard, ["ops +Host w1 is down"]);
+  t.same(await world.pass(1_800), ["ops -Host w1 is down"]);
+});
+
+t.test(
+  "a dead host is one message, a drain is none, and a project hears of its service",
+  async t => {
+    const world = await started(t);
+    world.addReceiver("shop", { project: "shop" });
+    for (const [name, nodeId] of [
+      ["shop_db", "w1"],
+      ["blog_db", "w1"],
+      ["shop_cache", "w2"],
+    ] as const) {
+      const task = aTask({
+        id: name,
+        serviceId: name,
+        serviceName: name,
+        nodeId,
+        status: aStatus("pending"),
+      });
+      const service = createService(aService({ id: name, spec: aSpec(name) }));
+      world.store.put(...service, { op: "create", table: "tasks", row: task });
+    }
+    const spec = { Role: "worker", Availability: "drain" } as const;
+    world.store.put({ op: "patch", table: "nodes", id: "w2", fields: { spec } });
+    world.setHost("w1", "down");
+    t.same(await world.pass(600), ["ops +Host w1 is down", "shop +shop_db has 0 of 1 task"]);
+  },
+);
+
+t.test("a receiver that hangs or refuses delays no other, and gets the news later", async t => {
+  const world = await started(t);
+  for (const name of ["hangs", "limits"]) world.addReceiver(name);
+  world.answers.set("hangs", async (_, signal) => {
+    await aborted(signal);
+    throw signal.reason;
+  });
+  world.answers.set("limits", async () => ({ status: 429, retryAfter: "900" }));
+  world.setHost("w1", "down");
+  t.same(await world.pass(30), ["ops +Host w1 is down"]);
+  await world.pass(60);
+  const { submits } = world.store;
+  await world.pass(700);
+  const count = (name: string): number => world.calls.filter(one => one === name).length;
+  t.equal(count("limits"), 1, "Retry-After is respected");
+  t.ok(count("hangs") > 3 && count("hangs") < 9, "the pauses grow");
+  t.equal(world.store.submits, submits, "the same failure is written once");
+  const receivers = world.store.view.table("receivers");
+  t.equal(receivers.get("limits")?.failure?.message, "HTTP status 429");
+  world.answers.clear();
+  t.same([...(await world.pass(700))].sort(), [
+    "hangs +Host w1 is down",
+    "limits +Host w1 is down",
+  ]);
+  t.equal(receivers.get("hangs")?.failure, null);
+});
+
+t.test("a message is not repeated while its record cannot be written", async t => {
+  const world = await started(t);
+  world.store.failWith = new SwarmError("resource_exhausted", "the log is busy");
+  world.setHost("w1", "down");
+  t.same(await world.pass(120), ["ops +Host w1 is down"]);
+  world.store.failWith = null;
+  t.same(await world.pass(20), []);
+  await world.changeLeader();
+  t.same(await world.pass(120), []);
+});
+
+t.test("heartbeats come each minute, and write nothing", async t => {
+  const world = await started(t);
+  world.addReceiver("alive", { url: "", heartbeatUrl: "http://beat" });
+  await world.pass(595);
+  t.same(world.calls, Array(10).fill("beat"));
+  t.equal(world.store.submits, 0);
+});
+
+t.test("without receivers, nothing wakes up", async t => {
+  const world = new World(t);
+  await world.changeLeader();
+  await world.pass(1);
+  t.equal(world.clock.nextAtMs(), null);
+});
+
+t.test("one of the remaining managers reports the loss of the quorum, and its end", async t => {
+  const world = new World(t);
+  world.addReceiver("ops");
+  world.addReceiver("shop", { project: "shop" });
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  for (const id of ["m2", "m3"]) void watchQuorum(world.deps(id), stop.signal);
+  t.same(await world.pass(60), []);
+  world.awayManagers = ["m1"];
+  t.same(await world.pass(600), ["ops +There is no leader"]);
+  world.awayManagers = [];
+  t.same(await world.pass(600), ["ops -There is no leader"]);
+});
+
+t.test("users add, test, list and remove receivers, and never see a URL again", async t => {
+  const clock = new VirtualClock();
+  const rig = controlRig({ clock });
+  const world = new World(t, clock, rig.store);
+  await world.changeLeader();
+  const { signal } = new AbortController();
+  const usual = {
+    name: "ops",
+    url: "http://u:pw@ops/token",
+    heartbeatUrl: "",
+    format: "",
+    project: "",
+  };
+  const add = (fields: Partial<typeof usual>) =>
+    rig.client.call("receiver.add", { ...usual, ...fields }, signal);
+  await t.rejects(add({ url: "ftp://ops/token" }), { message: /^the URL is not valid(?!.*token)/ });
+  await t.rejects(add({ url: "" }), /URL is required/);
+  await t.rejects(add({ format: "teams" }), /use slack, discord, ntfy, json/);
+  await t.rejects(add({ project: "a_b" }), /not a valid project name/);
+  await add({});
+  await t.rejects(add({}), { code: "already_exists" });
+  const test = () => drive(clock, rig.client.call("receiver.test", { name: "ops" }, signal));
+  t.equal((await test()).failure, null);
+  t.same(world.heard, ["ops"]);
+  world.answers.set("ops", async () => ({ status: 404, retryAfter: "" }));
+  t.equal((await test()).failure?.message, "HTTP status 404");
+  const listed = await rig.client.call("receiver.list", {}, signal);
+  t.match(listed, [{ name: "ops", host: "ops", format: "json" }]);
+  t.notMatch(JSON.stringify(listed), /token|pw/);
+  await rig.client.call("receiver.remove", { name: "ops" }, signal);
+  await t.rejects(test(), { code: "not_found" });
+});
