@@ -113,6 +113,10 @@ class LiveView implements StateView {
     return this.tables.dependentsOf(name);
   }
 
+  neighboursOf(name: string): readonly Service[] {
+    return this.tables.neighboursOf(name);
+  }
+
   companionsOf(name: string): readonly Service[] {
     return this.tables.companionsOf(name);
   }

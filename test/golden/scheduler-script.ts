@@ -250,7 +250,11 @@ function serviceSpec(name: string, directive: Directive): ServiceSpec {
   const log = value("log");
   return {
     Name: name,
-    Labels: strategy === undefined ? {} : { "swarmd.placement.strategy": strategy },
+    Labels: {
+      ...(strategy && { "swarmd.placement.strategy": strategy }),
+      ...(value("near") && { "swarmd.near": valuesOf(directive, "near").join() }),
+      ...(value("apart") && { "swarmd.apart": valuesOf(directive, "apart").join() }),
+    },
     EndpointSpec: { Ports: valuesOf(directive, "port").map(portOf) },
     TaskTemplate: {
       ContainerSpec: {

@@ -7,6 +7,7 @@ import { readService } from "../../model/service/read-service.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
+import { checkAffinity } from "./affinity.ts";
 import { checkNewPorts } from "./cluster-ports.ts";
 import { rpcError } from "./errors.ts";
 import { checkFixedAddresses } from "./fixed-addresses.ts";
@@ -46,6 +47,7 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
     checkSlotVolumes(view, spec, id);
     checkSharedVolumes(view, { id, spec }, present);
   },
+  affinity: (view, { id, spec, present }) => checkAffinity(view, { id, spec }, present),
   "start order": (view, { id, spec, isRollback }) => {
     // A rollback does not wait for other services.
     if (!isRollback) checkStartOrder(view, spec, id);

@@ -46,6 +46,7 @@ const COPIED_TABLES = [
   "serviceSpecs",
   "networks",
   "volumes",
+  "access",
 ] as const;
 /** Limit of planning rounds. Then the rehearsal returns what it has. */
 const ROUNDS_MAX = 2_000;

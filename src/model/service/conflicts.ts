@@ -10,4 +10,5 @@ export type ConflictKind =
   | "host names"
   | "addresses"
   | "volumes"
+  | "affinity"
   | "start order";

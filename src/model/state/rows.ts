@@ -395,6 +395,11 @@ export interface Task extends RowMeta {
    * Absent: 0.
    */
   readonly hostLosses?: number;
+  /**
+   * The task is to be replaced by one on another node: on this one when services are rebalanced, else
+   * (empty) on any that meets its affinity. Null or absent: it stays.
+   */
+  readonly relocation?: { readonly nodeId: string; readonly sinceMs: number } | null;
   /** The execution to which the task belongs. 0 if the service is no job and has no schedule. */
   readonly jobIteration: number;
   readonly assignedGeneric: readonly GenericResourceSpec[];

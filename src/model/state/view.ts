@@ -36,6 +36,8 @@ export interface StateView {
   companionsOf(name: string): readonly Service[];
   /** The services, also those being deleted, that start after the one of that name; by index. */
   dependentsOf(name: string): readonly Service[];
+  /** The services, also those being deleted, whose affinity may mean that name; by index. */
+  neighboursOf(name: string): readonly Service[];
   nodesByHostname(hostname: string): readonly Node[];
   /** The recorded volumes of a slot on all nodes; by index. */
   volumesOfSlot(serviceName: string, slot: number): readonly SlotVolume[];

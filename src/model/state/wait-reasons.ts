@@ -134,6 +134,16 @@ const WAIT_REASONS = {
     meaning: "swarmd has no cluster volumes.",
     remedy: "Use a volume driver.",
   },
+  near: {
+    text: "no task of {service} on {nodes}",
+    meaning: "The service runs only near that one (`swarmd.near`).",
+    remedy: "Check that service, and whether its nodes have room. Or add `:soft`.",
+  },
+  apart: {
+    text: "kept apart from {service} on {nodes}",
+    meaning: "One of the two services has the label `swarmd.apart`.",
+    remedy: "Use fewer replicas, add nodes, or add `:soft`.",
+  },
   main: {
     text: "waits for {task} to run",
     meaning: "A companion starts after the task that it accompanies.",

@@ -8,6 +8,9 @@ import type { StateView } from "../state/view.ts";
 /** An earlier release would obey everybody without asking who it is. */
 export const ACCESS_FEATURE = "access for people";
 
+/** An earlier release would stop the new task instead of the old one. */
+export const RELOCATION_FEATURE = "moving tasks to other nodes";
+
 /** All features of this release. A feature is never removed. */
 export const STATE_FEATURES: readonly StateFeature[] = [
   {
@@ -28,6 +31,7 @@ export const STATE_FEATURES: readonly StateFeature[] = [
     name: "encryption of all networks",
     isIn: change => fieldsFor("cluster", change)?.encryptsAll === true,
   },
+  { name: RELOCATION_FEATURE, isIn: change => Boolean(fieldsFor("tasks", change)?.relocation) },
   ...ALL_OPTIONS.flatMap(({ features }) => features),
 ];
 

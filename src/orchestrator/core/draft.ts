@@ -181,6 +181,11 @@ export class ServiceDraft {
     } else this.#drop(current);
   }
 
+  /** Lets a task that was to leave its node stay there. */
+  cancelRelocation(task: Task): void {
+    this.#put({ ...(this.#changed.get(task.id) ?? task), relocation: null });
+  }
+
   create(task: NewTask): Task {
     const { id: serviceId, spec, jobIteration } = this.#service;
     const first: Task = {
@@ -248,11 +253,12 @@ export class ServiceDraft {
   finish(): Plan {
     const changes: Change[] = [...this.#specRows, ...this.#serviceChange()];
     for (const [id, task] of this.#changed) {
-      if (this.#original(id) === undefined)
-        changes.push({ op: "create", table: "tasks", row: task });
+      const original = this.#original(id);
+      if (original === undefined) changes.push({ op: "create", table: "tasks", row: task });
       else {
-        const { desiredState } = task;
-        changes.push({ op: "patch", table: "tasks", id, fields: { desiredState } });
+        const { desiredState, relocation } = task;
+        const stays = relocation !== original.relocation && { relocation: null };
+        changes.push({ op: "patch", table: "tasks", id, fields: { desiredState, ...stays } });
       }
     }
     changes.push(...this.#reasons);

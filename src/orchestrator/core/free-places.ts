@@ -1,11 +1,14 @@
+import { bondsOf } from "../../model/service/affinity.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import { specOfTask } from "../../model/state/view.ts";
+import { Affinity, nodesOfTasks } from "../../scheduler/core/affinity.ts";
 import { type Demand, demandOf, NO_DEMAND } from "../../scheduler/core/demand.ts";
 import { filtersFor, refusedBy } from "../../scheduler/core/filters.ts";
 import { claimGeneric } from "../../scheduler/core/generic.ts";
 import { addClaim, claimOf, emptyNodeInfo, occupiesNode } from "../../scheduler/core/node-info.ts";
 import { PairDemands } from "../../scheduler/core/pair-demand.ts";
+import { filtersOf } from "../../scheduler/core/survey.ts";
 import { type ServiceDraft, wantedOf } from "./draft.ts";
 
 /** Whether the task should run and has no node yet. */
@@ -36,11 +39,14 @@ export class FreePlaces {
   #found = 0;
   /** Places given to tasks that have no node yet. */
   #taken = 0;
+  /** By the tasks that stay. */
+  readonly #affinities = new WeakMap<ReadonlySet<string>, Affinity | null>();
 
   constructor(draft: ServiceDraft) {
     this.#draft = draft;
     this.#demand = new PairDemands().of(draft.view, draft.service.spec);
-    this.limited = takesRoom(this.#demand);
+    const bonds = bondsOf(draft.view, draft.service);
+    this.limited = takesRoom(this.#demand) || bonds.some(({ isSoft }) => !isSoft);
   }
 
   /**
@@ -105,15 +111,29 @@ export class FreePlaces {
     return main?.serviceId === service.id && !staying.has(main.id);
   }
 
+  #affinityWith(staying: ReadonlySet<string>): Affinity | null {
+    const { view, service } = this.#draft;
+    const census = (serviceId: string): readonly Node[] => {
+      const tasks = view.tasksOfService(serviceId);
+      return nodesOfTasks(
+        view,
+        tasks.filter(task => !this.#isLeaving(task, staying)),
+      );
+    };
+    if (!this.#affinities.has(staying))
+      this.#affinities.set(staying, Affinity.of(view, service, census));
+    return this.#affinities.get(staying) ?? null;
+  }
+
   /** How many more tasks fit on the node, up to `most`. */
   #placesOn(node: Node, most: number, staying: ReadonlySet<string>): number {
     const { view, service } = this.#draft;
     const { id: serviceId } = service;
     const demand = this.#demand;
-    const filters = filtersFor(demand);
+    const filters = filtersOf({ demand, affinity: this.#affinityWith(staying) });
     const info = emptyNodeInfo(node);
     // If even the empty node refuses the task, there is no need to fill it.
-    if (refusedBy(filters, info, demand, serviceId) !== null) return 0;
+    if (refusedBy(filtersFor(demand), info, demand, serviceId) !== null) return 0;
     for (const task of view.tasksOfNode(node.id)) {
       if (this.#isLeaving(task, staying) || !occupiesNode(task)) continue;
       const spec = specOfTask(view, task)?.spec;

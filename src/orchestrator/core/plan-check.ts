@@ -12,6 +12,7 @@ import { withRunningSpec } from "./start-order-planner.ts";
 interface Count {
   before: number;
   after: number;
+  isRelocating: boolean;
 }
 
 /**
@@ -151,7 +152,9 @@ function checkService(
     if (isLeaving) continue;
     before += Math.min(1, count.before);
     total += Math.min(1, count.after);
-    if (count.after > Math.max(stateful || startsFirst ? 2 : 1, count.before)) {
+    if (
+      count.after > Math.max(stateful || startsFirst || count.isRelocating ? 2 : 1, count.before)
+    ) {
       faults.push(`slot ${slot} of service ${serviceId} gets ${count.after} live tasks`);
     }
   }
@@ -179,12 +182,13 @@ function countSlots(
   const countOf = (task: TaskPart): Count => {
     const ofService = isGlobal ? task.nodeId : String(task.slot);
     const key = main !== null ? (task.mainTaskId ?? "") : ofService;
-    const found = slots.get(key) ?? { before: 0, after: 0 };
+    const found = slots.get(key) ?? { before: 0, after: 0, isRelocating: false };
     slots.set(key, found);
     return found;
   };
   for (const task of view.tasksOfService(service.id)) {
     if (isLive(task)) countOf(task).before += 1;
+    if (isLive(task) && task.relocation) countOf(task).isRelocating = true;
     const next = after.get(task.id);
     const planned = next === undefined ? task : next;
     if (planned !== null && isLive(planned)) countOf(planned).after += 1;

@@ -3,6 +3,7 @@ import { nodeIndexPlanner } from "../../allocator/core/node-index.ts";
 import type { ReadDueTimes } from "../../model/service/schedule.ts";
 import type { Planner } from "../../model/state/planner.ts";
 import { Scheduler } from "../../scheduler/core/scheduler.ts";
+import { AffinityEnforcer } from "./affinity-enforcer.ts";
 import { companionPlanner } from "./companions.ts";
 import { constraintEnforcer } from "./constraint-enforcer.ts";
 import { newCronPlanner } from "./cron-planner.ts";
@@ -23,6 +24,7 @@ export function newPlanners(dueTimes: ReadDueTimes): readonly Planner[] {
     allocators.attachments,
     nodeHealthPlanner,
     constraintEnforcer,
+    new AffinityEnforcer(),
     newCronPlanner(dueTimes),
     new StartOrderPlanner(),
     new RemovalOrderPlanner(),

@@ -1,4 +1,5 @@
 import { readService } from "../../model/service/read-service.ts";
+import { mayOverlap } from "../../model/service/relocation.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -128,7 +129,10 @@ export function createInSlot(
  * grace period, and no task may return with its node.
  */
 function isVacant(draft: ServiceDraft, key: string): boolean {
-  const mayRun = draft.isStateful ? isStarted : (task: Task) => isAway(draft.view, task);
+  const isInTheWay = (task: Task): boolean =>
+    isAway(draft.view, task) ||
+    (Boolean(task.relocation) && task.desiredState !== "ready" && !mayOverlap(draft.service.spec));
+  const mayRun = draft.isStateful ? isStarted : isInTheWay;
   return !draft.isEnding(key) && !wantedOf(draft.slot(key)).some(mayRun) && isTurnOf(draft, key);
 }
 
@@ -262,7 +266,7 @@ function dropStandIns(draft: ServiceDraft, key: string): void {
   const wanted = wantedOf(draft.slot(key));
   if (wanted.length < 2) return;
   const back = wanted.find(task => isUp(draft.view, task));
-  if (back === undefined || !keepsTasks(nodeOf(draft.view, back.nodeId))) return;
+  if (back === undefined || back.relocation || !keepsTasks(nodeOf(draft.view, back.nodeId))) return;
   const isBeside = updatePolicyOf(draft.service).order !== "stop-first";
   for (const task of wanted) {
     const isUpdate = isBeside && task.specVersion !== back.specVersion;

@@ -17,6 +17,10 @@ export class ServiceIndex<T> implements PlannerCache {
     return [...this.#values.keys()];
   }
 
+  get size(): number {
+    return this.#values.size;
+  }
+
   has(id: string): boolean {
     return this.#values.has(id);
   }

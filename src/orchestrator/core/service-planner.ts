@@ -18,6 +18,7 @@ import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
 import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
 import { explainOrder, planMembers, removableNow } from "./members.ts";
+import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { planReplicas } from "./replicated.ts";
 import { outdatedNewTasks, withRunningSpec } from "./start-order-planner.ts";
 import { planUpdate } from "./update.ts";
@@ -58,7 +59,9 @@ const STAGES: { readonly [Mode in ModeKind]: (draft: ServiceDraft) => void } = {
   replicated: draft => {
     if (draft.isStateful) return planUpdate(draft, planMembers(draft));
     planReplicas(draft);
+    cancelFailedMoves(draft);
     planUpdate(draft, null);
+    startRelocations(draft);
   },
   global: draft => planUpdate(draft, planGlobal(draft)),
   "replicated-job": planReplicatedJob,
@@ -105,7 +108,7 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
 }
 
 /**
- * Reports only changes that the planner reads: creation, deletion, desired state, node, start,
+ * Reports only changes that the planner reads: creation, deletion, desired state, node, relocation, start,
  * readiness and end.
  */
 function keysOfTask(before: Task | null, after: Task | null, view: StateView): Iterable<string> {
@@ -117,6 +120,7 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
   const same =
     before.desiredState === after.desiredState &&
     before.nodeId === after.nodeId &&
+    before.relocation === after.relocation &&
     (isAsBefore || !isMilestone(after, view));
   return same ? [] : servicesOfTask(task, view);
 }

@@ -19,6 +19,7 @@ import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
+import { staysBesideSuccessor } from "./relocation.ts";
 import { createInSlot, isAway, isExhausted } from "./restart.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { problemOf } from "./task-words.ts";
@@ -110,23 +111,27 @@ interface UpdateMeans {
 }
 
 /**
- * Leaves one live task in the slot, or two during a start-first update. When a task of the present
- * spec runs, the others end.
+ * Leaves one live task in the slot, or two during a start-first update or a relocation. When the new
+ * task runs, the others end.
  */
 function settleSlot(draft: ServiceDraft, check: DirtyCheck, means: UpdateMeans, key: string): void {
   // A task whose node is down keeps the slot together with its stand-in (restart.ts).
   const wanted = wantedOf(draft.slot(key)).filter(task => !isAway(draft.view, task));
   if (wanted.length < 2) return;
-  const clean = wanted.filter(task => !check.isDirty(task));
+  const isOld = (task: Task): boolean => check.isDirty(task) || Boolean(task.relocation);
+  const clean = wanted.filter(task => !isOld(task));
   const best = clean.find(isRunning) ?? clean.at(-1);
   if (best === undefined) {
     const keep = bestOf(wanted);
     for (const task of wanted) if (task !== keep) draft.setDesired(task, "shutdown");
     return;
   }
-  const old = wanted.filter(task => check.isDirty(task));
-  const beside = bestOf(old);
-  const stays = beside !== undefined && mayStayBeside(draft, means, best, beside);
+  const beside = bestOf(wanted.filter(isOld));
+  const stays =
+    beside !== undefined &&
+    (check.isDirty(beside)
+      ? mayStayBeside(draft, means, best, beside)
+      : staysBesideSuccessor(draft, best));
   for (const task of wanted) {
     if (task !== best && !(stays && task === beside)) draft.setDesired(task, "shutdown");
   }

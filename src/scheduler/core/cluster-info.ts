@@ -14,6 +14,7 @@ import {
   type NodeInfo,
   occupiesNode,
   removeClaim,
+  serviceTasks,
 } from "./node-info.ts";
 
 /** If a plan has read more than this part of its limit, it places no tasks. */
@@ -65,6 +66,12 @@ export class ClusterTracker {
       const info = this.get(id);
       if (info !== undefined) yield info;
     }
+  }
+
+  /** The nodes that are not down and have tasks of the service, with those of the present plan. */
+  nodesWith(serviceId: string): readonly Node[] {
+    const infos = [...this.#infos.values()].filter(info => serviceTasks(info, serviceId) > 0);
+    return infos.map(({ node }) => node).filter(({ status }) => status.state !== "down");
   }
 
   /** Nodes by number of tasks. Only valid after `read` has returned true. */

@@ -9,11 +9,11 @@ import { holdOn } from "../../model/volumes/moves.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { type DataNeed, DataNeeds } from "./data-need.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
-import { filtersFor, refusedBy } from "./filters.ts";
+import { refusedBy } from "./filters.ts";
 import { homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } from "./home-wait.ts";
 import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
 import { demandOfGroup } from "./pair-demand.ts";
-import type { TaskGroup } from "./survey.ts";
+import { filtersOf, type TaskGroup } from "./survey.ts";
 
 /** What the task must know about its volumes on the chosen node. */
 export type VolumeFacts = Pick<Task, "knownVolumes" | "requiredVolumes" | "volumeNote">;
@@ -96,7 +96,11 @@ export class DataPlacement {
       if (wanted.lastResorts.has(nodeId) && rejectsTasks(view, task, nodeId)) continue;
       const why = refusalOf(wanted, info);
       if (why === null) return info;
-      if (!isBusyForAMoment(view, info, task) || !wanted.demand.meets(info.node)) continue;
+      // Another service is no reason to start without the data.
+      const isKeptOut = !need.isSpread && refusalOf({ ...wanted, affinity: null }, info) === null;
+      if (isKeptOut && this.#runsOn(info, task)) return info;
+      const isBusy = isBusyForAMoment(view, info, task) && wanted.demand.meets(info.node);
+      if (!isKeptOut && !isBusy) continue;
       return { wait: homeWait(view, task, { nodeId, volumes: need.plain }, nodeUnsuitable(why)) };
     }
     const left = need.isSpread ? [] : [...need.kept, ...need.plain];
@@ -110,10 +114,13 @@ export class DataPlacement {
   /** Replicas that each have a copy still spread: a node is a home for one of them. */
   #isCrowded(info: NodeInfo, task: Task, need: DataNeed): boolean {
     if (!need.isSpread) return false;
+    return serviceTasks(info, task.serviceId) > Number(this.#runsOn(info, task));
+  }
+
+  /** Whether the task that this one replaces is still on the node, as in an update with start-first. */
+  #runsOn({ node }: NodeInfo, task: Task): boolean {
     const last = this.#needs.traces.lastRunOf(task);
-    const isBeside =
-      last?.nodeId === info.node.id && isWanted(last.desiredState) && occupiesNode(last);
-    return serviceTasks(info, task.serviceId) > Number(isBeside);
+    return last?.nodeId === node.id && isWanted(last.desiredState) && occupiesNode(last);
   }
 }
 
@@ -121,10 +128,11 @@ type Wait = Extract<DataDecision, { wait: string }>;
 
 /** Why the node cannot run a task of the group; null if it can. */
 export function refusalOf(
-  { demand, serviceId }: Pick<TaskGroup, "demand" | "serviceId">,
+  group: Pick<TaskGroup, "demand" | "serviceId" | "affinity">,
   info: NodeInfo,
 ): Explanation | null {
-  const filter = refusedBy(filtersFor(demand), info, demand, serviceId);
+  const { demand, serviceId } = group;
+  const filter = refusedBy(filtersOf(group), info, demand, serviceId);
   return filter === null ? null : explain(new Map([[filter, [info]]]), demand);
 }
 

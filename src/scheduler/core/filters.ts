@@ -17,7 +17,7 @@ export interface Filter {
   readonly phrase: (count: number) => string;
 }
 
-function nodesText(count: number): string {
+export function nodesText(count: number): string {
   return count === 1 ? "1 node" : `${count} nodes`;
 }
 

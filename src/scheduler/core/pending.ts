@@ -27,6 +27,8 @@ export interface ServiceProgress {
   /** The plan reached its limit, and the next plan continues. */
   readonly unfinished: boolean;
   readonly changed: boolean;
+  /** Whether the places of other services' tasks decide where these may run. */
+  readonly hasAffinity: boolean;
   /** When a delayed explanation may be written; null if there is none. */
   readonly refreshAtMs: number | null;
 }
@@ -43,6 +45,8 @@ const PLANS_IN_A_ROW_MAX = 10;
  */
 export class PendingServices {
   readonly #entries = new Map<string, Entry>();
+  /** The services among them that have an affinity. */
+  readonly #bound = new Set<string>();
   /**
    * The service planned last. The next round starts after it, so that every service gets its turn.
    */
@@ -54,11 +58,18 @@ export class PendingServices {
   /** Marks all services for planning. */
   reset(view: StateView): void {
     this.#entries.clear();
+    this.#bound.clear();
     for (const { id, spec } of view.table("services").all()) this.#mark(id, isCompanion(spec));
   }
 
   /** Applies one change. Returns true if something must be planned. */
   observe(event: RowEvent): boolean {
+    const freesBound = this.#bound.size > 0 && changesAffinity(event);
+    if (freesBound) for (const serviceId of this.#bound) this.#mark(serviceId, false);
+    return this.#observe(event) || freesBound;
+  }
+
+  #observe(event: RowEvent): boolean {
     if (event.table === "tasks") {
       const serviceId = (event.after ?? event.before)?.serviceId ?? "";
       this.#entries.get(serviceId)?.queue.observe(event.id, event.before, event.after);
@@ -135,7 +146,10 @@ export class PendingServices {
    * Records the result of planning a service. A service with changes stays due, in case the changes
    * are not committed.
    */
-  planned(serviceId: string, { waiting, unfinished, changed, refreshAtMs }: ServiceProgress): void {
+  planned(serviceId: string, progress: ServiceProgress): void {
+    const { waiting, unfinished, changed, refreshAtMs, hasAffinity } = progress;
+    if (waiting && hasAffinity) this.#bound.add(serviceId);
+    else this.#bound.delete(serviceId);
     this.#cursor = serviceId;
     this.#plansInARow = this.#staying === serviceId ? this.#plansInARow + Number(changed) : 0;
     this.#staying = unfinished && this.#plansInARow < PLANS_IN_A_ROW_MAX ? serviceId : "";
@@ -163,6 +177,17 @@ function concernsOthers(before: Service | null, after: Service | null): boolean 
   const isSame = before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete;
   const specs = isSame ? [] : [before, after].flatMap(row => row?.spec ?? []);
   return specs.some(spec => isCompanion(spec) || mayHaveLocalVolumes(spec));
+}
+
+/** Whether a rule may have changed, or a task has got a node, which may be what another one waits for. */
+function changesAffinity(event: RowEvent): boolean {
+  if (event.table === "services") {
+    const { before, after } = event;
+    return before?.spec !== after?.spec || before?.pendingDelete !== after?.pendingDelete;
+  }
+  if (event.table !== "tasks") return event.table === "access";
+  const { before, after } = event;
+  return after !== null && occupiesNode(after) && (before === null || !occupiesNode(before));
 }
 
 function isCompanion(spec: ServiceSpec): boolean {

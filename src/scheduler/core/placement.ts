@@ -55,6 +55,7 @@ export function placeTasks(
     if (info === null) break;
     placements.push(claimNode(cluster, survey.group, task, info));
     survey.refresh(info.node.id);
+    if (survey.group.affinity?.isOutdatedBy(info)) return { placements, looks, unfinished: true };
   }
   return { placements, looks, unfinished: false };
 }

@@ -18,17 +18,19 @@ export interface Candidate {
   reserved: number;
   /** When the node is a last resort: the time of the last failure there; otherwise 0. */
   readonly failedAtMs: number;
+  /** Soft rules of affinity that the node does not meet. */
+  unmet: number;
 }
 
 export type Compare = (a: Candidate, b: Candidate) => number;
 
 /**
  * Swarm mode's order: last resorts come last, of those the one that failed longest ago first, so
- * that each gets its turn; then the strategy decides; the id makes the order total.
+ * that each gets its turn; then soft affinity and the strategy decide; the id makes the order total.
  */
 export function comparatorFor(strategy: Strategy): Compare {
   const byStrategy = strategy === "binpack" ? fullestFirst : emptiestFirst;
-  return (a, b) => compareFailures(a, b) || byStrategy(a, b) || compareText(a.nodeId, b.nodeId);
+  return (a, b) => compareFitness(a, b) || byStrategy(a, b) || compareText(a.nodeId, b.nodeId);
 }
 
 /**
@@ -37,13 +39,13 @@ export function comparatorFor(strategy: Strategy): Compare {
  */
 export function randomComparator(taskId: string): Compare {
   return (a, b) =>
-    compareFailures(a, b) ||
+    compareFitness(a, b) ||
     hash(taskId, a.nodeId) - hash(taskId, b.nodeId) ||
     compareText(a.nodeId, b.nodeId);
 }
 
-function compareFailures(a: Candidate, b: Candidate): number {
-  return a.failedAtMs - b.failedAtMs;
+function compareFitness(a: Candidate, b: Candidate): number {
+  return a.failedAtMs - b.failedAtMs || a.unmet - b.unmet;
 }
 
 /** Fewest tasks of the service first, then fewest tasks. Reservations do not matter. */

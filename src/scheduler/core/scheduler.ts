@@ -12,18 +12,19 @@ import type {
 import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { Affinity } from "./affinity.ts";
 import { ClusterTracker } from "./cluster-info.ts";
 import { dependsOnData } from "./data-need.ts";
 import { DataPlacement, type VolumeFacts } from "./data-placement.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
 import { lastResorts } from "./failures.ts";
-import { filtersFor, refusedBy } from "./filters.ts";
+import { refusedBy } from "./filters.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { PairDemands } from "./pair-demand.ts";
 import { PendingServices, type ServiceProgress } from "./pending.ts";
 import { claimNode, type Placement, placeTasks } from "./placement.ts";
 import type { ServiceQueue, VersionQueue } from "./service-queue.ts";
-import { Survey, type TaskGroup } from "./survey.ts";
+import { filtersOf, Survey, type TaskGroup } from "./survey.ts";
 
 /**
  * The only key. All services share the nodes' resources, so one plan follows the other: two plans
@@ -219,6 +220,7 @@ class Pass {
   #nodeLooks = 0;
   #taskLooks = 0;
   #unfinished = false;
+  #hasAffinity = false;
   #refreshAtMs: number | null = null;
 
   constructor({ view, nowMs, limits, isTimeUp }: PassOptions, tools: PassTools) {
@@ -249,6 +251,7 @@ class Pass {
     const changesBefore = this.changes.length;
     this.#refreshAtMs = null;
     this.#unfinished = false;
+    this.#hasAffinity = false;
     if (!this.#read(serviceId, queue)) this.#unfinished = true;
     else {
       for (const version of queue.versions()) {
@@ -260,6 +263,7 @@ class Pass {
       unfinished: this.#unfinished || this.#room === 0,
       changed: this.changes.length > changesBefore,
       refreshAtMs: this.#refreshAtMs,
+      hasAffinity: this.#hasAffinity,
     };
   }
 
@@ -279,13 +283,22 @@ class Pass {
     if (spec === undefined) return;
     const demand = this.#tools.demands.of(this.#view, spec);
     const last = lastResorts(queue.failed(), free, { specVersion, nowMs: this.#nowMs });
-    const group: TaskGroup = { serviceId, demand, lastResorts: last };
+    const affinity = this.#affinityOf(serviceId);
+    this.#hasAffinity = affinity !== null;
+    const group: TaskGroup = { serviceId, demand, lastResorts: last, affinity };
     if (first?.stateful === true || dependsOnData(this.#view, spec)) {
       this.#planByData(group, spec, [...bound, ...free]);
       return;
     }
     this.#planPreassigned(group, bound);
-    this.#planGroup(group, free);
+    if (!this.#unfinished) this.#planGroup(group, free);
+  }
+
+  /** The service's present rules hold for the tasks of all its versions. */
+  #affinityOf(serviceId: string): Affinity | null {
+    const service = this.#view.table("services").get(serviceId);
+    if (service === undefined) return null;
+    return Affinity.of(this.#view, service, id => this.#cluster.nodesWith(id));
   }
 
   /** Each of these tasks may need another node, so they are placed one by one. */
@@ -303,6 +316,8 @@ class Pass {
       else {
         const message = task.nodeId === "" ? ASSIGNED_MESSAGE : CONFIRMED_MESSAGE;
         this.#assign(claimNode(this.#cluster, group, task, decision.info), message, decision.facts);
+        this.#unfinished = group.affinity?.isOutdatedBy(decision.info) === true;
+        if (this.#unfinished) return;
       }
     }
   }
@@ -324,7 +339,7 @@ class Pass {
    */
   #planPreassigned(group: TaskGroup, tasks: SortedSet<Task>): void {
     if (tasks.size === 0) return;
-    const filters = filtersFor(group.demand);
+    const filters = filtersOf(group);
     for (const task of tasks) {
       if (this.#room === 0) return;
       const info = this.#cluster.get(task.nodeId);
@@ -333,6 +348,8 @@ class Pass {
       const refusing = refusedBy(filters, info, group.demand, group.serviceId);
       if (refusing === null) {
         this.#assign(claimNode(this.#cluster, group, task, info), CONFIRMED_MESSAGE);
+        this.#unfinished = group.affinity?.isOutdatedBy(info) === true;
+        if (this.#unfinished) return;
       } else {
         const why = explain(new Map([[refusing, [info]]]), group.demand);
         this.#refuse(task, nodeUnsuitable(why), why, EXPLAIN_REFRESH_MS);

@@ -1,3 +1,4 @@
+import type { Affinity } from "./affinity.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import type { Demand } from "./demand.ts";
 import type { LastResorts } from "./failures.ts";
@@ -15,6 +16,15 @@ export interface TaskGroup {
   readonly serviceId: string;
   readonly demand: Demand;
   readonly lastResorts: LastResorts;
+  readonly affinity?: Affinity | null;
+}
+
+/** All filters that a node must pass for a task of the group. */
+export function filtersOf({
+  demand,
+  affinity,
+}: Pick<TaskGroup, "demand" | "affinity">): readonly Filter[] {
+  return affinity ? [...filtersFor(demand), ...affinity.filters] : filtersFor(demand);
 }
 
 interface Entry extends Candidate, HeapItem {
@@ -48,7 +58,7 @@ export class Survey {
     const { demand } = group;
     this.group = group;
     this.#cluster = cluster;
-    this.#filters = filtersFor(demand);
+    this.#filters = filtersOf(group);
     this.#tree = new SpreadTree(demand.strategy);
     this.#byLevel = demand.strategy === "spread" && demand.preferences.length === 0;
   }
@@ -66,16 +76,17 @@ export class Survey {
   get ready(): boolean {
     if (this.#complete) return true;
     const best = this.#byLevel ? this.#tree.best : undefined;
-    if (best === undefined || best.own > 0 || best.failedAtMs > 0) return false;
+    if (best === undefined || best.own > 0 || best.unmet > 0 || best.failedAtMs > 0) return false;
     return this.#isBehind(best.tasks, best.nodeId);
   }
 
   /** Whether the survey is valid for this group. */
-  isOf({ serviceId, demand, lastResorts }: TaskGroup): boolean {
+  isOf({ serviceId, demand, lastResorts, affinity }: TaskGroup): boolean {
     const own = this.group;
     return (
       own.serviceId === serviceId &&
       own.demand === demand &&
+      own.affinity?.key === affinity?.key &&
       sameTimes(own.lastResorts, lastResorts)
     );
   }
@@ -169,6 +180,7 @@ export class Survey {
       own: 0,
       tasks: 0,
       reserved: 0,
+      unmet: 0,
       failedAtMs: lastResorts.get(node.id) ?? 0,
       at: -1,
       info,
@@ -180,13 +192,14 @@ export class Survey {
   }
 
   #update(entry: Entry, info: NodeInfo): void {
-    const { demand, serviceId } = this.group;
+    const { demand, serviceId, affinity } = this.group;
     const own = serviceTasks(info, serviceId);
     const more = own - entry.own;
     entry.info = info;
     entry.own = own;
     entry.tasks = info.tasks;
     if (demand.strategy === "binpack") entry.reserved = reservedShare(info);
+    if (affinity) entry.unmet = affinity.unmetOn(info);
     entry.refusedBy = refusedBy(this.#filters, info, demand, serviceId);
     entry.leaf.changed(entry, entry.refusedBy === null, more);
   }

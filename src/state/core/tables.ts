@@ -1,5 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
+import { affinityNames } from "../../model/service/affinity.ts";
 import { hasMounts } from "../../model/service/local-volumes.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
@@ -316,6 +317,7 @@ export class StateTables implements StateView {
   });
   readonly #volumesNamed = this.#tables.volumes.addIndex({ keyOf: row => row.name });
   readonly #dependents = new ServiceNamesIndex(({ spec }) => awaitedNames(spec));
+  readonly #neighbours = new ServiceNamesIndex(({ spec }) => affinityNames(spec));
   readonly #mounting = new ServiceNamesIndex(volumeNamesOf);
   readonly #uniqueNames: { readonly [T in TableName]?: UniqueName } = {
     services: unique(this.#tables.services, NAME_RULES.services),
@@ -328,6 +330,7 @@ export class StateTables implements StateView {
   constructor(options: StateTablesOptions = {}) {
     this.freezesRows = options.freezesRows ?? true;
     this.#tables.services.follow(this.#dependents);
+    this.#tables.services.follow(this.#neighbours);
     this.#tables.services.follow(this.#mounting);
   }
 
@@ -366,6 +369,10 @@ export class StateTables implements StateView {
 
   dependentsOf(name: string): readonly Service[] {
     return [...this.#dependents.of(name)].flatMap(id => this.#tables.services.get(id) ?? []);
+  }
+
+  neighboursOf(name: string): readonly Service[] {
+    return [...this.#neighbours.of(name)].flatMap(id => this.#tables.services.get(id) ?? []);
   }
 
   nodesByHostname(hostname: string): readonly Node[] {

@@ -9,6 +9,8 @@ export interface Shape {
   readonly tasks: number;
   /** Whether nine of ten nodes are unsuitable. */
   readonly constrained: boolean;
+  /** Each service but the first has this rule about an earlier one. */
+  readonly affinity?: "near" | "apart";
 }
 
 /** The number of tasks of each service, unless a shape says otherwise. */
@@ -33,6 +35,8 @@ export const SHAPES: readonly Shape[] = [
   shape(K, 10 * K, true),
   shape(5 * K, 100 * K, true),
   { ...shape(100, K), services: K, name: "1k services of 1 task, 0.1k nodes" },
+  { ...shape(100, K), services: K, affinity: "apart", name: "the same, each apart from another" },
+  { ...shape(100, K), services: K, affinity: "near", name: "the same, each near another" },
   shape(10 * K, K * K),
   { ...shape(K, 100 * K), services: 1, name: "100k tasks of 1 service, 1k nodes" },
 ];
@@ -47,14 +51,17 @@ export function* rowsOf(shape: Shape, ids: IdSource): Generator<Change> {
     const Labels = { zone: String(i % 10) };
     yield { op: "create", table: "nodes", row: { ...base, spec: { ...base.spec, Labels } } };
   }
-  for (let s = 0; s < shape.services; s++) yield* serviceOf(shape, `service-${s}`, ids);
+  for (let s = 0; s < shape.services; s++) yield* serviceOf(shape, s, ids);
 }
 
-function* serviceOf(shape: Shape, Name: string, ids: IdSource): Generator<Change> {
+function* serviceOf(shape: Shape, number: number, ids: IdSource): Generator<Change> {
+  const Name = `service-${number}`;
+  const other = `service-${Math.floor(number / 10)}`;
+  const Labels = shape.affinity && number > 0 ? { [`swarmd.${shape.affinity}`]: other } : {};
   const id = ids.newId();
   const Placement = { Constraints: shape.constrained ? ["node.labels.zone==3"] : [] };
   const TaskTemplate = { Resources: { Reservations: RESERVED }, Placement };
-  yield* createService(aService({ id, spec: { Name, TaskTemplate } }));
+  yield* createService(aService({ id, spec: { Name, Labels, TaskTemplate } }));
   for (let slot = 1; slot <= shape.tasks / shape.services; slot++) {
     const fields = { serviceId: id, serviceName: Name, slot, status: aStatus("pending") };
     yield { op: "create", table: "tasks", row: aTask({ id: ids.newId(), ...fields }) };

@@ -78,7 +78,7 @@ function comparisons(levels: number): number {
   const tree = new SpreadTree("spread");
   let reads = 0;
   const place = (i: number) => {
-    const rank = { nodeId: `n${i}`, own: 0, tasks: 0, reserved: 0, at: -1 };
+    const rank = { nodeId: `n${i}`, own: 0, tasks: 0, reserved: 0, unmet: 0, at: -1 };
     const candidate = {
       ...rank,
       get failedAtMs(): number {

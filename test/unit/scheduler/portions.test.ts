@@ -79,6 +79,7 @@ function bestNode(view: StateView, task: Task): string {
       tasks: info.tasks,
       reserved: reservedShare(info),
       failedAtMs: 0,
+      unmet: 0,
     }));
   return candidates.sort(comparatorFor(demand.strategy))[0]?.nodeId ?? "";
 }

@@ -2,6 +2,7 @@ import type { Labels } from "../../api/service-spec.ts";
 import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
+import { AFFINITY } from "./affinity.ts";
 import { BACKUP } from "./backup.ts";
 import { CHECKS } from "./checks.ts";
 import { CLUSTER_IMAGE_OPTION } from "./cluster-image.ts";
@@ -27,6 +28,7 @@ import { UPDATE_DEADLINE } from "./update-deadline.ts";
 const OPTIONS = {
   startsAfter: START_ORDER,
   strategy: STRATEGY,
+  affinity: AFFINITY,
   publishAddresses: PUBLISH_ADDRESSES,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,

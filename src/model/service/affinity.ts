@@ -1,0 +1,81 @@
+import { owns } from "../access/projects.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { Node, Service } from "../state/rows.ts";
+import type { StateView } from "../state/view.ts";
+import { labelReader } from "./constraint.ts";
+import { type AffinityRule, affinityRulesOf } from "./options/affinity.ts";
+import { readService } from "./read-service.ts";
+import { findDependency, fullNames } from "./start-order.ts";
+
+export type NamedService = Pick<Service, "id" | "spec">;
+
+/** A rule between a service and another one, or itself. */
+export interface Bond extends AffinityRule {
+  /** Undefined if no service has the name. */
+  readonly other: NamedService | undefined;
+  /** Whether the label is that of the other service. */
+  readonly isReverse: boolean;
+}
+
+/** The full names that the rules of a spec can stand for. The state has an index of them. */
+export function affinityNames(spec: ServiceSpec): readonly string[] {
+  return affinityRulesOf(spec.Labels ?? {}).flatMap(({ name }) => fullNames(spec, name));
+}
+
+/**
+ * The rules in the labels of a service. A companion stands for its main service, which decides about its
+ * node. `written` is a service whose spec is not in the state yet.
+ */
+export function ownBonds(
+  view: StateView,
+  { spec }: NamedService,
+  written?: NamedService,
+): readonly Bond[] {
+  const byName = (name: string): NamedService | undefined =>
+    name === written?.spec.Name ? written : view.serviceByName(name);
+  return readService(spec).affinity.map(({ kind, name, unit, isSoft }) => {
+    const named = findDependency(byName, spec, name);
+    const main = named === undefined ? null : readService(named.spec).main;
+    const other = main === null ? named : byName(main);
+    return { kind, name: other?.spec.Name ?? name, unit, isSoft, other, isReverse: false };
+  });
+}
+
+/** The other services whose labels may name this one or one of its companions. */
+export function servicesNaming(view: StateView, { id, spec }: NamedService): readonly Service[] {
+  const name = spec.Name ?? "";
+  const naming = new Set(view.neighboursOf(name));
+  for (const companion of view.companionsOf(name)) {
+    for (const other of view.neighboursOf(companion.spec.Name ?? "")) naming.add(other);
+  }
+  return [...naming].filter(other => other.id !== id && !other.pendingDelete);
+}
+
+/** The rules of a service, and those of other services of its project that name it. */
+export function bondsOf(view: StateView, service: NamedService): readonly Bond[] {
+  const bonds = [...ownBonds(view, service)];
+  for (const other of servicesNaming(view, service)) {
+    const name = other.spec.Name ?? "";
+    if (!isSameProject(view, name, service.spec.Name ?? "")) continue;
+    for (const bond of ownBonds(view, other)) {
+      if (bond.other?.id === service.id) bonds.push({ ...bond, name, other, isReverse: true });
+    }
+  }
+  return bonds;
+}
+
+/** A label may name a service before it exists, when nobody can check to whom it will belong. */
+function isSameProject(view: StateView, a: string, b: string): boolean {
+  const entries = view.table("access").unordered();
+  return entries.every(({ project }) => owns(project, a) === owns(project, b));
+}
+
+/** Returns what says whether two nodes are one place. Nodes without the label are one place together. */
+export function placeReader(unit: string): (node: Node) => string {
+  return (unit === "" ? null : labelReader(`node.labels.${unit}`)) ?? (node => node.id);
+}
+
+/** "service db", or "service db in the same zone". */
+export function bondText({ name, unit }: Bond): string {
+  return unit === "" ? `service ${name}` : `service ${name} in the same ${unit}`;
+}

@@ -1,0 +1,30 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { StateView } from "../state/view.ts";
+import { localMounts } from "./local-volumes.ts";
+import { readService } from "./read-service.ts";
+
+/** Why swarmd does not take running tasks of the service to other nodes. Null if it may. */
+export function reasonToStay(view: StateView, spec: ServiceSpec): string | null {
+  const { name, mode, schedule, main, stateful, fixedAddresses, restart } = readService(spec);
+  if (main !== null) return `it runs with service ${main}`;
+  if (mode !== "replicated") return `its mode is ${mode}`;
+  if (schedule !== null) return "it runs on a schedule";
+  if (stateful) return "it is stateful";
+  if (fixedAddresses.length > 0) return "it has a fixed address";
+  if (restart.condition === "none") return "its tasks are never restarted";
+  const specs = [spec, ...view.companionsOf(name).map(companion => companion.spec)];
+  return specs.some(hasDataOnNode) ? "it has data on its nodes" : null;
+}
+
+function hasDataOnNode(spec: ServiceSpec): boolean {
+  const service = readService(spec);
+  if (service.data === "disposable") return false;
+  const writesToHost = service.mounts.some(({ Type, ReadOnly }) => Type === "bind" && !ReadOnly);
+  return writesToHost || localMounts(service, []).length > 0;
+}
+
+/** Whether a task may start before its predecessor has ended. A single one may rely on being alone. */
+export function mayOverlap(spec: ServiceSpec): boolean {
+  const { replicas, update } = readService(spec);
+  return replicas > 1 || update.order === "start-first";
+}

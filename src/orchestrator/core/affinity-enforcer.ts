@@ -1,0 +1,141 @@
+import {
+  type Bond,
+  bondsOf,
+  bondText,
+  ownBonds,
+  placeReader,
+  servicesNaming,
+} from "../../model/service/affinity.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { reasonToStay } from "../../model/service/relocation.ts";
+import type { Change, RowEvent } from "../../model/state/change.ts";
+import {
+  EMPTY_PLAN,
+  type Plan,
+  type PlanContext,
+  type PlanNote,
+  type Planner,
+} from "../../model/state/planner.ts";
+import type { Node, Service, Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { isPresent, nodesOfTasks } from "../../scheduler/core/affinity.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { compareByAge } from "./draft.ts";
+import { isUnplaced } from "./free-places.ts";
+import { nodeOf } from "./nodes.ts";
+import { ServiceIndex } from "./service-index.ts";
+import { samePlace } from "./service-planner.ts";
+
+/**
+ * The scheduler places no task against a hard rule, but a label may be added later, and the other service
+ * may go elsewhere. This planner marks such tasks, and `relocation.ts` replaces them. Keys are service ids.
+ */
+export class AffinityEnforcer implements Planner {
+  readonly name = "affinity-enforcer";
+  readonly #labelled = new ServiceIndex(({ spec }) =>
+    readService(spec).affinity.some(({ isSoft }) => !isSoft) ? true : null,
+  );
+  readonly caches = [this.#labelled];
+
+  keysOf(event: RowEvent, view: StateView): Iterable<string> {
+    if (event.table === "services") {
+      const { before, after } = event;
+      if (before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete) return [];
+      return [before, after].flatMap(row => (row === null ? [] : concernedBy(view, row)));
+    }
+    if (this.#labelled.size === 0) return [];
+    if (event.table === "tasks") {
+      const { before, after } = event;
+      if (standingOf(before) === standingOf(after)) return [];
+      const service = view.table("services").get((after ?? before)?.serviceId ?? "");
+      return service === undefined ? [] : concernedBy(view, service);
+    }
+    if (event.table !== "nodes" && event.table !== "access") return [];
+    if (event.table === "nodes" && event.before && event.after) {
+      if (samePlace(event.before, event.after)) return [];
+    }
+    const labelled = this.#labelled.ids.flatMap(id => view.table("services").get(id) ?? []);
+    return labelled.flatMap(service => concernedBy(view, service));
+  }
+
+  allKeys(view: StateView): Iterable<string> {
+    return [...view.table("services").all()].map(({ id }) => id);
+  }
+
+  plan(view: StateView, key: string, { nowMs }: PlanContext): Plan {
+    const service = view.table("services").get(key);
+    if (service === undefined || service.pendingDelete) return EMPTY_PLAN;
+    const misplaced = misplacedTasks(view, service);
+    const changes: Change[] = [];
+    const notes: PlanNote[] = [];
+    for (const { id, relocation, desiredState } of view.tasksOfService(key)) {
+      const bond = misplaced.get(id);
+      if (bond !== undefined && !relocation) {
+        const fields = { relocation: { nodeId: "", sinceMs: nowMs } };
+        changes.push({ op: "patch", table: "tasks", id, fields });
+        const where = bond.kind === "near" ? "near" : "apart from";
+        notes.push({ kind: "task", id, text: `moves to run ${where} ${bondText(bond)}` });
+      } else if (bond === undefined && relocation?.nodeId === "" && isWanted(desiredState)) {
+        changes.push({ op: "patch", table: "tasks", id, fields: { relocation: null } });
+      }
+    }
+    return { changes, wakeAtMs: null, notes };
+  }
+}
+
+/** The service and those that a rule connects it with. None if there is no rule. */
+function concernedBy(view: StateView, service: Service): readonly string[] {
+  const named = ownBonds(view, service).map(({ other }) => other?.id ?? service.id);
+  const others = [...named, ...servicesNaming(view, service).map(({ id }) => id)];
+  return others.length === 0 ? [] : [service.id, ...others];
+}
+
+/** All that this planner reads of a task. */
+function standingOf(task: Task | null): string {
+  if (task === null || !isWanted(task.desiredState)) return "";
+  return `${occupiesNode(task)} ${isUnplaced(task)} ${Boolean(task.relocation)}`;
+}
+
+/** The tasks of the service that must leave their nodes, by id, with a rule that they break. */
+function misplacedTasks(view: StateView, service: Service): ReadonlyMap<string, Bond> {
+  const misplaced = new Map<string, Bond>();
+  const bonds = bondsOf(view, service).filter(bond => mustYield(view, bond));
+  if (bonds.length === 0 || reasonToStay(view, service.spec) !== null) return misplaced;
+  const tasks = view.tasksOfService(service.id).filter(task => isPresent(view, task));
+  // Tasks that leave already go on leaving, and of the others the oldest stays.
+  tasks.sort((a, b) => Number(!b.relocation) - Number(!a.relocation) || compareByAge(a, b));
+  for (const bond of bonds) {
+    const breaks = breakTest(view, service, bond);
+    for (const { id, nodeId } of tasks) {
+      const node = nodeOf(view, nodeId);
+      if (node !== undefined && !misplaced.has(id) && breaks(node)) misplaced.set(id, bond);
+    }
+  }
+  return misplaced;
+}
+
+/** The service with the label leaves. Only if it cannot, the other one does. */
+function mustYield(view: StateView, { kind, isSoft, isReverse, other }: Bond): boolean {
+  if (isSoft || other === undefined) return false;
+  return !isReverse || (kind === "apart" && reasonToStay(view, other.spec) !== null);
+}
+
+/** Returns a test that is called once for each task of the service. */
+function breakTest(view: StateView, service: Service, bond: Bond): (node: Node) => boolean {
+  const placeOf = placeReader(bond.unit);
+  if (bond.other?.id === service.id) {
+    const seen = new Set<string>();
+    return node => seen.size === seen.add(placeOf(node)).size;
+  }
+  const others = view.tasksOfService(bond.other?.id ?? "");
+  const placesOf = (tasks: readonly Task[]) => new Set(nodesOfTasks(view, tasks).map(placeOf));
+  if (bond.kind === "apart") {
+    const taken = placesOf(others.filter(({ relocation }) => !relocation));
+    return node => taken.has(placeOf(node));
+  }
+  // A task of the other service that has no node yet may well come here.
+  const isSettled = !others.some(task => isWanted(task.desiredState) && isUnplaced(task));
+  const served = placesOf(others);
+  return node => isSettled && served.size > 0 && !served.has(placeOf(node));
+}

@@ -1,0 +1,105 @@
+import { readService } from "../../model/service/read-service.ts";
+import { mayOverlap, reasonToStay } from "../../model/service/relocation.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import { compareTaskStates } from "../../model/state/task-state.ts";
+import { compareByAge, type ServiceDraft, type Slot } from "./draft.ts";
+import { elapsedMs } from "./elapsed.ts";
+import { isUnplaced } from "./free-places.ts";
+import { isUp } from "./nodes.ts";
+import { createInSlot } from "./restart.ts";
+import { endedByItself } from "./restart-delay.ts";
+import { problemOf } from "./task-words.ts";
+
+/**
+ * Replaces tasks that are marked to leave their nodes (`Task.relocation`), at the pace of the service's
+ * updates. It is no update, because the spec stays and nothing can be rolled back.
+ */
+
+/** The planner does not learn of each task that starts, so it looks this often while it waits for one. */
+const POLL_MS = 500;
+/** A rebalancing ends if a chosen node has had no room for this long. */
+const NO_ROOM_MS = 60_000;
+
+/** Whether an update is running or paused. Tasks stay on their nodes meanwhile. */
+export function hasOpenUpdate({ updateStatus }: Service): boolean {
+  return updateStatus !== null && updateStatus.completedAtMs === 0;
+}
+
+/** Whether a task that leaves its node still runs beside its successor. */
+export function staysBesideSuccessor(draft: ServiceDraft, successor: Task): boolean {
+  if (isUnplaced(successor)) return true;
+  const goal = mayOverlap(draft.service.spec) ? "running" : "ready";
+  if (compareTaskStates(successor.status.state, goal) >= 0) return false;
+  draft.wakeAt(draft.nowMs + POLL_MS);
+  return true;
+}
+
+/** Ends a rebalancing whose new tasks do not work. The tasks that have not moved yet stay. */
+export function cancelFailedMoves(draft: ServiceDraft): void {
+  const moving = draft.slots().flatMap(({ wanted }) => wanted.filter(hasDestination));
+  if (moving.length === 0) return;
+  const sinceMs = Math.max(...moving.map(({ relocation }) => relocation?.sinceMs ?? 0));
+  const failed = draft
+    .slots()
+    .flatMap(slot => {
+      const left = slot.tasks.findLast(task => task.relocation?.sinceMs === sinceMs);
+      return left === undefined ? [] : successorsOf(slot, left);
+    })
+    .find(task => hasFailed(draft, task));
+  const why = failed ? problemOf(draft.view, failed) : reasonToStay(draft.view, draft.service.spec);
+  if (why === null) return;
+  for (const task of moving) draft.cancelRelocation(task);
+  draft.note("service", draft.service.id, `rebalancing stopped: ${why}`);
+}
+
+function hasDestination({ relocation }: Task): boolean {
+  return Boolean(relocation?.nodeId);
+}
+
+function successorsOf({ tasks }: Slot, left: Task): readonly Task[] {
+  const sinceMs = left.relocation?.sinceMs ?? 0;
+  return tasks.filter(task => compareByAge(left, task) < 0 && task.createdAtMs >= sinceMs);
+}
+
+function hasFailed(draft: ServiceDraft, task: Task): boolean {
+  if (endedByItself(task)) return true;
+  if (task.runningSinceMs > 0 || task.desiredState === "shutdown") return false;
+  const limitMs = isUnplaced(task) ? NO_ROOM_MS : readService(draft.service.spec).update.deadlineMs;
+  if (elapsedMs(draft.nowMs, task.createdAtMs) >= limitMs) return true;
+  draft.wakeAt(task.createdAtMs + limitMs);
+  return false;
+}
+
+/** Creates the successors of as many marked tasks as may be replaced now. */
+export function startRelocations(draft: ServiceDraft): void {
+  const waiting = draft.slots().filter(awaitsTurn);
+  if (waiting.length === 0 || hasOpenUpdate(draft.service)) return;
+  if (reasonToStay(draft.view, draft.service.spec) !== null) return;
+  const { parallelism } = readService(draft.service.spec).update;
+  const busy = draft.slots().filter(slot => isBusy(draft, slot)).length;
+  for (const { slot, wanted } of waiting.slice(0, Math.max(0, parallelism - busy))) {
+    createInSlot(draft, { slot, nodeId: wanted[0]?.relocation?.nodeId ?? "" }, 0, "running");
+  }
+}
+
+/** If a successor has failed, the restart policy has decided against another one. */
+function awaitsTurn(slot: Slot): boolean {
+  const [task] = slot.wanted;
+  if (!task?.relocation || slot.wanted.length > 1) return false;
+  return !successorsOf(slot, task).some(endedByItself);
+}
+
+/** Whether the slot's task is being replaced, or the delay after that has not passed. */
+function isBusy(draft: ServiceDraft, { tasks, wanted }: Slot): boolean {
+  if (wanted.length > 1) return true;
+  const [successor] = wanted;
+  if (successor === undefined || !tasks.at(-2)?.relocation) return false;
+  if (!isUp(draft.view, successor)) {
+    if (!isUnplaced(successor)) draft.wakeAt(draft.nowMs + POLL_MS);
+    return true;
+  }
+  const { delayMs } = readService(draft.service.spec).update;
+  if (elapsedMs(draft.nowMs, successor.runningSinceMs) >= delayMs) return false;
+  draft.wakeAt(successor.runningSinceMs + delayMs);
+  return true;
+}

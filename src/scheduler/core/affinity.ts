@@ -1,0 +1,104 @@
+import {
+  type Bond,
+  bondsOf,
+  bondText,
+  type NamedService,
+  placeReader,
+} from "../../model/service/affinity.ts";
+import type { Node, Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { waitReason } from "../../model/state/wait-reasons.ts";
+import { type Filter, nodesText } from "./filters.ts";
+import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
+
+/** Returns the nodes that have tasks of a service. */
+export type Census = (serviceId: string) => Iterable<Node>;
+
+/** Whether the task counts for affinity. One on a node that is down must not keep its successor away. */
+export function isPresent(view: StateView, task: Task): boolean {
+  if (!isWanted(task.desiredState) || !occupiesNode(task)) return false;
+  return (view.table("nodes").get(task.nodeId)?.status.state ?? "down") !== "down";
+}
+
+/** The nodes of the tasks that are present. */
+export function nodesOfTasks(view: StateView, tasks: readonly Task[]): readonly Node[] {
+  return tasks
+    .filter(task => isPresent(view, task))
+    .flatMap(({ nodeId }) => view.table("nodes").get(nodeId) ?? []);
+}
+
+type NodeCheck = (info: NodeInfo) => boolean;
+
+/**
+ * What `swarmd.near` and `swarmd.apart` mean for the next task of a service. Rules about nodes read each
+ * node as it is now. Rules about groups of nodes read where the tasks were when this object was made.
+ */
+export class Affinity {
+  readonly filters: Filter[] = [];
+  readonly #preferences: NodeCheck[] = [];
+  /** Tests for nodes in a group that has no task of the service yet. */
+  readonly #entersGroup: NodeCheck[] = [];
+  #key = "";
+
+  /** Null if no rule concerns the service. */
+  static of(view: StateView, service: NamedService, census: Census): Affinity | null {
+    const bonds = bondsOf(view, service);
+    return bonds.length === 0 ? null : new Affinity(service.id, bonds, census);
+  }
+
+  private constructor(serviceId: string, bonds: readonly Bond[], census: Census) {
+    for (const bond of bonds) {
+      const { kind, name, unit, isSoft, isReverse, other } = bond;
+      this.#key += ` ${kind} ${name} ${unit} ${isSoft} ${isReverse}`;
+      const hasOther = this.#hasTaskOf(other?.id ?? "", unit, census);
+      const lacksOther: NodeCheck = info => !hasOther(info);
+      if (kind === "near" && isReverse) {
+        // A task goes to those that need it, so that they need not follow it.
+        const hasOwn = this.#hasTaskOf(serviceId, unit, census);
+        this.#preferences.push(info => hasOther(info) && !hasOwn(info));
+        if (unit !== "") this.#entersGroup.push(info => !hasOwn(info));
+        continue;
+      }
+      if (unit !== "" && other?.id === serviceId) this.#entersGroup.push(lacksOther);
+      const accepts = kind === "near" ? hasOther : lacksOther;
+      if (isSoft) this.#preferences.push(accepts);
+      else this.filters.push(filterOf(bond, accepts));
+    }
+  }
+
+  #hasTaskOf(serviceId: string, unit: string, census: Census): NodeCheck {
+    this.#key += ` ${serviceId}`;
+    if (unit === "") return info => serviceTasks(info, serviceId) > 0;
+    const placeOf = placeReader(unit);
+    const places = new Set([...census(serviceId)].map(placeOf));
+    this.#key += JSON.stringify([...places].sort());
+    return ({ node }) => places.has(placeOf(node));
+  }
+
+  /** The number of preferences that the node does not meet. */
+  unmetOn(info: NodeInfo): number {
+    let unmet = 0;
+    for (const isMet of this.#preferences) if (!isMet(info)) unmet += 1;
+    return unmet;
+  }
+
+  /** Whether a task on this node changes the answers for other nodes. Then a new object is needed. */
+  isOutdatedBy(info: NodeInfo): boolean {
+    return this.#entersGroup.some(enters => enters(info));
+  }
+
+  /** Two objects with the same key give the same answers. */
+  get key(): string {
+    return this.#key;
+  }
+}
+
+function filterOf(bond: Bond, accepts: NodeCheck): Filter {
+  return {
+    name: bond.kind,
+    applies: () => true,
+    accepts,
+    phrase: count => waitReason(bond.kind, { service: bondText(bond), nodes: nodesText(count) }),
+  };
+}
