@@ -98,7 +98,7 @@ module.exports = {
           "^src/(base|files|model|system)/",
           "^src/feed/core/",
           "^src/daemon/(main|config)\\.ts$",
-          "^src/images/(content|archive-index)\\.ts$",
+          "^src/images/(content|archive-index|core/archive-filter)\\.ts$",
           "^src/tunnel/stream\\.ts$",
           "^src/api/(own-request|route|routes/table)\\.ts$",
         ],

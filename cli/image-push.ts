@@ -14,15 +14,15 @@ const ERROR_MAX_BYTES = 64 * 1024;
 /** Sends an image of this machine's Docker to the manager. */
 export async function pushImage(context: CliContext, image: string): Promise<void> {
   const { env } = await new LocalDocker(process.env, context.interrupt).imageOrThrow(image);
-  await sendSaved(context, image, env);
+  await withSaved(image, env, archive => sendArchive(context, image, archive));
   context.out(`${image}\n`);
 }
 
-/** Sends the image of the Engine that `docker` reaches in this environment. */
-export async function sendSaved(
-  context: CliContext,
+/** Gives `use` the archive of an image of the Engine that `docker` reaches in this environment. */
+export async function withSaved(
   image: string,
   env: NodeJS.ProcessEnv,
+  use: (archive: Readable) => Promise<void>,
 ): Promise<void> {
   const saving = spawn("docker", ["save", "--", image], { env, stdio: ["ignore", "pipe", "pipe"] });
   const errors = gatherOutput(saving.stderr, ERROR_MAX_BYTES);
@@ -32,7 +32,7 @@ export async function sendSaved(
     if (code !== 0) throw new CliError(`docker cannot save ${image}: ${errors().trim()}`);
   };
   try {
-    await sendArchive(context, image, saving.stdout);
+    await use(saving.stdout);
   } catch (error) {
     // An archive that has ended early is the cause. Otherwise docker waits for a reader, for ever.
     if (saving.stdout.readableEnded) await checkSaved();
@@ -43,19 +43,21 @@ export async function sendSaved(
   await checkSaved();
 }
 
-/** Loads an archive with this image into the manager's Engine. */
+/**
+ * Loads an archive with this image into the manager's Engine.
+ *
+ * @param lacking - the archive lacks the first `skip` layers, which the manager's image `base` has.
+ */
 export async function sendArchive(
   context: CliContext,
   image: string,
   stream: Readable,
+  lacking?: { readonly base: string; readonly skip: number },
 ): Promise<void> {
-  const options = {
-    query: { quiet: true, image },
-    headers: TAR,
-    stream,
-    signal: context.interrupt,
-  };
-  checkLoaded(await text(await context.client().open("POST", "/images/load", options)));
+  const path = lacking === undefined ? "/images/load" : "/swarmd/v1/images/layers";
+  const query = lacking ?? { quiet: true, image };
+  const options = { query, headers: TAR, stream, signal: context.interrupt };
+  checkLoaded(await text(await context.client().open("POST", path, options)));
 }
 
 /** The Engine reports failures in the lines of a successful answer. */

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { constants, readFileSync, readlinkSync } from "node:fs";
+import { closeSync, constants, openSync, readFileSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
 import { Readable } from "node:stream";
 import { type Headers, pack } from "tar-stream";
@@ -94,9 +94,13 @@ function tarFileOf(root: string, { path, kind, mode, bytes }: PathEntry): TarFil
   if (kind === "directory") return [{ name: `${name}/`, type: "directory", mode }, empty];
   if (kind === "link")
     return [{ name, type: "symlink", mode, linkname: readlinkSync(place) }, empty];
-  // The types allow only a string, and Node.js also takes a number.
-  const options = { flag: NO_LINK as unknown as string };
-  return [{ name, type: "file", mode }, bytes === 0 ? empty : readFileSync(place, options)];
+  if (bytes === 0) return [{ name, type: "file", mode }, empty];
+  const file = openSync(place, NO_LINK);
+  try {
+    return [{ name, type: "file", mode }, readFileSync(file)];
+  } finally {
+    closeSync(file);
+  }
 }
 
 async function tar(files: readonly TarFile[]): Promise<Buffer[]> {

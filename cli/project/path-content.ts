@@ -74,7 +74,7 @@ export function contentOf(
     if (root === null) return { root: path, entries: [], leftOut: [] };
     if (kindOf(lstatSync(root)) === null) {
       throw new CliError(
-        `${path} is a socket or a device, which cannot be sent to the hosts: mount a path of the hosts instead`,
+        `${path} is a socket or a device, which cannot be sent: mount a path of the hosts instead`,
       );
     }
     return new Listing(root, covered);

@@ -6,7 +6,7 @@ import { formatBytes } from "../../src/model/service/resources.ts";
 import { authHeader } from "../compose/service-image.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { sendArchive, sendSaved } from "../image-push.ts";
+import { sendArchive } from "../image-push.ts";
 import { LocalDocker, type LocalImage } from "../local-docker.ts";
 import type { ApiNode } from "../types.ts";
 import { Builds } from "./builds.ts";
@@ -20,6 +20,7 @@ import type {
   Sources,
 } from "./core/sources.ts";
 import { packFiles } from "./files-image.ts";
+import { sendImage, type UsedImage } from "./send-image.ts";
 
 const SENDS_AT_ONCE = 3;
 const LEFT_OUT_NAMED = 3;
@@ -100,6 +101,7 @@ interface Resolution {
   readonly ready: ReadyImage | null;
   /** Why no registry gives the image. */
   readonly reason: string;
+  readonly inUse: UsedImage | undefined;
 }
 
 class Preparation {
@@ -140,19 +142,18 @@ class Preparation {
       this.#architecture,
     );
     const ready = { image, platforms: [], volumes: [] };
-    const isThere = (await this.#resolve(image)).ready !== null;
+    const { ready: there, inUse } = await this.#resolve(image);
+    const state = there === null ? `send ${formatBytes(bytes)}` : stateOf(image, inUse);
     const more =
       leftOut.length > LEFT_OUT_NAMED ? ` and ${leftOut.length - LEFT_OUT_NAMED} more` : "";
     const without =
       leftOut.length === 0 ? "" : `, without ${leftOut.slice(0, LEFT_OUT_NAMED).join(", ")}${more}`;
-    const lines = [
-      `${source.shown}: ${isThere ? "unchanged" : `send ${formatBytes(bytes)}`}${without}`,
-    ];
+    const lines = [`${source.shown}: ${state}${without}`];
     const send = async (): Promise<ReadyImage> => {
       await sendArchive(this.#context, source.name, await archive());
       return { ...ready, image: (await this.#arrived(image, source.name)).image };
     };
-    return { source: source.name, ready, lines, ...(!isThere && { send }) };
+    return { source: source.name, ready, lines, ...(there === null && { send }) };
   }
 
   async #build(source: ImageSource, build: Build): Promise<Prepared> {
@@ -168,7 +169,8 @@ class Preparation {
       isCluster ? "built on the manager" : "built",
     );
     const others = platform === undefined ? this.#architectures.slice(1) : [];
-    const mixed = `images are built for ${architecture}, and do not run on the hosts with ${others.join(", ")}`;
+    const hosts = `the hosts with ${others.join(", ")}`;
+    const mixed = `images are built for ${architecture}, and do not run on ${hosts}`;
     return others.length === 0 ? prepared : { ...prepared, lines: [...prepared.lines, mixed] };
   }
 
@@ -241,19 +243,12 @@ class Preparation {
   ): Promise<Prepared> {
     const name = sentName(source);
     const image = `${name}@${contentDigest(found)}`;
-    const there = (await this.#resolve(image)).ready;
-    if (there !== null) {
-      const isSame = this.#heldOf(source)?.image === image;
-      return described(
-        source,
-        there,
-        `${origin}, ${isSame ? "unchanged" : "already on the manager"}`,
-      );
-    }
+    const { ready: there, inUse } = await this.#resolve(image);
+    if (there !== null) return described(source, there, `${origin}, ${stateOf(image, inUse)}`);
     const platforms = platformsOf(platformsFor({ architecture: found.Architecture, os: found.Os }));
     const send = async (): Promise<ReadyImage> => {
       if (tag !== name) await new LocalDocker(env, this.#signal).tag(found.Id, name);
-      await sendSaved(this.#context, name, env);
+      await sendImage(this.#context, name, { env, found }, inUse);
       return this.#arrived(image, name);
     };
     const ready = { image, platforms, volumes: volumesOf(found) };
@@ -282,7 +277,7 @@ class Preparation {
 
   async #resolve(Image: string, auth: string | null = null): Promise<Resolution> {
     const input = { body: { Image }, headers: authHeader(auth), signal: this.#signal };
-    const { Found, Reason } = await this.#context
+    const { Found, Reason, InUse } = await this.#context
       .client()
       .own("POST /swarmd/v1/images/resolve", input);
     const ready = Found && {
@@ -290,13 +285,17 @@ class Preparation {
       platforms: Found.Platforms,
       volumes: Found.Volumes,
     };
-    return { ready, reason: Reason };
+    return { ready, reason: Reason, inUse: InUse };
   }
 }
 
 /** A name in the project, which a `deploy` key may push, and for which no registry is asked. */
 function sentName({ name, services: [first = ""] }: ImageSource): string {
   return isProjectImage(name) ? name : `${first.toLowerCase()}:${BUILD_TAG}`;
+}
+
+function stateOf(image: string, inUse: UsedImage | undefined): string {
+  return inUse?.Image === image ? "unchanged" : "already on the manager";
 }
 
 function described({ name, services }: ImageSource, ready: ReadyImage, text: string): Prepared {

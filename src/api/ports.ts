@@ -149,10 +149,7 @@ export interface ManagerParts {
   /** Connections to containers on any node. */
   readonly tunnels: Tunnels;
   /** Images for the whole cluster. */
-  readonly images: Pick<
-    ImageOffers,
-    "mayOffer" | "offer" | "offerContent" | "volumesOf" | "noteCopies" | "pushRefusal" | "load"
-  >;
+  readonly images: Pick<ImageOffers, keyof ImageOffers>;
   /** All changes of the cluster. */
   readonly feed: ClusterFeed;
 }

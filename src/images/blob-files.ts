@@ -41,6 +41,15 @@ export async function layerBlobs(
   return (await blobsOf(content, image)).layers;
 }
 
+/** The files of these layers. */
+export async function layerPaths(
+  content: ContainerdContent,
+  image: ImageAnswer,
+): Promise<readonly string[]> {
+  const folder = await content.folder();
+  return (await layerBlobs(content, image)).map(digest => pathOf(folder, digest));
+}
+
 /** The repositories to which an image belongs, as `HOST/REPOSITORY` without a port. */
 export async function repositoriesOf(
   content: ContainerdContent,

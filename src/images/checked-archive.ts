@@ -1,4 +1,6 @@
 import { EventEmitter } from "node:events";
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
 import { posix } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -27,6 +29,12 @@ interface ManifestItem {
 }
 
 /**
+ * An image's first layers, which its archive lacks because this node has them: the file of each, or null
+ * if the Engine does not ask for a layer that it has.
+ */
+export type KnownLayers = readonly (string | null)[];
+
+/**
  * Rewrites an archive of `docker save`, so that an Engine gives its images only names that `checkName`
  * has accepted. It emits an error if that rejects, or if the archive is not valid.
  *
@@ -37,18 +45,24 @@ interface ManifestItem {
 export class CheckedArchive extends EventEmitter implements EngineBody {
   readonly #source: Readable;
   readonly #checkName: (name: string) => Promise<void>;
+  readonly #known: KnownLayers;
 
-  constructor(source: Readable, checkName: (name: string) => Promise<void>) {
+  constructor(
+    source: Readable,
+    checkName: (name: string) => Promise<void>,
+    known: KnownLayers = [],
+  ) {
     super();
     this.#source = source;
     this.#checkName = checkName;
+    this.#known = known;
   }
 
   pipe(request: Writable): void {
     const target = pack();
     // tar-stream also ends if a file breaks off.
     target.pipe(request, { end: false });
-    rewrite(this.#source, target, this.#checkName).then(
+    rewrite(this.#source, target, this.#checkName, this.#known).then(
       () => target.once("end", () => request.end()).finalize(),
       (error: unknown) =>
         this.emit("error", isSwarmError(error) ? error : invalid(errorMessage(error))),
@@ -60,6 +74,7 @@ async function rewrite(
   source: Readable,
   target: Pack,
   checkName: (name: string) => Promise<void>,
+  known: KnownLayers,
 ): Promise<void> {
   const numbers = new Map<string, string>();
   const links = new Map<string, string>();
@@ -86,14 +101,27 @@ async function rewrite(
     if (number === undefined) throw invalid(`it lacks the file ${name}`);
     return number;
   };
-  const items = readManifest(manifest, numberOf);
+  const items = readManifest(manifest, numberOf, known.length);
   const names = new Set(items.flatMap(({ RepoTags }) => RepoTags));
   if (names.size > TAGS_MAX) throw invalid(`it has more than ${TAGS_MAX} tags`);
   for (const name of names) await checkName(name);
+  for (const [i, path] of known.entries()) {
+    if (path === null) continue;
+    const { size } = await stat(path);
+    await pipeline(createReadStream(path), target.entry({ name: knownName(i), size }));
+  }
   target.entry({ name: MANIFEST }, JSON.stringify(items));
 }
 
-function readManifest(json: string, numberOf: (path: unknown) => string): ManifestItem[] {
+function knownName(index: number): string {
+  return `known-${index}`;
+}
+
+function readManifest(
+  json: string,
+  numberOf: (path: unknown) => string,
+  known: number,
+): ManifestItem[] {
   const items: unknown = json === "" ? [] : JSON.parse(json);
   if (!Array.isArray(items) || items.length === 0) throw invalid(`no ${MANIFEST} lists an image`);
   return items.map(fieldsOf).map(({ Config, RepoTags, Layers }) => {
@@ -101,7 +129,8 @@ function readManifest(json: string, numberOf: (path: unknown) => string): Manife
     if (tags.length === 0 || tags.some(tag => parseImageReference(tag).tag === "")) {
       throw invalid("an image has no tag");
     }
-    const layers = Array.isArray(Layers) ? Layers.map(numberOf) : [];
+    const paths: readonly unknown[] = Array.isArray(Layers) ? Layers : [];
+    const layers = paths.map((path, i) => (i < known ? knownName(i) : numberOf(path)));
     return { Config: numberOf(Config), RepoTags: tags, Layers: layers };
   });
 }

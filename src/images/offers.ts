@@ -5,6 +5,7 @@ import type { LoadMessage } from "../model/answers/load-messages.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
 import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
+import type { KnownLayers } from "./checked-archive.ts";
 import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
 import { pushRefusal } from "./core/push-rights.ts";
 import { canAllTake, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
@@ -22,10 +23,24 @@ export interface ImageOffersDeps {
   readonly view: StateView;
   readonly store: Pick<
     ImageStore,
-    "mayOffer" | "offer" | "offerCopy" | "offerContent" | "volumesOf" | "isPulled" | "loadAny"
+    | "mayOffer"
+    | "offer"
+    | "offerCopy"
+    | "offerContent"
+    | "volumesOf"
+    | "find"
+    | "firstLayers"
+    | "isPulled"
+    | "loadAny"
   >;
   readonly taker: Pick<ImageTaker, "holders">;
   readonly clock: Clock;
+}
+
+export interface UsedImage {
+  readonly image: string;
+  /** The digests of its unpacked layers, the lowest first. */
+  readonly layers: readonly string[];
 }
 
 /** Offers images of this manager to the cluster, for users of its API. */
@@ -65,6 +80,19 @@ export class ImageOffers {
     const offered = await store.offerContent(image, signal);
     if (offered !== null && !neededImages(view).has(image)) this.#fresh.add(image);
     return offered;
+  }
+
+  /** The image that services run by this name. Null unless there is one, and this manager has it. */
+  async inUse(name: string, signal: AbortSignal): Promise<UsedImage | null> {
+    const { store, view } = this.#deps;
+    const image = imageInUse(view, name);
+    const found = image === null ? null : await store.find(image, signal);
+    return image === null || found === null ? null : { image, layers: found.RootFS.Layers ?? [] };
+  }
+
+  /** For an archive that lacks these layers. */
+  firstLayers(image: string, count: number, signal: AbortSignal): Promise<KnownLayers> {
+    return this.#deps.store.firstLayers(image, count, signal);
   }
 
   /** See `ImageStore.volumesOf`. The registry must have confirmed that the caller may have the image. */

@@ -228,7 +228,10 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/privileged": () => ({ json: { Allowed: true } }),
   "GET /events": () => ({ query: "since=0&until=1" }),
   "GET /distribution/{name...}/json": () => ({ params: ["reg.io/app"] }),
-  "POST /swarmd/v1/images/resolve": () => ({ json: { Image: "reg.io/app" } }),
+  "POST /swarmd/v1/images/resolve": p => ({ json: { Image: `${p}_web:swarmd-build` } }),
+  "POST /swarmd/v1/images/layers": p => ({
+    query: `base=${p}_web:swarmd-build@sha384:${"a".repeat(96)}&skip=1`,
+  }),
   "POST /containers/create": p => ({ json: { Image: "app", Name: `${p}_x` } }),
   "GET /containers/{ref}/json": container,
   "POST /containers/{ref}/start": container,

@@ -28,6 +28,8 @@ export interface ImageResolution {
   } | null;
   /** Why no registry gives the image; empty if one does, or if the name has the digest of a content. */
   readonly Reason: string;
+  /** For a name with the digest of a content: the image that services run by this name, if any. */
+  readonly InUse?: { readonly Image: string; readonly Layers: readonly string[] };
 }
 
 /** The answer to `GET /distribution/NAME/json`. */
@@ -43,8 +45,15 @@ export async function resolveImage(exchange: Exchange, image: string): Promise<I
   const { images } = managerOf(exchange.deps);
   const { signal } = exchange;
   if (isClusterImage(image)) {
-    const isOwn = mayOffer(exchange, givenName(image));
-    return resolutionOf(isOwn ? await images.offerContent(image, signal) : null, "");
+    if (!mayOffer(exchange, givenName(image))) return resolutionOf(null, "");
+    const [offered, used] = await Promise.all([
+      images.offerContent(image, signal),
+      images.inUse(givenName(image), signal),
+    ]);
+    return {
+      ...resolutionOf(offered, ""),
+      ...(used && { InUse: { Image: used.image, Layers: used.layers } }),
+    };
   }
   const { status, body } = await askOnlyRegistry(exchange, image);
   const answer = parseJson(body.toString("utf8"));

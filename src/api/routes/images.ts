@@ -1,5 +1,7 @@
-import { CheckedArchive } from "../../images/checked-archive.ts";
+import { SwarmError } from "../../base/errors.ts";
+import { CheckedArchive, type KnownLayers } from "../../images/checked-archive.ts";
 import { STRING, struct } from "../../model/api/shape.ts";
+import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { askRegistry } from "../images/distribution.ts";
@@ -25,15 +27,33 @@ async function distribution(exchange: Exchange): Promise<void> {
  * the query, so that a refusal does not wait for the whole archive.
  */
 async function load(exchange: Exchange): Promise<void> {
-  const { limited, request, response, query, signal } = exchange;
-  if (limited === null) return exchange.passToEngine();
-  const check = (name: string): Promise<void> => checkPush(exchange, limited, name);
-  const announced = query.get("image");
-  if (announced !== null) await check(announced);
-  const messages = await managerOf(exchange.deps).images.load(
-    new CheckedArchive(request, check),
-    signal,
-  );
+  if (exchange.limited === null) return exchange.passToEngine();
+  const announced = exchange.query.get("image");
+  if (announced !== null) await checkName(exchange, announced);
+  await loadChecked(exchange, []);
+}
+
+async function loadLayers(exchange: Exchange): Promise<void> {
+  const { query, deps, signal } = exchange;
+  const [base, skip] = [query.get("base") ?? "", Number(query.get("skip"))];
+  if (!isClusterImage(base) || !Number.isInteger(skip) || skip < 1) {
+    const text =
+      "base must be an image with the digest of its content, and skip a positive integer";
+    throw new SwarmError("invalid_argument", text);
+  }
+  // The layers of another project's image are not for everybody.
+  await checkName(exchange, givenName(base));
+  await loadChecked(exchange, await managerOf(deps).images.firstLayers(base, skip, signal));
+}
+
+async function checkName(exchange: Exchange, name: string): Promise<void> {
+  if (exchange.limited !== null) await checkPush(exchange, exchange.limited, name);
+}
+
+async function loadChecked(exchange: Exchange, known: KnownLayers): Promise<void> {
+  const { request, response, deps, signal } = exchange;
+  const archive = new CheckedArchive(request, name => checkName(exchange, name), known);
+  const messages = await managerOf(deps).images.load(archive, signal);
   response.writeHead(200, { "Content-Type": "application/json" });
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
 }
@@ -46,6 +66,15 @@ export const IMAGE_ROUTES = [
     handler: distribution,
   },
   { method: "POST", pattern: "/images/load", access: "deploy", handler: load },
+  {
+    method: "POST",
+    pattern: "/swarmd/v1/images/layers",
+    access: "deploy",
+    handler: loadLayers,
+    help:
+      "Like `POST /images/load`, for an archive without its first `skip` layers. They are those of " +
+      "`base`, an image that services run.",
+  },
   ownRoute({
     method: "POST",
     pattern: "/swarmd/v1/images/resolve",

@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
 import { API_ROUTES, type RouteName } from "../../../src/api/routes/table.ts";
 import { ENGINE_REQUESTS, fillProjects, sampleRequest } from "../../support/access-samples.ts";
+import { NO_OFFERS } from "../../support/control-rig.ts";
 import { peoplePort } from "../../support/people-port.ts";
 
 /**
@@ -20,11 +21,8 @@ const COLUMNS = [
 ] as const;
 
 const NO_IMAGES = {
-  mayOffer: async () => false,
-  offer: async () => null,
-  offerContent: async () => null,
-  volumesOf: async () => [],
-  noteCopies: async () => "",
+  ...NO_OFFERS,
+  firstLayers: async () => [],
   pushRefusal: async () => null,
   load: async () => [],
 };

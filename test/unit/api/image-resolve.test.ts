@@ -35,6 +35,30 @@ t.test("an image is resolved by its registry, or else by the manager", async t =
   t.match(await ask("POST", PATH, { json: { Image: "../x" } }), { status: 400 });
 });
 
+t.test("an archive may lack the layers of the image in use", async t => {
+  const { ask, lifecycle } = await managerRig(t);
+  const asked: unknown[] = [];
+  lifecycle.offers = {
+    ...NO_OFFERS,
+    inUse: async () => ({ image: FILES, layers: [DIGEST] }),
+    firstLayers: async (image, count) => {
+      asked.push([image, count]);
+      return [null];
+    },
+    load: async () => [{ stream: "Loaded" }],
+  };
+  t.match((await ask("POST", PATH, { json: { Image: FILES } })).body, {
+    InUse: { Image: FILES, Layers: [DIGEST] },
+  });
+  const load = async (base: string, skip: string): Promise<number> =>
+    (await ask("POST", `/swarmd/v1/images/layers?${new URLSearchParams({ base, skip })}`)).status;
+  t.same(
+    [await load("blog:1", "1"), await load(FILES, "-1"), await load(FILES, "1")],
+    [400, 400, 200],
+  );
+  t.same(asked, [[FILES, 1]]);
+});
+
 t.test("only a service of swarmd compose may mount the files of a project", async t => {
   const { ask } = await managerRig(t);
   const create = async (mount: object, Labels = {}): Promise<string> => {

@@ -189,7 +189,7 @@ async function aLaptop(t: Test, machines = ["x86_64"]) {
     if (Image === "db:1")
       return answer({ Found: { Image: "db:1@sha256:d", Platforms, Volumes: [] }, Reason: "" });
     const Found = loaded.has(Image.split("@")[0]) ? { Image, Platforms, Volumes: ["/data"] } : null;
-    return answer({ Found, Reason: "denied" });
+    return answer({ Found, Reason: "denied", ...(Found && { InUse: { Image, Layers: [] } }) });
   });
   await once(daemon.listen(join(directory, "s")), "listening");
   t.teardown(() => daemon.close().closeAllConnections());

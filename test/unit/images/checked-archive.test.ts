@@ -1,9 +1,10 @@
+import { readFile } from "node:fs/promises";
 import { PassThrough, Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import t from "tap";
 import { extract, type Headers, pack } from "tar-stream";
 import { SwarmError } from "../../../src/base/errors.ts";
-import { CheckedArchive } from "../../../src/images/checked-archive.ts";
+import { CheckedArchive, type KnownLayers } from "../../../src/images/checked-archive.ts";
 
 type Entry = readonly [header: string | Headers, content?: string];
 
@@ -17,14 +18,18 @@ function archiveOf(...entries: readonly Entry[]): Promise<Buffer> {
 }
 
 /** The files that an Engine would get. Only names that begin with `shop` are accepted. */
-async function passed(archive: Buffer): Promise<Record<string, string>> {
+async function passed(archive: Buffer, known: KnownLayers = []): Promise<Record<string, string>> {
   const parts = Array.from({ length: Math.ceil(archive.length / 65_536) }, (_, i) =>
     archive.subarray(i * 65_536, (i + 1) * 65_536),
   );
   const request = new PassThrough();
-  new CheckedArchive(Readable.from(parts), async name => {
-    if (!name.startsWith("shop")) throw new SwarmError("permission_denied", `not ${name}`);
-  })
+  new CheckedArchive(
+    Readable.from(parts),
+    async name => {
+      if (!name.startsWith("shop")) throw new SwarmError("permission_denied", `not ${name}`);
+    },
+    known,
+  )
     .on("error", error => request.destroy(error))
     .pipe(request);
   const result = await buffer(request);
@@ -59,6 +64,16 @@ t.test("the Engine finds names only in a new manifest", async t => {
     { Config: "2", RepoTags: ["shop:1"], Layers: ["3", "3"] },
   ]);
   t.ok(files["2"] === "config" && files["3"] === LAYER);
+});
+
+t.test("layers that the manager has come from its own files, if the Engine needs them", async t => {
+  const archive = await archiveOf(manifest("shop:1"), ["c.json", "config"], ["b/layer.tar", "new"]);
+  const listed = '[{"Config":"2","RepoTags":["shop:1"],"Layers":["known-0","3"]}]';
+  const files = { 2: "config", 3: "new", "manifest.json": listed };
+  t.same(await passed(archive, [null]), files);
+  const own = { "known-0": await readFile("package.json", "utf8") };
+  t.same(await passed(archive, ["package.json"]), { ...files, ...own });
+  await t.rejects(passed(archive), /it lacks the file a\/layer.tar/);
 });
 
 t.test("fields that only an Engine would read do not reach it", async t => {
