@@ -99,7 +99,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Most responses of https://{{ $labels.site }} are 5xx"
-          description: "swarmd edge ls shows the reason, and whether the site is in maintenance."
+          description: "swarmd edge logs and swarmd service logs show the reason."
       - alert: SwarmdBackupFailed
         expr: swarmd_backup_ok == 0 and on (instance) swarm_manager_leader == 1
         for: 10m

@@ -55,7 +55,7 @@ t.test("a service at its host name", { skip }, async t => {
     }
     t.match(
       await must(m1, "edge", "ls"),
-      /https:\/\/shop\.example\.com +shop:80 +2\/2 +5 years *\n/,
+      /https:\/\/shop\.example\.com +shop:80 +2\/2 +5 years +\d+ +\S+ *\n/,
     );
     t.match(
       await get(m1, "http://shop.example.com/a?b", "-i"),

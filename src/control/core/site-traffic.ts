@@ -35,8 +35,7 @@ export async function askTraffic(
 /** Adds its traffic to a site. Mostly errors are a problem, unless another reason explains them. */
 export function withTraffic(site: SiteView, all: ReadonlyMap<string, Traffic>): SiteView {
   const traffic = all.get(routeKey(site).slice(0, TRAFFIC_KEY_MAX)) ?? QUIET;
-  if (site.problem !== "" || site.isInMaintenance || !isFailing(traffic))
-    return { ...site, traffic };
+  if (site.problem !== "" || !isFailing(traffic)) return { ...site, traffic };
   const problem =
     `${errorShare(traffic)} of the responses in the last ${TRAFFIC_MINUTES} minutes were 5xx: ` +
     `see swarmd service logs ${site.service}`;

@@ -89,7 +89,7 @@ function checkNodesEncrypt(view: StateView): void {
     if (overlay.publicKey !== "" && siteRules) continue;
     // COMPAT(0.2): release 0.2 was not made for networks whose encryption changes.
     const fix = siteRules
-      ? "install wireguard-tools there, and restart swarmd"
+      ? "install wireguard-tools there (wireguard-go too if the kernel lacks it), and restart swarmd"
       : "upgrade swarmd there";
     throw rpcError(
       "failed_precondition",

@@ -191,7 +191,9 @@ function keptWayToBack(dir: string, visitors: number): readonly string[] {
     "  option redispatch 1",
     ...OWN_ANSWER.noted,
     "  use-server back if TRUE",
-    `  server back unix@/${BACK_SOCKET} weight 0 pool-max-conn ${Math.ceil(visitors / IDLE_SHARE)}`,
+    // After a reload, the old process ends only when its idle connections are closed.
+    `  server back unix@/${BACK_SOCKET} weight 0 pool-purge-delay 500ms ` +
+      `pool-max-conn ${Math.ceil(visitors / IDLE_SHARE)}`,
     `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`,
     "frontend failed",
     `  bind unix@${dir}/${CHROOT}/${FAILED_SOCKET} user haproxy mode 600`,

@@ -63,7 +63,9 @@ export class RequestRules {
       ...this.#routeLookup(),
       ...this.#ownPaths(),
       ...this.#visitor(scheme),
-      `  http-request track-sc0 var(txn.to),field(${ROUTE_FIELDS.length},/,0) table ${TRAFFIC_TABLE}`,
+      // Otherwise a site would seem to fail for minutes after its maintenance.
+      `  http-request track-sc0 var(txn.to),field(${ROUTE_FIELDS.length},/,0) table ${TRAFFIC_TABLE} ` +
+        `unless ${hasRule("maintenance")}`,
       ...this.#redirects(),
       `  http-request del-header ${FORWARDING_HEADERS} -m reg`,
       `  http-request del-header ${CDN_HEADERS} -m reg if ${this.#flag("behind-proxy")} !trusted`,

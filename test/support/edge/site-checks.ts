@@ -148,12 +148,14 @@ t.test("requests and errors are counted for each site, and for no other name", a
   });
   for (const status of [200, 404, 500, 503]) await visit(`https://${site}/status/${status}`);
   await visit("http://stranger.example.org/");
+  rig.setSite({ id: `closed.${site}`, pem: PEM, routes: [shop], isInMaintenance: true });
+  await answers(`https://closed.${site}/`, 503);
   const expected = [
     { site, requests: 4, errors: 2 },
     { site: `${site}/a=b/c`, requests: 1, errors: 0 },
   ];
   for (const all of [(await rig.proxy.recentTraffic()).sites, await rig.proxy.totalTraffic()]) {
-    const own = all.filter(one => /^(count|stranger)/.test(one.site));
+    const own = all.filter(one => /^(count|closed|stranger)/.test(one.site));
     t.same(
       own.toSorted((a, b) => b.requests - a.requests),
       expected,
