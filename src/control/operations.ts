@@ -25,11 +25,13 @@ import { SERVICE_OPERATIONS } from "./ops/services.ts";
 import { SWARM_OPERATIONS } from "./ops/swarm.ts";
 import { TASK_OPERATIONS } from "./ops/tasks.ts";
 import { USAGE_OPERATIONS } from "./ops/usage.ts";
+import { VERSION_OPERATIONS } from "./ops/versions.ts";
 import { VOLUME_DATA_OPERATIONS } from "./ops/volume-data.ts";
 import { MOVE_OPERATIONS } from "./ops/volume-moves.ts";
 import { RESTORE_OPERATIONS } from "./ops/volume-restore.ts";
 import { VOLUME_OPERATIONS } from "./ops/volumes.ts";
 import type { LogRequest, Warn } from "./ports.ts";
+import { STACK_OPERATIONS } from "./stacks/operations.ts";
 
 const DECLARED = {
   ...ACCESS_OPERATIONS,
@@ -53,9 +55,11 @@ const DECLARED = {
   ...SECRET_OPERATIONS,
   ...SERVICE_OPERATIONS,
   ...SERVICE_PORT_OPERATIONS,
+  ...STACK_OPERATIONS,
   ...SWARM_OPERATIONS,
   ...TASK_OPERATIONS,
   ...USAGE_OPERATIONS,
+  ...VERSION_OPERATIONS,
   ...VOLUME_OPERATIONS,
   ...VOLUME_DATA_OPERATIONS,
   ...MOVE_OPERATIONS,

@@ -42,7 +42,11 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
     }
     return Number.isFinite(dueMs) ? dueMs - clock.monoMs() : null;
   };
-  const duty: Duty = { tables: ["services"], failure: "cannot keep copies of images", step };
+  const duty: Duty = {
+    tables: ["services", "releases"],
+    failure: "cannot keep copies of images",
+    step,
+  };
   await onChanges(duty, deps, signal);
   signal.throwIfAborted();
 }

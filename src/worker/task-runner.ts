@@ -321,6 +321,7 @@ export class TaskRunner implements Partner {
       container,
       addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
       checks: this.#checks.standing,
+      keepsUnhealthy: readService(assigned.spec).isCompose,
       stopReason,
       failure: this.#failure,
       trouble: this.#trouble(),

@@ -4,12 +4,12 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { ForwardingClient } from "../../src/control/client.ts";
+import { newLeaderPlanners } from "../../src/control/core/leader-planners.ts";
 import type { LeaderTransport } from "../../src/control/ports.ts";
 import { ControlService } from "../../src/control/service.ts";
 import { Leadership } from "../../src/daemon/leader/leadership.ts";
 import type { Dispatcher } from "../../src/dispatcher/dispatcher.ts";
 import type { QuestionCarrier } from "../../src/model/node/ask.ts";
-import { newPlanners } from "../../src/orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
 import { RaftCore } from "../../src/raft/core/raft-core.ts";
 import {
@@ -95,7 +95,7 @@ export class SimManager {
       {
         store,
         raft,
-        planners: () => newPlanners(newDueTimesReader()),
+        planners: () => newLeaderPlanners(newDueTimesReader()),
         clock,
         ids,
         logger,

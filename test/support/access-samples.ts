@@ -105,6 +105,7 @@ function same(view: Rows, id: string): unknown {
 }
 
 const service = (p: string): Sample => ({ params: [`${p}_web`] });
+const stack = (p: string): Sample => ({ params: [p] });
 const volume = (p: string): Sample => ({ params: [SELF_ID, `${p}_old`] });
 const node: Sample = { params: [SELF_ID] };
 const container = (p: string): Sample => ({ params: [`${p}${CONTAINER}`.slice(0, 64)] });
@@ -175,6 +176,16 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
     query: `version=${view.table("configs").get(`${p}-config`)?.version}`,
     json: { Name: `${p}_conf`, Labels: { a: "1" } },
   }),
+  "POST /swarmd/v1/secrets/versions": p => ({ json: { Name: `${p}_key`, Data: "Yg==" } }),
+  "POST /swarmd/v1/configs/versions": p => ({ json: { Name: `${p}_conf`, Data: "Yg==" } }),
+  "GET /swarmd/v1/stacks/{name}": stack,
+  "POST /swarmd/v1/stacks/{name}/deploy": p => ({
+    ...stack(p),
+    json: { Services: [aSpec(`${p}_new`, { Labels: { "com.docker.stack.namespace": p } })] },
+  }),
+  "GET /swarmd/v1/stacks/{name}/releases": stack,
+  "POST /swarmd/v1/stacks/{name}/releases": stack,
+  "POST /swarmd/v1/stacks/{name}/rollback": stack,
   "DELETE /configs/{ref}": p => ({ params: [`${p}_conf`] }),
   "DELETE /swarmd/v1/volumes/{node}/{name}": volume,
   "POST /swarmd/v1/volumes/{node}/{name}/move": volume,

@@ -1,8 +1,9 @@
+import { SECRET_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import { configDto, secretDto } from "../dto/secret.ts";
 import type { Exchange } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
-import { filtersParam, versionParam } from "../http/query.ts";
-import type { ApiRoute } from "../route.ts";
+import { boolParam, filtersParam, versionParam } from "../http/query.ts";
+import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function listSecrets(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
@@ -80,7 +81,29 @@ async function removeConfig(exchange: Exchange): Promise<void> {
   exchange.replyEmpty(204);
 }
 
+/** `secrets` and `configs` have the same route for new versions. */
+function versionRoute<const Table extends "secrets" | "configs">(table: Table) {
+  return operationRoute({
+    method: "POST",
+    pattern: `/swarmd/v1/${table}/versions`,
+    operation: "object.revise",
+    query: { roll: boolParam },
+    body: SECRET_SPEC_SHAPE,
+    args: ({ body, query }, { deps }) => ({
+      id: deps.ids.newId(),
+      table,
+      spec: body,
+      rolls: query.roll,
+    }),
+    help:
+      "Takes a spec with its content, and makes it the newest version of that name. " +
+      "`?roll=true`: also updates the services that have another version.",
+  });
+}
+
 export const SECRET_ROUTES = [
+  versionRoute("secrets"),
+  versionRoute("configs"),
   {
     method: "GET",
     pattern: "/secrets",

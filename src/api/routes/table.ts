@@ -18,6 +18,7 @@ import { RECEIVER_ROUTES } from "./receivers.ts";
 import { REQUEST_ROUTES } from "./requests.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
 import { SERVICE_ROUTES } from "./services.ts";
+import { STACK_ROUTES } from "./stacks.ts";
 import { SWARM_ROUTES } from "./swarm.ts";
 import { SYSTEM_ROUTES } from "./system.ts";
 import { TASK_ROUTES } from "./tasks.ts";
@@ -32,6 +33,7 @@ export const API_ROUTES = [
   ...SWARM_ROUTES,
   ...NODE_ROUTES,
   ...SERVICE_ROUTES,
+  ...STACK_ROUTES,
   ...PLAN_ROUTES,
   ...CRON_ROUTES,
   ...EDGE_ROUTES,

@@ -73,12 +73,19 @@ export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args
 
 /** A rollback brings back only what somebody with the role `deploy` could set. */
 export function checkRollback(asked: Asked, { ref }: Pick<Update, "ref">): void {
-  const service = findService(asked.view, ref);
-  const { spec, previousSpec } = service;
-  if (previousSpec === null || isOperated(spec, previousSpec)) return;
-  const powers = powersIn(asked.view, spec);
-  if (powers.length > 0) throw needsAdmin(`service ${spec.Name} has`, powers);
-  checkClaims(asked, previousSpec, spec, "operate");
+  const { spec, previousSpec } = findService(asked.view, ref);
+  if (previousSpec !== null) checkReturn(asked, spec, previousSpec);
+}
+
+/** The same for any earlier spec. `earlier` is undefined if the service did not exist. */
+export function checkReturn(asked: Asked, present: ServiceSpec = {}, earlier?: ServiceSpec): void {
+  const { Name: name = "" } = earlier ?? present;
+  const role = roleOn(asked.person, name);
+  if (!isAtLeast(role, "operate")) throw needsRole(asked.person, "operate", name);
+  if (earlier !== undefined && present.Name !== undefined && isOperated(present, earlier)) return;
+  const powers = powersIn(asked.view, present);
+  if (powers.length > 0) throw needsAdmin(`service ${name} has`, powers);
+  if (earlier !== undefined) checkClaims(asked, earlier, present, "operate");
 }
 
 /** Refuses an update that is meant for another version, because this one was checked. */

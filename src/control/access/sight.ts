@@ -41,7 +41,7 @@ export function shownText(
   );
 }
 
-function shownSpec({ view, person }: Asked, spec: ServiceSpec): ServiceSpec {
+export function shownSpec({ view, person }: Asked, spec: ServiceSpec): ServiceSpec {
   const role = roleWith(powersIn(view, spec), roleOn(person, readService(spec).name));
   return isAtLeast(role, "deploy") ? spec : withoutValues(spec);
 }

@@ -19,14 +19,14 @@ export function checkReferences(view: StateView, spec: ServiceSpec): void {
   const secrets = service.secrets
     .filter(ref => {
       const row = view.table("secrets").get(ref.SecretID ?? "");
-      return row === undefined || row.spec.Name !== ref.SecretName;
+      return row === undefined || (row.versionOf ?? row.spec.Name) !== ref.SecretName;
     })
     .map(ref => ref.SecretName ?? "");
   refuseMissing("secret", secrets);
   const configs = service.configs
     .filter(ref => {
       const row = view.table("configs").get(ref.ConfigID ?? "");
-      return row === undefined || row.spec.Name !== ref.ConfigName;
+      return row === undefined || (row.versionOf ?? row.spec.Name) !== ref.ConfigName;
     })
     .map(ref => ref.ConfigName ?? "");
   refuseMissing("config", configs);

@@ -33,11 +33,10 @@ import { newPlanners } from "../../orchestrator/core/planners.ts";
 import { waitText } from "../../orchestrator/core/start-conditions.ts";
 import { isUpdating } from "../../orchestrator/core/update.ts";
 import { applyTransaction } from "../../state/core/apply.ts";
-import { StateTables } from "../../state/core/tables.ts";
+import type { StateTables } from "../../state/core/tables.ts";
 import { rpcError } from "./errors.ts";
+import { copyOfState, type Pause, ROWS_AT_ONCE } from "./state-copy.ts";
 
-/** Rows that are written between two looks at the clock. */
-const ROWS_AT_ONCE = 200;
 const COPIED_TABLES = [
   "cluster",
   "members",
@@ -71,9 +70,6 @@ function refuseMany(tasks: number): void {
   const text = `${tasks} tasks are too many to plan: the limit is ${REHEARSED_TASKS_MAX}`;
   throw rpcError("failed_precondition", text);
 }
-
-/** Lets other work run if it is time. Rejects if nobody waits for the result any more. */
-export type Pause = () => Promise<void>;
 
 interface Scene {
   readonly view: StateView;
@@ -239,28 +235,6 @@ class Rehearsal {
   }
 }
 
-/**
- * Rows are immutable, so both states can share them. Tasks that have ended are left out, because
- * they use no resources. Only those of jobs count, because a job does not repeat them.
- */
-async function copyOf({ view, pause }: Scene): Promise<StateTables> {
-  const copy = new StateTables({ freezesRows: false });
-  copy.index = view.index;
-  // The view changes during the pauses, so all rows are collected first.
-  const tables = COPIED_TABLES.map(name => [name, [...view.table(name).all()]] as const);
-  const tasks = [...view.table("tasks").all()].filter(({ status, desiredState }) => {
-    const isDone = status.state === "complete" && desiredState === "complete";
-    return isDone || !isTerminal(status.state);
-  });
-  for (const [name, rows] of [...tables, ["tasks", tasks] as const]) {
-    for (const [i, row] of rows.entries()) {
-      copy.rows(name).put(row.id, row);
-      if (i % ROWS_AT_ONCE === 0) await pause();
-    }
-  }
-  return copy;
-}
-
 function isPlaced(task: Task): boolean {
   return task.nodeId !== "" && compareTaskStates(task.status.state, "assigned") >= 0;
 }
@@ -287,7 +261,11 @@ export async function rehearse(
   const name = view.table("services").get(serviceId)?.spec.Name ?? "";
   const companions = name === "" ? [] : view.companionsOf(name);
   const ids = [serviceId, ...companions.map(({ id }) => id)];
-  const rehearsal = new Rehearsal(await copyOf(scene), { serviceIds: ids }, scene);
+  const rehearsal = new Rehearsal(
+    await copyOfState(scene, COPIED_TABLES),
+    { serviceIds: ids },
+    scene,
+  );
   await rehearsal.request(changes);
   await rehearsal.startScheduled(serviceId);
   const waits = await rehearsal.startWaiting(serviceId, view);
@@ -315,7 +293,11 @@ export async function rehearseNode(
   // The view may change during the rehearsal.
   const before = tasksOf(view, serviceIds);
   refuseMany(before.length);
-  const rehearsal = new Rehearsal(await copyOf(scene), { serviceIds, nodeId: node.id }, scene);
+  const rehearsal = new Rehearsal(
+    await copyOfState(scene, COPIED_TABLES),
+    { serviceIds, nodeId: node.id },
+    scene,
+  );
   const spec = { ...node.spec, Availability };
   await rehearsal.apply([{ op: "patch", table: "nodes", id: node.id, fields: { spec } }]);
   await rehearsal.run();

@@ -23,7 +23,7 @@ type ServiceFields = Omit<Service, "version" | "createdAtMs" | "updatedAtMs">;
 const FIRST_SPEC_VERSION = 1;
 
 /** The state, the leader's time, and who requests the change (as in `Transaction`). */
-interface Moment {
+export interface Moment {
   readonly view: StateView;
   readonly nowMs: number;
   readonly by?: string;

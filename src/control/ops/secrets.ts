@@ -21,6 +21,7 @@ import { outOfSequence, rpcError } from "../core/errors.ts";
 import { configTest, secretTest } from "../core/filters.ts";
 import { findConfig, findSecret } from "../core/lookup.ts";
 import { refuseInUse, usersOf } from "../core/references.ts";
+import { pruneVersions } from "../core/versions.ts";
 import { operation } from "../operation.ts";
 import type { Create, Filters, None, Ref, Versioned } from "../views.ts";
 import { createOnce } from "./creation.ts";
@@ -69,7 +70,10 @@ async function removeSecret(ctx: OperationContext, args: Ref): Promise<None> {
   await ctx.exclusive([`secret/${id}`], async () => {
     const users = usersOf(ctx.view, of => readService(of).secrets.some(ref => ref.SecretID === id));
     refuseInUse("secret", spec.Name, users);
-    await ctx.submit([{ op: "delete", table: "secrets", id }]);
+    await ctx.submit([
+      { op: "delete", table: "secrets", id },
+      ...pruneVersions(ctx.view, "secrets", spec.Name),
+    ]);
   });
   return {};
 }
@@ -112,7 +116,10 @@ async function removeConfig(ctx: OperationContext, args: Ref): Promise<None> {
   await ctx.exclusive([`config/${id}`], async () => {
     const users = usersOf(ctx.view, of => readService(of).configs.some(ref => ref.ConfigID === id));
     refuseInUse("config", spec.Name, users);
-    await ctx.submit([{ op: "delete", table: "configs", id }]);
+    await ctx.submit([
+      { op: "delete", table: "configs", id },
+      ...pruneVersions(ctx.view, "configs", spec.Name),
+    ]);
   });
   return {};
 }

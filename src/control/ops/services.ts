@@ -171,7 +171,7 @@ async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<
   return { ...plan, ...nextRunOf(ctx, spec, service) };
 }
 
-function authOf(spec: ServiceSpec): string {
+export function authOf(spec: ServiceSpec): string {
   return readService(spec).container.PullOptions?.RegistryAuth ?? "";
 }
 

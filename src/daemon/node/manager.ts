@@ -6,6 +6,7 @@ import type { Rng } from "../../base/rng.ts";
 import { PRODUCT_VERSION } from "../../base/version.ts";
 import { ClusterBackup } from "../../bucket/cluster-backup.ts";
 import { ForwardingClient } from "../../control/client.ts";
+import { newLeaderPlanners } from "../../control/core/leader-planners.ts";
 import type { LogSource, NodeAsker } from "../../control/ports.ts";
 import { CONTROL_ACCESS, controlHandlers, RpcLeaderTransport } from "../../control/rpc.ts";
 import { ControlService } from "../../control/service.ts";
@@ -23,7 +24,6 @@ import type { NodeImages } from "../../images/taker.ts";
 import type { NotifyDeps } from "../../notify/notifier.ts";
 import { watchQuorum } from "../../notify/quorum-watch.ts";
 import { callWebhook } from "../../notify/webhook.ts";
-import { newPlanners } from "../../orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import { RaftCore } from "../../raft/core/raft-core.ts";
 import { DRIVER_DEFAULTS, type StartMode } from "../../raft/driver/options.ts";
@@ -134,7 +134,13 @@ export class Manager {
     this.#notify = { nodeId, store, managers, call: callWebhook, clock, logger };
     const leadership = new Leadership(
       { nodeId },
-      { ...deps, ...this.#notify, raft, cluster, planners: () => newPlanners(newDueTimesReader()) },
+      {
+        ...deps,
+        ...this.#notify,
+        raft,
+        cluster,
+        planners: () => newLeaderPlanners(newDueTimesReader()),
+      },
     );
     this.#leadership = leadership;
     const external = new ExternalCa({ own: () => deps.identity.current(), clock, logger });

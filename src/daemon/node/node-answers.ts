@@ -7,6 +7,7 @@ import type { ImageStore } from "../../images/store.ts";
 import type { Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
+import { lookAtPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
 import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
@@ -36,6 +37,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.volumes.answers,
     ...deps.bucket.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
+    "host-paths": lookAtPaths,
     requirements: question => deps.executor.lookFor(question),
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),

@@ -32,7 +32,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
-import { isEnding, isServing } from "../../model/state/serving.ts";
+import { isEnding, isLastResort, isServing } from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -401,6 +401,7 @@ function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       ...(mac !== undefined && { mac }),
       serving: isServing(view, task),
       ...(isEnding(view, task) && { ending: true }),
+      ...(isLastResort(view, task) && { lastResort: true }),
     };
   });
 }

@@ -44,10 +44,17 @@ export function imagesNeededBy(view: StateView, service: Service): ReadonlySet<s
   return images;
 }
 
-/** The same for all services. */
+/** The same for all services, and those of the releases to which stacks can return. */
 export function neededImages(view: StateView): ReadonlySet<string> {
   const services = view.table("services").unordered();
-  return new Set(services.flatMap(service => [...imagesNeededBy(view, service)]));
+  const released = view
+    .table("releases")
+    .unordered()
+    .flatMap(release => release.services);
+  return new Set([
+    ...services.flatMap(service => [...imagesNeededBy(view, service)]),
+    ...released.flatMap(spec => imagesOf(readService(spec))).filter(isClusterImage),
+  ]);
 }
 
 /** The same by their names on nodes (`nameOnNode`). */

@@ -122,6 +122,18 @@ const KINDS = {
       }),
     },
   ),
+  /** Which of these paths the host has, and which of those are not empty directories. */
+  "host-paths": kind<
+    { readonly paths: readonly string[]; readonly creates: boolean },
+    { readonly present: readonly string[]; readonly filled: readonly string[] }
+  >({
+    timeoutMs: 5_000,
+    decode: (value, { paths }) => {
+      const { present, filled } = fieldsOf(value);
+      if (present === undefined) return null;
+      return { present: names(present, paths.length), filled: names(filled, paths.length) };
+    },
+  }),
   /** Which of these devices and runtimes (`hostRequirements`) the host lacks. */
   requirements: kind<
     { readonly names: readonly string[] },

@@ -68,6 +68,40 @@ export function restarted(spec: ServiceSpec): ServiceSpec {
   return withTask(spec, { ForceUpdate: (spec.TaskTemplate?.ForceUpdate ?? 0) + 1 });
 }
 
+export function withConstraint(spec: ServiceSpec, constraint: string): ServiceSpec {
+  const { Placement = {} } = spec.TaskTemplate ?? {};
+  const Constraints = [...(Placement.Constraints ?? []), constraint];
+  return withTask(spec, { Placement: { ...Placement, Constraints } });
+}
+
+/** Takes over the count of restarts, so that a spec from a file restarts nothing. */
+export function withForceUpdateOf(spec: ServiceSpec, present: ServiceSpec = {}): ServiceSpec {
+  return withTask(spec, { ForceUpdate: present.TaskTemplate?.ForceUpdate ?? 0 });
+}
+
+/** Replaces the id in each reference to a secret or config. */
+export function withObjectIds(
+  spec: ServiceSpec,
+  idOf: (
+    table: "secrets" | "configs",
+    ref: { readonly id: string; readonly name: string },
+  ) => string,
+): ServiceSpec {
+  const { Secrets, Configs } = spec.TaskTemplate?.ContainerSpec ?? {};
+  const secrets = Secrets?.map(ref => {
+    const { SecretID: id = "", SecretName: name = "" } = ref;
+    return { ...ref, SecretID: idOf("secrets", { id, name }) };
+  });
+  const configs = Configs?.map(ref => {
+    const { ConfigID: id = "", ConfigName: name = "" } = ref;
+    return { ...ref, ConfigID: idOf("configs", { id, name }) };
+  });
+  return withContainer(spec, {
+    ...(secrets && { Secrets: secrets }),
+    ...(configs && { Configs: configs }),
+  });
+}
+
 /** `docker stack deploy` notes the image of the stack's file here. */
 const IMAGE_NOTE = "com.docker.stack.image";
 const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL];

@@ -173,6 +173,16 @@ export interface OverlayEndpoint {
   readonly serving: boolean;
   /** The task shuts down: it still runs, but gets no new connections. */
   readonly ending?: true;
+  /** The task has started but is not healthy. It gets connections while no task of its service is. */
+  readonly lastResort?: true;
+}
+
+/** Of the endpoints of one service, those that get new connections. */
+export function backendsAmong<T extends Pick<OverlayEndpoint, "serving" | "lastResort">>(
+  endpoints: readonly T[],
+): readonly T[] {
+  const serving = endpoints.filter(one => one.serving);
+  return serving.length > 0 ? serving : endpoints.filter(one => one.lastResort);
 }
 
 export function overlayItemId(networkId: string, id: string): string {

@@ -17,6 +17,7 @@ import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { Disk } from "./disk.ts";
 import type { Receiver } from "./receiver-rows.ts";
+import type { Release } from "./release-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
@@ -444,10 +445,14 @@ type Named<T> = T & { readonly Name: string };
 
 export interface Secret extends RowMeta {
   readonly spec: Named<TypeOf<typeof SECRET_SPEC_SHAPE>>;
+  /** The name that it had until a new version took it. Services refer to it by that name. */
+  readonly versionOf?: string;
 }
 
 export interface Config extends RowMeta {
   readonly spec: Named<TypeOf<typeof CONFIG_SPEC_SHAPE>>;
+  /** As in `Secret`. */
+  readonly versionOf?: string;
 }
 
 export interface Network extends RowMeta {
@@ -654,6 +659,7 @@ export interface Tables {
   readonly maintenance: Maintenance;
   readonly receivers: Receiver;
   readonly access: AccessEntry;
+  readonly releases: Release;
 }
 
 export type TableName = keyof Tables;
@@ -677,4 +683,5 @@ export const TABLE_NAMES: readonly TableName[] = [
   "moves",
   "bucket",
   "backups",
+  "releases",
 ];

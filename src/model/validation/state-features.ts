@@ -1,6 +1,7 @@
 import { ALL_OPTIONS } from "../service/options/all-options.ts";
 import type { Change } from "../state/change.ts";
 import { NOTIFICATIONS_FEATURE } from "../state/receiver-rows.ts";
+import { RELEASES_FEATURE } from "../state/release-rows.ts";
 import { hostnameOf, type Node } from "../state/rows.ts";
 import { fieldsFor, type StateFeature } from "../state/state-feature.ts";
 import type { StateView } from "../state/view.ts";
@@ -19,6 +20,7 @@ export const STATE_FEATURES: readonly StateFeature[] = [
     isIn: change => fieldsFor("cluster", change)?.nextRoot?.isGiven === true,
   },
   { name: ACCESS_FEATURE, tables: ["access"] },
+  { name: RELEASES_FEATURE, tables: ["releases"] },
   {
     // An earlier release would serve everybody, and order certificates.
     name: "proxies in front of the edge",

@@ -4,6 +4,7 @@ import { goQuote } from "../../base/go-text.ts";
 import { CONTAINER_SPEC } from "../api/api-shapes.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { refusal } from "../api/validate-errors.ts";
+import { readService } from "../service/read-service.ts";
 import { sameSpec } from "../service/spec-equality.ts";
 import { TemplateBudget } from "../text/go-template/budget.ts";
 import type { GoStruct } from "../text/go-template/values.ts";
@@ -35,6 +36,7 @@ export function validateTemplates(spec: ServiceSpec, present?: ServiceSpec): voi
   const { Hostname: hostname = "", Env: env = [], Mounts: mounts = [] } = container;
   wrapped("expanding hostname failed", () => expandName(hostname, context));
   wrapped("expanding env failed", () => {
+    if (readService(spec).isCompose) return;
     for (const entry of env) wrapped(`expanding env ${goQuote(entry)}`, () => expand(entry));
   });
   wrapped("expanding mounts failed", () => {

@@ -9,6 +9,7 @@ import { constraintEnforcer } from "./constraint-enforcer.ts";
 import { newCronPlanner } from "./cron-planner.ts";
 import { movePlanner } from "./move-planner.ts";
 import { nodeHealthPlanner } from "./node-health.ts";
+import { OneOffPlanner } from "./one-off-planner.ts";
 import { reaperPlanner } from "./reaper.ts";
 import { RemovalOrderPlanner } from "./removal-order-planner.ts";
 import { servicePlanner } from "./service-planner.ts";
@@ -34,6 +35,7 @@ export function newPlanners(dueTimes: ReadDueTimes): readonly Planner[] {
     allocators.tasks,
     new Scheduler(),
     movePlanner,
+    new OneOffPlanner(),
     reaperPlanner,
   ];
 }

@@ -10,6 +10,15 @@ export function endedByItself(task: Task): boolean {
   return isEnd && !wasInterrupted(task.status);
 }
 
+/**
+ * Whether the task has exited with 0, and that is no failure. Compose projects have such steps among their
+ * services. One that starts first takes requests, so it must keep running.
+ */
+export function hasDoneItsWork(view: StateView, task: Task): boolean {
+  const { isCompose, startsFirst } = readService(specOfTask(view, task)?.spec);
+  return task.status.state === "complete" && isCompose && !startsFirst;
+}
+
 export function policyOf(view: StateView, task: Task): RestartPolicyMs {
   return readService(specOfTask(view, task)?.spec).restart;
 }

@@ -2,7 +2,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
-import type { StateView } from "../../model/state/view.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
@@ -39,10 +39,16 @@ function restartsBefore(task: Task, slot: Slot, windowMs: number): number {
  */
 function shouldRestart(view: StateView, task: Task, slot: Slot): boolean {
   const policy = policyOf(view, task);
-  if (policy.condition === "none") return false;
+  if (policy.condition === "none") return !endedByItself(task) && outlivesHosts(view, task);
   if (policy.condition === "on-failure" && task.status.state === "complete") return false;
   if (!endedByItself(task) || policy.maxAttempts === 0) return true;
   return restartsBefore(task, slot, policy.windowMs) < policy.maxAttempts;
+}
+
+/** In a compose file, `restart: "no"` is about the program. A service must still survive its host. */
+function outlivesHosts(view: StateView, task: Task): boolean {
+  const { isCompose, isJob } = readService(specOfTask(view, task)?.spec);
+  return isCompose && !isJob;
 }
 
 /**
@@ -141,6 +147,7 @@ function isVacant(draft: ServiceDraft, key: string): boolean {
  * companion starts with its main task.
  */
 export function isTurnOf(draft: ServiceDraft, key: string): boolean {
+  if (readService(draft.service.spec).oneOff === "waiting") return false;
   if (draft.kind === "main") return draft.view.table("tasks").get(key)?.desiredState !== "ready";
   const before = readService(draft.service.spec).startsInOrder
     ? draft.slot(String(Number(key) - 1))

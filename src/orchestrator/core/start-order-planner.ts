@@ -1,3 +1,4 @@
+import { readService } from "../../model/service/read-service.ts";
 import { awaitedNames, isHeldBack } from "../../model/service/start-order.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import {
@@ -55,8 +56,9 @@ export class StartOrderPlanner implements Planner {
     if (service === undefined || service.pendingDelete || wait === null) return EMPTY_PLAN;
     const reason = waitText(view, service, nowMs);
     if (reason !== "") return waitingPlan(view, service, { ...wait, reason }, nowMs);
-    const isUpdate = service.specVersion > 1;
-    if (isUpdate && elapsedMs(nowMs, wait.sinceMs) < SETTLE_MS) {
+    // The services of a compose project change in one transaction.
+    const mayBeEarly = service.specVersion > 1 && !readService(service.spec).isCompose;
+    if (mayBeEarly && elapsedMs(nowMs, wait.sinceMs) < SETTLE_MS) {
       const plan = waitingPlan(view, service, { ...wait, reason: waitReason("settle", {}) }, nowMs);
       return { ...plan, wakeAtMs: wait.sinceMs + SETTLE_MS };
     }

@@ -7,7 +7,7 @@ import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts
 import { isUnplaced } from "./free-places.ts";
 import { keepsTasks, nodeOf } from "./nodes.ts";
 import { isAway, isExhausted } from "./restart.ts";
-import { endedByItself } from "./restart-delay.ts";
+import { endedByItself, hasDoneItsWork } from "./restart-delay.ts";
 import { keptHomeOf } from "./slot-home.ts";
 
 /** Reads from the tasks how far an update is. */
@@ -177,7 +177,10 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
   };
   if (endedByItself(task)) {
     const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
-    return settled(runningSinceMs || endedAtMs, early ? "ended" : null);
+    return settled(
+      runningSinceMs || endedAtMs,
+      early && !hasDoneItsWork(draft.view, task) ? "ended" : null,
+    );
   }
   if (runningSinceMs > 0) return settled(runningSinceMs, null);
   if (isTerminal(task.status.state)) return settled(endedAtMs, null);

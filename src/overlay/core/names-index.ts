@@ -1,5 +1,6 @@
 import {
   addressesOf,
+  backendsAmong,
   type OverlayEndpoint,
   type OverlayService,
   overlayItemId,
@@ -129,7 +130,7 @@ export class NetworkNames {
 
   #tasksOf({ serviceId }: OverlayService): readonly string[] {
     const all = this.#endpoints.get(KEY.service + serviceId);
-    const serving = all.filter(one => one.serving);
+    const serving = backendsAmong(all);
     return (serving.length > 0 ? serving : all.filter(one => one.ending)).flatMap(addressesOf);
   }
 }

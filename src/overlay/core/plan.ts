@@ -1,5 +1,7 @@
+import { groupBy } from "../../base/group-by.ts";
 import {
   addressesOf,
+  backendsAmong,
   ENCRYPTED_PORT,
   MTU_MIN,
   type OverlayEndpoint,
@@ -77,7 +79,7 @@ export interface MeshFacts {
 }
 
 /** An endpoint's address of one family. */
-type Place = Pick<OverlayEndpoint, "nodeId" | "serviceId" | "serving" | "addr">;
+type Place = Pick<OverlayEndpoint, "nodeId" | "serviceId" | "serving" | "lastResort" | "addr">;
 
 const FAMILIES: readonly IpFamily[] = ["ipv4", "ipv6"];
 const NONE: ReadonlySet<string> = new Set();
@@ -134,11 +136,11 @@ function placesOf(
 ): readonly Place[] {
   const places: Place[] = [];
   for (const endpoint of endpoints) {
-    const { nodeId, serviceId, serving } = endpoint;
+    const { nodeId, serviceId, serving, lastResort } = endpoint;
     for (const addr of addressesOf(endpoint)) {
       const family = familyOf(addr);
       if (!families.has(family) || (family === "ipv6" && ipv4Only.has(nodeId))) continue;
-      places.push({ nodeId, serviceId, serving, addr });
+      places.push({ nodeId, serviceId, serving, addr, ...(lastResort && { lastResort }) });
     }
   }
   return places;
@@ -208,13 +210,12 @@ function routesOf(
  * Addresses of each service's backends, sorted. A moving container may appear twice for a moment.
  */
 function byService(endpoints: readonly Place[]): ReadonlyMap<string, string[]> {
-  const servers = new Map<string, Set<string>>();
-  for (const { serving, serviceId, addr } of endpoints) {
-    if (!serving || serviceId === "") continue;
-    const addrs = servers.get(serviceId) ?? new Set();
-    servers.set(serviceId, addrs.add(addr));
+  const servers = new Map<string, string[]>();
+  for (const [serviceId, own] of groupBy(endpoints, one => one.serviceId)) {
+    const addrs = new Set(backendsAmong(own).map(({ addr }) => addr));
+    if (serviceId !== "" && addrs.size > 0) servers.set(serviceId, [...addrs].sort());
   }
-  return new Map([...servers].map(([serviceId, addrs]) => [serviceId, [...addrs].sort()]));
+  return servers;
 }
 
 function vipsOf(

@@ -6,6 +6,7 @@ import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
 import type { Backup, Bucket as BucketRow } from "../../model/state/bucket-rows.ts";
 import type { Receiver } from "../../model/state/receiver-rows.ts";
+import type { Release } from "../../model/state/release-rows.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import type {
   AccessEntry,
@@ -219,6 +220,7 @@ function newTables(): TableSet {
     maintenance: new Table<Maintenance>(),
     receivers: new Table<Receiver>(),
     access: new Table<AccessEntry>(),
+    releases: new Table<Release>(),
   };
 }
 

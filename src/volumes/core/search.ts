@@ -125,8 +125,9 @@ const STACK_SETTLES_MS = 2_000;
  * is chosen once, and must suit all its users.
  */
 export function settlingMs(view: StateView, task: Task, nowMs: number): number {
-  const stack = stackOf(specOfTask(view, task)?.spec.Labels);
-  if (stack === "" || task.stateful === true) return 0;
+  const { labels, isCompose } = readService(specOfTask(view, task)?.spec);
+  const stack = stackOf(labels);
+  if (stack === "" || isCompose || task.stateful === true) return 0;
   if (!keptNames(view, task).some(name => homesOf(view, name).length === 0)) return 0;
   const own = view
     .table("services")

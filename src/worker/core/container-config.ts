@@ -19,6 +19,7 @@ import {
 import { readService, type ServiceSettings } from "../../model/service/read-service.ts";
 import { isHostPort, type ServicePort, targetKey } from "../../model/service/service-port.ts";
 import { taskName, templateContext } from "../../model/service/task-context.ts";
+import { byFamily } from "../../model/state/overlay.ts";
 import { base64Bytes } from "../../model/text/base64.ts";
 import type { GoStruct } from "../../model/text/go-template/values.ts";
 import { expandTemplate } from "../../model/text/template.ts";
@@ -54,6 +55,7 @@ export interface ContainerCreateBody {
   readonly User?: string;
   readonly Tty?: boolean;
   readonly OpenStdin?: boolean;
+  readonly StdinOnce?: boolean;
   readonly StopSignal?: string;
   readonly StopTimeout?: number;
   readonly Healthcheck?: HealthConfig;
@@ -95,7 +97,7 @@ export function containerConfig(
   fileMounts: readonly FileMount[],
   networks: ContainerNetworks = { endpoints: [], nameservers: [] },
 ): ContainerCreateBody {
-  const { container, image } = readService(work.assigned.spec);
+  const { container, image, oneOff } = readService(work.assigned.spec);
   const context = templateContext(work);
   const env = environment(work, container, context);
   const { assigned, node } = work;
@@ -104,6 +106,8 @@ export function containerConfig(
     Image: nameOnNode(image),
     Labels: labels(work, container),
     ...processConfig(container),
+    // The program's input ends with that of the attached client.
+    ...(oneOff !== null && container.OpenStdin && { StdinOnce: true }),
     ...(env.length > 0 && { Env: env }),
     ...(hostname !== "" && { Hostname: hostname }),
     ...exposedPorts(hostPorts(work)),
@@ -160,7 +164,10 @@ function environment(
   container: ContainerSpec,
   context: GoStruct,
 ): readonly string[] {
-  const own = (container.Env ?? []).map(entry => expandTemplate(entry, context));
+  const { isCompose } = readService(work.assigned.spec);
+  const own = (container.Env ?? []).map(entry =>
+    isCompose ? entry : expandTemplate(entry, context),
+  );
   const { assignedGeneric } = work.assigned.task;
   return [
     ...own,
@@ -235,7 +242,7 @@ function hostConfig(
     ...(mounts.length > 0 && { Mounts: mounts }),
     ...resources(service),
     ...isolation(container),
-    ...nameResolution(container),
+    ...nameResolution(container, ownNames(work)),
     ...logConfig(service.logDriver),
     ...withGpus(options, assignedGpus(task.assignedGeneric)),
     ...(security.length > 0 && { SecurityOpt: security }),
@@ -302,9 +309,27 @@ function securityOptions(privileges: Privileges): readonly string[] {
   return options;
 }
 
-function nameResolution(container: ContainerSpec): Readonly<Record<string, unknown>> {
+/**
+ * In a compose project, a container finds itself under the names of its service. Programs listen at such a
+ * name, and health checks call it.
+ */
+function ownNames({ assigned: { spec, task } }: TaskWork): readonly string[] {
+  const { isCompose, networks } = readService(spec);
+  const addresses = new Map<string, string>();
+  for (const { Target, Aliases } of isCompose ? networks : []) {
+    const attachment = task.networks.find(({ networkId }) => networkId === Target);
+    const { addr } = byFamily(attachment?.addresses ?? []);
+    for (const name of Aliases) if (addr !== "" && !addresses.has(name)) addresses.set(name, addr);
+  }
+  return [...addresses].map(([name, addr]) => `${name}:${addr}`);
+}
+
+function nameResolution(
+  container: ContainerSpec,
+  own: readonly string[],
+): Readonly<Record<string, unknown>> {
   const dns = container.DNSConfig ?? {};
-  const hosts = (container.Hosts ?? []).flatMap(extraHosts);
+  const hosts = [...(container.Hosts ?? []).flatMap(extraHosts), ...own];
   return {
     ...(hosts.length > 0 && { ExtraHosts: hosts }),
     ...((dns.Nameservers?.length ?? 0) > 0 && { Dns: dns.Nameservers }),

@@ -78,6 +78,8 @@ export interface MachineInput {
   readonly addresses: readonly string[];
   /** The result of the checks that labels define, for the running container. */
   readonly checks: Standing;
+  /** A failing health check makes the task not ready, and does not stop it. */
+  readonly keepsUnhealthy?: boolean;
   readonly stopReason: StopReason | null;
   readonly failure: StepFailure | null;
   /** Why steps have failed for some time; empty if they have not. */
@@ -114,7 +116,13 @@ const LOST_TEXT = "the task's container is gone: it was removed without swarmd";
 export const DISCONNECTED_TEXT = "the task's container was disconnected from one of its networks";
 
 /** Returns the next step of a task, for every combination of inputs. */
-export function decide(input: MachineInput): Decision {
+export function decide(given: MachineInput): Decision {
+  const isUnready = given.keepsUnhealthy === true && given.container?.health === "unhealthy";
+  const unready = { isReady: false, why: "its health check fails" };
+  const input =
+    isUnready && given.checks.isLive
+      ? { ...given, checks: { ...given.checks, ...unready } }
+      : given;
   const outage = outageChange(input);
   if (outage !== null) return report(input, outage);
   if (isTerminal(input.status.state)) return { ...NOTHING, step: cleanUp(input) };
@@ -244,7 +252,9 @@ function awaitHealth(input: MachineInput, container: ContainerView): Decision {
 /** Says what the task waits for, as long as it does. */
 function awaitReady(input: MachineInput): Decision {
   const err = notReadyText(input);
-  return input.engineLost || input.status.err === err ? WAIT : report(input, { err });
+  // Unlike a check by label, a health check has used up its retries by now.
+  const health = input.container?.health === "unhealthy" && { health: "notReady" as const };
+  return input.engineLost || input.status.err === err ? WAIT : report(input, { err, ...health });
 }
 
 function notReadyText({ checks: { why } }: MachineInput): string {
@@ -303,7 +313,8 @@ function reasonToStop(input: MachineInput, container: ContainerView): StopReason
   if (input.stopReason !== null) return input.stopReason;
   if (input.addresses.some(address => !container.addresses.includes(address)))
     return "disconnected";
-  return container.health === "unhealthy" || !input.checks.isLive ? "unhealthy" : null;
+  const hasFailed = container.health === "unhealthy" && input.keepsUnhealthy !== true;
+  return hasFailed || !input.checks.isLive ? "unhealthy" : null;
 }
 
 /** Stops the container, or kills it if a stop has failed or timed out. */

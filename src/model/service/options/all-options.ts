@@ -13,6 +13,7 @@ import { DATA } from "./data.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
 import { HOST_GUARD } from "./host-guard.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
+import { ONE_OFF } from "./one-off.ts";
 import type { NodeAbility, ServiceOption } from "./option.ts";
 import { PUBLISH_ADDRESSES } from "./publish-address.ts";
 import { RESTART_BACKOFF } from "./restart-backoff.ts";
@@ -45,6 +46,7 @@ const OPTIONS = {
   updateCanaryMs: UPDATE_CANARY,
   checks: CHECKS,
   isCompose: COMPOSE,
+  oneOff: ONE_OFF,
   hostOptions: CONTAINER_OPTIONS,
   main: COMPANION,
   isClusterImage: CLUSTER_IMAGE_OPTION,

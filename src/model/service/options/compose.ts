@@ -14,6 +14,9 @@ import { filesOf } from "./project-files.ts";
 /** `swarmd compose` gives this label to all services of a project. */
 export const COMPOSE_LABEL = "swarmd.compose";
 
+/** Remembers the VOLUME paths of the image, so that an unchanged image need not be read again. */
+export const IMAGE_VOLUMES_LABEL = "swarmd.compose.volumes";
+
 /** An earlier release would stop unhealthy containers, and forget the files of projects. */
 export const COMPOSE_FEATURE = "compose projects";
 
@@ -45,6 +48,12 @@ export const COMPOSE: ServiceOption<boolean> = {
       effect:
         "Tasks behave like containers of docker compose: an unhealthy one keeps running, the " +
         "service's name leads a task to itself, and variables are not templates. Set by swarmd compose.",
+    },
+    {
+      key: IMAGE_VOLUMES_LABEL,
+      allowed: "paths, one on each line",
+      effect: "The volumes that the image declares. Set by swarmd compose.",
+      accepts: () => true,
     },
   ],
   read: labels => labels[COMPOSE_LABEL] === "true",

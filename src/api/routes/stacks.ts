@@ -1,0 +1,74 @@
+import { STACK_REQUEST_SHAPE } from "../../model/answers/stack-request.ts";
+import { boolParam, countParam } from "../http/query.ts";
+import { checkImages } from "../images/rights.ts";
+import { type ApiRoute, operationRoute, ownRoute } from "../route.ts";
+
+/** Routes of swarmd for whole stacks and their releases. */
+export const STACK_ROUTES = [
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}",
+    operation: "stack.status",
+    query: { release: countParam(0), specs: boolParam },
+    args: ({ params, query }) => ({ ...params, release: query.release, withSpecs: query.specs }),
+    help:
+      "Returns whether each service of the stack is ready, and the newest release or `?release=N`. " +
+      "`?specs=true`: also the specs, with the digests of all images.",
+  }),
+  ownRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/deploy",
+    access: "operations",
+    query: { plan: boolParam, takeOver: boolParam },
+    body: STACK_REQUEST_SHAPE,
+    help:
+      "Takes the networks, secrets, configs and services of a compose project, checks all, and deploys " +
+      "them as one release. `?plan=true`: changes nothing. `?takeOver=true`: also if another command " +
+      "has made the stack.",
+    answer: async ({ params, query, body: request }, exchange) => {
+      if (exchange.limited !== null) {
+        const { specs } = await exchange.run("stack.status", {
+          ...params,
+          release: 0,
+          withSpecs: true,
+        });
+        for (const spec of request.Services ?? []) {
+          const present = specs.find(({ Name }) => Name === spec.Name) ?? {};
+          await checkImages(exchange, spec, present, request.RegistryAuth?.[spec.Name ?? ""] ?? "");
+        }
+      }
+      const id = exchange.deps.ids.newId();
+      const options = { isPlan: query.plan, takesOver: query.takeOver };
+      return exchange.run("stack.deploy", { ...params, ...options, id, request });
+    },
+  }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}/releases",
+    page: "read",
+    operation: "stack.history",
+    args: ({ params }) => params,
+    help: "Returns the last releases of the stack, and what other clients have changed since.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/releases",
+    operation: "stack.record",
+    args: ({ params }) => params,
+    help: "Records the current specs of the stack as a release, unless it has one with these specs.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/rollback",
+    page: "write",
+    operation: "stack.rollback",
+    query: { to: countParam(0), plan: boolParam },
+    args: ({ params, query }, { deps }) => ({
+      ...params,
+      id: deps.ids.newId(),
+      to: query.to,
+      isPlan: query.plan,
+    }),
+    help: "Returns the stack to its previous release, or to `?to=N`. `?plan=true`: changes nothing.",
+  }),
+] as const satisfies readonly ApiRoute[];

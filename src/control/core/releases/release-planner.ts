@@ -1,0 +1,177 @@
+import { errorMessage, isSwarmError } from "../../../base/errors.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import type { Change, RowEvent } from "../../../model/state/change.ts";
+import {
+  EMPTY_PLAN,
+  earliest,
+  type Plan,
+  type PlanContext,
+  type Planner,
+  type PlannerCache,
+} from "../../../model/state/planner.ts";
+import type { Release, ReleaseFailure } from "../../../model/state/release-rows.ts";
+import { authorOf, type Service } from "../../../model/state/rows.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
+import { isTerminal } from "../../../model/state/task-state.ts";
+import { updateText } from "../../../model/state/update-text.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { checkReferences } from "../references.ts";
+import { isStep, nameOf, releasesOf, servicesOfStack } from "./history.ts";
+import { type Standing, standingOf } from "./standing.ts";
+import { stepChanges, stepsBackTo } from "./steps.ts";
+
+/**
+ * Watches each new release until its services work or one fails, and then returns the stack to the last
+ * release that has worked. Forgets the releases of a removed stack. Keys are names of stacks.
+ */
+export class ReleasePlanner implements Planner, PlannerCache {
+  readonly name = "releases";
+  readonly keysAreIndependent = true;
+  readonly caches = [this];
+  /** The stacks of the releases that are deploying, by release id. */
+  readonly #watched = new Map<string, string>();
+
+  reset(view: StateView): void {
+    this.#watched.clear();
+    for (const { id, stack, state } of view.table("releases").all()) {
+      if (state === "deploying") this.#watched.set(id, stack);
+    }
+  }
+
+  observe(event: RowEvent): void {
+    if (event.table !== "releases") return;
+    if (event.after?.state === "deploying") this.#watched.set(event.id, event.after.stack);
+    else this.#watched.delete(event.id);
+  }
+
+  keysOf(event: RowEvent, view: StateView): Iterable<string> {
+    if (view.table("releases").size === 0) return [];
+    if (event.table === "releases") return [event.after?.stack ?? ""];
+    // A service may wait for one of another stack.
+    const isNews = ["services", "tasks", "nodes"].includes(event.table);
+    const watched = isNews ? [...this.#watched.values()] : [];
+    if (event.table !== "services") return watched;
+    const isSame = event.after?.pendingDelete === false && event.after.spec === event.before?.spec;
+    return isSame ? watched : [...watched, stackOf(event.before?.spec.Labels)];
+  }
+
+  allKeys(view: StateView): Iterable<string> {
+    return new Set([...view.table("releases").all()].map(({ stack }) => stack));
+  }
+
+  plan(view: StateView, stack: string, ctx: PlanContext): Plan {
+    const releases = releasesOf(view, stack);
+    const last = releases.at(-1);
+    if (last === undefined) return EMPTY_PLAN;
+    if (isRemoved(view, last)) {
+      const changes = releases.map(({ id }): Change => ({ op: "delete", table: "releases", id }));
+      return { ...EMPTY_PLAN, changes };
+    }
+    if (last.state !== "deploying") return EMPTY_PLAN;
+    const results = resultsOf(view, last, ctx.nowMs);
+    const failed = results.filter(({ state }) => state === "failed");
+    // A service that waits in vain is not the cause.
+    const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
+    if (cause !== undefined) {
+      const failure = { service: nameOf(cause.service.spec), reason: cause.text };
+      return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
+    }
+    if (results.every(({ state }) => state === "ready")) {
+      return { ...EMPTY_PLAN, changes: [patch(last, { state: "deployed" })] };
+    }
+    const times = results.map(({ wakeAtMs = null }) => wakeAtMs);
+    return { ...EMPTY_PLAN, wakeAtMs: times.reduce(earliest, null) };
+  }
+}
+
+function isRemoved(view: StateView, { stack, services }: Release): boolean {
+  const isThere = services.some(
+    spec => stackOf(view.serviceByName(nameOf(spec))?.spec.Labels) === stack,
+  );
+  return !isThere && servicesOfStack(view, stack).length === 0;
+}
+
+function patch({ id, version }: Release, fields: Partial<Release>): Change {
+  return { op: "patch", table: "releases", id, fields, ifVersion: version };
+}
+
+/** A service to which another client has given other tasks since says nothing about the release. */
+function resultsOf(
+  view: StateView,
+  { services, watched }: Release,
+  nowMs: number,
+): readonly (Standing & { readonly service: Service })[] {
+  return services.flatMap(spec => {
+    const service = watched.includes(nameOf(spec)) ? view.serviceByName(nameOf(spec)) : undefined;
+    if (service === undefined) return [];
+    if (sameTasks(service.spec, spec)) return { ...standingOf(view, service, nowMs), service };
+    const { state = "", message = "" } = service.updateStatus ?? {};
+    const hasGivenUp = state.startsWith("rollback") && authorOf(service) === null;
+    return hasGivenUp ? { state: "failed", text: updateText(message), service } : [];
+  });
+}
+
+function stepsOf(view: StateView, { watched }: Release): readonly Service[] {
+  return watched.flatMap(name => view.serviceByName(name) ?? []).filter(one => isStep(view, one));
+}
+
+function startedJobs(view: StateView, release: Release): readonly string[] {
+  const hasStarted = ({ id, specVersion }: Service): boolean =>
+    view
+      .tasksOfService(id)
+      .some(task => task.specVersion === specVersion && task.status.containerId !== "");
+  return stepsOf(view, release)
+    .filter(hasStarted)
+    .map(({ spec }) => nameOf(spec));
+}
+
+/** A migration that is stopped half-way does more harm than a rollback that comes later. */
+function isJobRunning(view: StateView, release: Release): boolean {
+  return stepsOf(view, release).some(({ id, spec }) => {
+    if (!readService(spec).isJob) return false;
+    return view.tasksOfService(id).some(({ desiredState, status, nodeId }) => {
+      const isReachable = view.table("nodes").get(nodeId)?.status.state === "ready";
+      const hasProcess = status.pid > 0 || status.state === "running";
+      return desiredState === "complete" && hasProcess && !isTerminal(status.state) && isReachable;
+    });
+  });
+}
+
+function planFailure(
+  view: StateView,
+  releases: readonly Release[],
+  failure: ReleaseFailure,
+  { nowMs, ids }: PlanContext,
+): Plan {
+  const [last] = releases.slice(-1);
+  const target = releases.findLast(({ state }) => state === "deployed");
+  if (last === undefined) return EMPTY_PLAN;
+  const stays = (reason: string): Plan => ({
+    ...EMPTY_PLAN,
+    changes: [patch(last, { state: "failed", failure: { ...failure, reason } })],
+  });
+  if (target === undefined || last.origin === "rollback") return stays(failure.reason);
+  if (isJobRunning(view, last)) return EMPTY_PLAN;
+  const all = stepsBackTo(view, target, nowMs);
+  try {
+    for (const { after } of all) if (after !== undefined) checkReferences(view, after);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return stays(
+      `${failure.reason}; cannot return to release ${target.number}: ${errorMessage(error)}`,
+    );
+  }
+  const rollback = `release ${last.number} of the stack has failed: ${failure.reason}`;
+  // If a long plan is cut off, the failure that is left makes the next leader do the rest.
+  const isCause = (name = ""): number => Number(name === failure.service);
+  const steps = all.toSorted((a, b) => isCause(a.before?.spec.Name) - isCause(b.before?.spec.Name));
+  const changes = steps.flatMap(step => stepChanges(step, { view, nowMs }, { ids, all, rollback }));
+  const end = patch(last, { state: "rolled back", returnsTo: target.number, failure });
+  const id = view.serviceByName(failure.service)?.id ?? "";
+  return {
+    changes: [...changes, end],
+    wakeAtMs: null,
+    notes: [{ kind: "service", id, text: rollback }],
+  };
+}

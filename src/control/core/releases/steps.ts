@@ -1,0 +1,87 @@
+import type { IdSource } from "../../../base/ids.ts";
+import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { changeLine } from "../../../model/service/change-words.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { publishedKey } from "../../../model/service/service-port.ts";
+import { sameService } from "../../../model/service/spec-equality.ts";
+import type { Change } from "../../../model/state/change.ts";
+import type { Release } from "../../../model/state/release-rows.ts";
+import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { createServiceChanges, type Moment, updateServiceChanges } from "../service-rows.ts";
+import { isStep, nameOf, servicesOfStack } from "./history.ts";
+
+/** What happens to one service. Without `before` it is new, and without `after` it is removed. */
+export interface Step {
+  readonly before?: Service | undefined;
+  readonly after?: ServiceSpec;
+}
+
+export function linesOf(stack: string, steps: readonly Step[]): readonly string[] {
+  return steps.map(({ before, after }) => changeLine(stack, before?.spec, after)).sort();
+}
+
+/** The mode of a service cannot change, so another service takes its name. */
+export function isUpdate({ before, after }: Step): boolean {
+  if (before === undefined || after === undefined) return false;
+  return readService(before.spec).mode === readService(after).mode;
+}
+
+export interface StepOptions {
+  readonly ids: IdSource;
+  /** All steps of the transaction. Services can exchange their ports in it. */
+  readonly all: readonly Step[];
+  /** Set for a rollback. */
+  readonly rollback?: string;
+}
+
+export function stepChanges(step: Step, moment: Moment, options: StepOptions): readonly Change[] {
+  const { before, after } = step;
+  if (before !== undefined && after !== undefined && isUpdate(step)) {
+    const { rollback: message } = options;
+    const updateStatus: UpdateStatus | null =
+      message === undefined
+        ? null
+        : { state: "rollback_started", startedAtMs: moment.nowMs, completedAtMs: 0, message };
+    const others = options.all.filter(one => one !== step);
+    const taken = new Set(others.flatMap(one => readService(one.after).ports).map(publishedKey));
+    const ports = before.endpoint.ports.filter(port => !taken.has(publishedKey(port)));
+    const givesUp = ports.length < before.endpoint.ports.length;
+    const update = { spec: after, updateStatus, ...(givesUp && { ports }) };
+    return updateServiceChanges(before, update, moment);
+  }
+  const fields = { pendingDelete: true };
+  return [
+    ...(before === undefined
+      ? []
+      : [{ op: "patch", table: "services", id: before.id, fields } as const]),
+    ...(after === undefined ? [] : createServiceChanges(options.ids.newId(), after, moment)),
+  ];
+}
+
+/**
+ * The steps that give a stack the services of a release again. No job runs again: one that has completed
+ * stays as it is, and any other gets nothing to do.
+ */
+export function stepsBackTo(view: StateView, target: Release, nowMs: number): readonly Step[] {
+  const present = new Map(servicesOfStack(view, target.stack).map(one => [nameOf(one.spec), one]));
+  const wanted = new Set(target.services.map(nameOf));
+  const removals = [...present].flatMap(([name, before]) => (wanted.has(name) ? [] : { before }));
+  const returns = target.services.flatMap((spec): Step | [] => {
+    const before = present.get(nameOf(spec));
+    const { mode, isJob, schedule } = readService(spec);
+    const isSameMode = before !== undefined && isUpdate({ before, after: spec });
+    if (isSameMode && isStep(view, before)) {
+      if (!isJob || outcomeOfJob(view, before, nowMs) === "complete") return [];
+    }
+    if (!isJob || schedule !== null) {
+      return isSameMode && sameService(before.spec, spec) ? [] : { before, after: spec };
+    }
+    // A global job has no count.
+    if (mode === "global-job") return [];
+    const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 } };
+    return { before, after: { ...spec, Mode } };
+  });
+  return [...removals, ...returns];
+}

@@ -1,0 +1,59 @@
+import { SwarmError } from "../../base/errors.ts";
+import type { IdSource } from "../../base/ids.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { Change } from "../../model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../state/core/transaction-codec.ts";
+import type { OperationContext } from "../context.ts";
+import { checkCompanions } from "../core/companions.ts";
+import { checkConflicts, locksOf } from "../core/conflicts.ts";
+import type { Lock } from "../core/locks.ts";
+import { nameOf } from "../core/releases/history.ts";
+import { isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
+import { concerning, trialOf } from "../trial.ts";
+
+/** A service needs two changes, and the history a few. */
+const STEPS_MAX = MAX_CHANGES_PER_TRANSACTION / 2 - 10;
+
+/**
+ * The changes that make all steps in one transaction. Each service is checked against the cluster as it
+ * is after all of them, so that services can exchange ports and host names.
+ *
+ * @param rollback - the message of a rollback.
+ */
+export async function checkedChanges(
+  ctx: OperationContext,
+  all: readonly Step[],
+  options: { readonly ids: IdSource; readonly rollback?: string },
+): Promise<readonly Change[]> {
+  if (all.length > STEPS_MAX) {
+    const text = `${all.length} services would change at once, and the limit is ${STEPS_MAX}`;
+    throw new SwarmError("invalid_argument", text);
+  }
+  const changes = all.flatMap(step => stepChanges(step, ctx, { ...options, all }));
+  const trial = await trialOf(ctx);
+  await trial.submit(changes);
+  const { view } = trial;
+  for (const step of all) {
+    const { before, after: spec } = step;
+    const service = spec && view.serviceByName(nameOf(spec));
+    if (spec === undefined || service === undefined) continue;
+    const present = before !== undefined && isUpdate(step) && { present: before.spec };
+    const isRollback = options.rollback !== undefined;
+    await concerning(`service ${nameOf(spec)}`, () => {
+      checkConflicts(view, { id: service.id, spec, isRollback, ...present });
+      checkCompanions(view, service, spec);
+    });
+  }
+  return changes;
+}
+
+/** Runs while nothing else writes the stack, or what its services could conflict with. */
+export async function withLocks<T>(
+  ctx: OperationContext,
+  stack: string,
+  specs: readonly ServiceSpec[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const locks = new Set<Lock>([`stack/${stack}`, ...specs.flatMap(locksOf)]);
+  return ctx.exclusive([...locks], work);
+}

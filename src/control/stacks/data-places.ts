@@ -1,0 +1,65 @@
+import { SwarmError } from "../../base/errors.ts";
+import { isLimited, roleOn } from "../../model/access/projects.ts";
+import type { StackRequest } from "../../model/answers/stack-request.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { keepsData, mountedNames } from "../../model/volumes/users.ts";
+import type { OperationContext } from "../context.ts";
+import { hostOf } from "../core/lookup.ts";
+import { answered, readyNodes, reportsOf } from "../ops/volume-reports.ts";
+
+export function keptVolumesOf(spec: ServiceSpec): readonly string[] {
+  return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
+}
+
+export function refuse(text: string): never {
+  throw new SwarmError("failed_precondition", text);
+}
+
+/**
+ * The host of each kept volume of a project; empty for a new one. The Engines are asked for those that
+ * no service has yet, because docker compose may have made them. Throws if one cannot be taken over.
+ */
+export async function findVolumes(
+  ctx: OperationContext,
+  { Services = [], ExternalVolumes = [] }: StackRequest,
+): Promise<Readonly<Record<string, string>>> {
+  const { view, person } = ctx;
+  // Other volumes are refused later, or the services have them already.
+  const names = [...new Set(Services.flatMap(keptVolumesOf))]
+    .filter(name => !isLimited(person) || roleOn(person, name) !== null)
+    .sort();
+  const unused = names.filter(name => view.servicesMounting(name).length === 0);
+  const nodes = unused.length === 0 ? [] : readyNodes(ctx);
+  const reports = answered(await reportsOf(ctx, nodes, unused, 0));
+  const hostFor = (name: string): string => {
+    const copies = [...reports].flatMap(([id, { volumes }]) =>
+      volumes.filter(one => one.name === name).map(one => ({ ...one, host: hostOf(view, id) })),
+    );
+    for (const { host, containers } of copies) {
+      if (containers.length === 0) continue;
+      refuse(
+        `container ${containers.join(", ")} on ${host} uses volume ${name}. Stop it first, for ` +
+          "example with docker compose down, which keeps the volume",
+      );
+    }
+    const [home] = homesOf(view, name);
+    if (home !== undefined) return hostOfVolume(view, home);
+    const unknown = view.volumesNamed(name).length === 0 ? copies : [];
+    const local = unknown.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
+    if (local.length > 1) {
+      refuse(
+        `volume ${name} exists on ${local.join(" and ")}. Choose the one with the data: ` +
+          `swarmd volume use ${local[0]}/${name}`,
+      );
+    }
+    const isMissing = unused.includes(name) && copies.length === 0 && reports.size === nodes.length;
+    if (isMissing && ExternalVolumes.includes(name)) {
+      refuse(
+        `volume ${name} is declared as external, but no host has it: docker volume create ${name}`,
+      );
+    }
+    return unknown[0]?.host ?? "";
+  };
+  return Object.fromEntries(names.map(name => [name, hostFor(name)]));
+}

@@ -1,0 +1,196 @@
+import { SwarmError } from "../../base/errors.ts";
+import type { IdSource } from "../../base/ids.ts";
+import type { StackRequest } from "../../model/answers/stack-request.ts";
+import type { DeployOutcome, StackOutcome } from "../../model/answers/stack-views.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { restarted, withForceUpdateOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
+import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
+import type { Change } from "../../model/state/change.ts";
+import type { Service } from "../../model/state/rows.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { normalizeServiceSpec } from "../../model/validation/service.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
+import { volumeWarnings } from "../../volumes/core/warnings.ts";
+import { checkOperation } from "../access/rules.ts";
+import type { OperationContext } from "../context.ts";
+import { resolveNetworks } from "../core/references.ts";
+import { appendReleases, foundRelease, nameOf, servicesOfStack } from "../core/releases/history.ts";
+import { standingOf } from "../core/releases/standing.ts";
+import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
+import { lookForRequirements } from "../ops/host-requirements.ts";
+import { authOf, SERVICE_OPERATIONS } from "../ops/services.ts";
+import { readSpec, type SentSpec } from "../read-spec.ts";
+import { againIfStale, concerning, idsFrom, trialOf } from "../trial.ts";
+import { checkedChanges, withLocks } from "./apply-steps.ts";
+import { findVolumes, refuse } from "./data-places.ts";
+import { putObjects, withNewestObjects } from "./objects.ts";
+import { chooseHost, createPaths, onHost } from "./one-host.ts";
+
+export interface DeployArgs {
+  readonly name: string;
+  /** Random. New objects get their ids from it. */
+  readonly id: string;
+  readonly request: StackRequest;
+  /** Only checks, and returns what would happen. */
+  readonly isPlan: boolean;
+  /** Also if another command has made the stack. */
+  readonly takesOver: boolean;
+}
+
+/**
+ * Deploys a whole project. Everything is tried on a copy of the state first. Then all services change in
+ * one transaction, together with the record of the release.
+ */
+export async function deployProject(
+  ctx: OperationContext,
+  args: DeployArgs,
+): Promise<DeployOutcome> {
+  const { name: stack, id, isPlan } = args;
+  const old = managerWithout(ctx.view, COMPOSE_FEATURE);
+  if (old !== null)
+    refuse(`manager ${old} runs an older swarmd: upgrade it first (swarmd up --upgrade)`);
+  const sent = {
+    ...args.request,
+    Services: (args.request.Services ?? []).map(normalizeServiceSpec),
+  };
+  const present = servicesOfStack(ctx.view, stack);
+  const takesOver = present.some(({ spec }) => !readService(spec).isCompose);
+  const isRun = sent.Services.every(spec => readService(spec).oneOff !== null);
+  if (takesOver && !isPlan && !args.takesOver && !isRun) {
+    refuse(`stack ${stack} was not made by swarmd compose: add --take-over`);
+  }
+  const volumes = await findVolumes(ctx, sent);
+  const place = await chooseHost(ctx, sent, volumes);
+  const Services = sent.Services.map(spec =>
+    sent.OnOneHost?.includes(nameOf(spec)) ? onHost(spec, place.host) : spec,
+  );
+  const request = { ...sent, Services };
+  const ids = idsFrom(id);
+  const deployment = { stack, request, ids, isRun, live: ctx };
+  const trial = await trialOf(ctx);
+  const { objects, warnings } = await putObjects(trial, request, ids);
+  const { writes, ...plan } = await planRelease(trial, deployment);
+  await trial.submit(writes);
+  const ofData = servicesOfStack(trial.view, stack).flatMap(one => volumeWarnings(trial.view, one));
+  const facts = { objects, volumes, ...place, takesOver, warnings: [...warnings, ...ofData] };
+  if (isPlan) return { ...facts, ...plan };
+  await putObjects(ctx, request, ids);
+  await createPaths(ctx, place);
+  for (const spec of Services) await lookForRequirements(ctx, spec);
+  const attempt = async (): Promise<StackOutcome> => {
+    const { writes: changes, ...outcome } = await planRelease(ctx, deployment);
+    if (changes.length > 0) await ctx.submit(changes);
+    return outcome;
+  };
+  const specs = Services.map(spec => withNewestObjects(ctx.view, resolveNetworks(ctx.view, spec)));
+  return { ...facts, ...(await withLocks(ctx, stack, specs, () => againIfStale(attempt))) };
+}
+
+interface Deployment {
+  readonly stack: string;
+  readonly request: StackRequest;
+  readonly ids: IdSource;
+  /** The request has only a one-off job. */
+  readonly isRun: boolean;
+  /** A trial lacks the tasks that have failed. */
+  readonly live: OperationContext;
+}
+
+async function planRelease(
+  ctx: OperationContext,
+  deployment: Deployment,
+): Promise<StackOutcome & { readonly writes: readonly Change[] }> {
+  const { stack, ids, isRun, live } = deployment;
+  const { steps, services } = await stepsOf(ctx, deployment);
+  if (steps.length === 0) return { release: 0, changes: [], writes: [] };
+  const writes = await checkedChanges(ctx, steps, { ids });
+  const changes = linesOf(stack, steps);
+  if (isRun) return { release: 0, changes, writes };
+  const watched = steps.flatMap(({ after }) => (after === undefined ? [] : nameOf(after)));
+  const history = appendReleases(live, stack, [
+    ...foundRelease(live.view, stack),
+    { origin: "compose up", by: ctx.by, services, watched, changes, state: "deploying" },
+  ]);
+  return { release: history.number, changes, writes: [...writes, ...history.changes] };
+}
+
+/** Also returns all specs of the stack afterwards. */
+async function stepsOf(
+  ctx: OperationContext,
+  deployment: Deployment,
+): Promise<{ readonly steps: readonly Step[]; readonly services: readonly ServiceSpec[] }> {
+  const { stack, request, ids } = deployment;
+  // A companion is read with its main service as that will be.
+  const trial = await trialOf(ctx);
+  const steps: Step[] = [];
+  const take = async (step: Step | null): Promise<void> => {
+    if (step === null) return;
+    if (step.before !== undefined && !isUpdate(step)) {
+      checkOperation(trial, SERVICE_OPERATIONS["service.remove"].access, { ref: step.before.id });
+    }
+    steps.push(step);
+    await trial.submit(stepChanges(step, trial, { ids, all: [] }));
+  };
+  for (const before of servicesOfStack(ctx.view, stack)) {
+    if (request.Remove?.includes(nameOf(before.spec))) await take({ before });
+  }
+  const names = new Set<string>();
+  for (const spec of request.Services ?? []) {
+    const name = nameOf(spec);
+    await concerning(`service ${name}`, () => {
+      if (names.has(name)) throw new SwarmError("invalid_argument", "it occurs twice");
+      return take(stepFor(trial, spec, deployment));
+    });
+    names.add(name);
+  }
+  return { steps, services: servicesOfStack(trial.view, stack).map(({ spec }) => spec) };
+}
+
+/** Null if the service stays as it is. */
+function stepFor(trial: OperationContext, sent: ServiceSpec, deployment: Deployment): Step | null {
+  const { stack, request, live } = deployment;
+  const { view } = trial;
+  const name = nameOf(sent);
+  const before = view.serviceByName(name);
+  if ([sent, before?.spec ?? sent].some(({ Labels }) => stackOf(Labels) !== stack)) {
+    refuse(`a service of this name does not belong to stack ${stack}`);
+  }
+  const spec = withForceUpdateOf(withNewestObjects(view, sent), before?.spec);
+  const registryAuth = request.RegistryAuth?.[name] ?? "";
+  const args = { spec: withOpenCount(spec), fallbackName: name, registryAuth };
+  const read = (allowed: SentSpec, ref = ""): ServiceSpec => readSpec(view, allowed, ref);
+  const isNew = before === undefined || !isUpdate({ before, after: withMode(view, spec) });
+  if (isNew) {
+    const { access } = SERVICE_OPERATIONS["service.create"];
+    const after = read(checkOperation(trial, access, { ...args, id: "" }));
+    return { before, after: withRegistryAuth(after, registryAuth) };
+  }
+  const { id: ref, version } = before;
+  const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
+  const allowed = checkOperation(trial, SERVICE_OPERATIONS["service.update"].access, update);
+  const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
+  if (sameTasks(before.spec, after) && isStuck(live, before))
+    return { before, after: restarted(after) };
+  const isSame = sameService(before.spec, after) && authOf(after) === authOf(before.spec);
+  return isSame ? null : { before, after };
+}
+
+/** As with docker compose, a deployment starts what has failed, even if nothing has changed. */
+function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
+  return !service.startWait && standingOf(view, service, nowMs).state === "failed";
+}
+
+/** A companion gets the mode of its main service. */
+function withMode(view: StateView, spec: ServiceSpec): ServiceSpec {
+  const { Mode } = view.serviceByName(readService(spec).main ?? "")?.spec ?? spec;
+  return { ...spec, ...(Mode && { Mode }) };
+}
+
+/** And its number of tasks, whatever default the spec has been given. */
+function withOpenCount(spec: ServiceSpec): ServiceSpec {
+  const { main, mode } = readService(spec);
+  return main === null || mode !== "replicated" ? spec : { ...spec, Mode: { Replicated: {} } };
+}

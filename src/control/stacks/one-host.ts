@@ -1,0 +1,121 @@
+import { isLimited } from "../../model/access/projects.ts";
+import type { StackRequest } from "../../model/answers/stack-request.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { askAll, askNode } from "../../model/node/ask.ts";
+import { withConstraint } from "../../model/service/edit-spec.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import { askerOf, type OperationContext } from "../context.ts";
+import { nameOf } from "../core/releases/history.ts";
+import { keptVolumesOf, refuse } from "./data-places.ts";
+
+/*
+ * A service with a path of its host, the host's network or its Engine means one certain host. It gets a
+ * constraint on that host's name. After `compose down`, the data on the hosts shows which one it was.
+ */
+
+const KEY = "node.hostname";
+
+export interface OneHost {
+  /** Empty if no service needs one. */
+  readonly host: string;
+  readonly newPaths: readonly string[];
+}
+
+export function onHost(spec: ServiceSpec, host: string): ServiceSpec {
+  return withConstraint(spec, `${KEY}==${host}`);
+}
+
+function boundPaths(specs: readonly ServiceSpec[], isWritten = false): readonly string[] {
+  return specs
+    .flatMap(spec => readService(spec).mounts)
+    .filter(({ Type, ReadOnly }) => Type === "bind" && !(isWritten && ReadOnly))
+    .map(({ Source = "" }) => Source);
+}
+
+/** @param volumes - the result of `findVolumes`. */
+export async function chooseHost(
+  ctx: OperationContext,
+  { Services = [], OnOneHost = [], HostPaths = [] }: StackRequest,
+  volumes: Readonly<Record<string, string>>,
+): Promise<OneHost> {
+  const { view } = ctx;
+  const specs = Services.filter(spec => OnOneHost.includes(nameOf(spec)));
+  if (specs.length === 0) return { host: "", newPaths: [] };
+  const names = specs.map(nameOf).join(", ");
+  const present = OnOneHost.flatMap(name => view.serviceByName(name)?.spec ?? []);
+  const fits = (node: Node): boolean =>
+    specs.every(spec => readService(spec).placement.meets(node));
+  const nodes = view.table("nodes").unordered().filter(fits);
+  // Only admins may mount paths of hosts, and learn which exist.
+  const paths = isLimited(ctx.person)
+    ? []
+    : HostPaths.filter(one => boundPaths(specs).includes(one));
+  const earlier = earlierHost(present);
+  // A host that was removed may join again, with the data.
+  const stays = earlier !== undefined && view.nodesByHostname(earlier).every(fits);
+  const homes = new Set(specs.flatMap(keptVolumesOf).flatMap(name => volumes[name] || []));
+  if (!stays && homes.size > 1) {
+    refuse(
+      `${names} must run on one host, but their volumes are on ${[...homes].join(" and ")}. ` +
+        "Bring them together first: swarmd volume move",
+    );
+  }
+  const [known] = stays ? [earlier] : homes;
+  const choices = nodes.filter(node => known === undefined || hostnameOf(node) === known);
+  const asked = stays ? paths.filter(path => !boundPaths(present).includes(path)) : paths;
+  if (stays && asked.length === 0) return { host: earlier, newPaths: [] };
+  if (choices.length === 0) refuse(`${names} must run on one host, but none meets all their needs`);
+  return byPaths(ctx, choices, asked, boundPaths(specs, true));
+}
+
+function earlierHost(present: readonly ServiceSpec[]): string | undefined {
+  return present
+    .flatMap(spec => readService(spec).placement.constraints ?? [])
+    .findLast(({ key, operator }) => key === KEY && operator === "==")?.value;
+}
+
+/** Chooses the host with most of the data, and the first by name among equals. */
+async function byPaths(
+  ctx: OperationContext,
+  nodes: readonly Node[],
+  paths: readonly string[],
+  written: readonly string[],
+): Promise<OneHost> {
+  const ids = paths.length === 0 ? [] : nodes.map(({ id }) => id);
+  const question = { kind: "host-paths", paths, creates: false } as const;
+  const { answers, silent } = await askAll(askerOf(ctx), ids, question, ctx.signal);
+  const hosts = nodes.map(node => {
+    const { present = [], filled = [] } = answers.get(node.id) ?? {};
+    const isUsable = node.status.state === "ready" && node.spec.Availability === "active";
+    return { name: hostnameOf(node), id: node.id, present, filled, isUsable };
+  });
+  const remedy = `Name the host in the file: deploy: {placement: {constraints: [${KEY}==HOST]}}`;
+  for (const path of paths.filter(one => written.includes(one))) {
+    const having = hosts.filter(({ filled }) => filled.includes(path)).map(({ name }) => name);
+    if (having.length > 1) refuse(`${path} has data on ${having.sort().join(" and ")}. ${remedy}`);
+  }
+  const [best] = hosts.toSorted(
+    (a, b) =>
+      b.filled.length - a.filled.length ||
+      b.present.length - a.present.length ||
+      Number(b.isUsable) - Number(a.isUsable) ||
+      (a.name < b.name ? -1 : 1),
+  );
+  const unheard = hosts.find(({ id }) => silent.has(id));
+  if (best === undefined || (unheard !== undefined && best.filled.length === 0)) {
+    refuse(`${unheard?.name} does not say whether it has ${paths.join(", ")}. ${remedy}`);
+  }
+  return { host: best.name, newPaths: paths.filter(path => !best.present.includes(path)) };
+}
+
+/** Only a deployment creates them. If one is missing later, a disk may not be mounted. */
+export async function createPaths(
+  ctx: OperationContext,
+  { host, newPaths }: OneHost,
+): Promise<void> {
+  const node = ctx.view.nodesByHostname(host).find(({ status }) => status.state === "ready");
+  if (node === undefined || newPaths.length === 0) return;
+  const question = { kind: "host-paths", paths: newPaths, creates: true } as const;
+  await askNode(askerOf(ctx), node.id, question, ctx.signal);
+}

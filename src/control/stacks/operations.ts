@@ -1,0 +1,150 @@
+import type {
+  ReleaseView,
+  StackHistory,
+  StackOutcome,
+  StackStatus,
+} from "../../model/answers/stack-views.ts";
+import { withRegistryAuth } from "../../model/service/edit-spec.ts";
+import { RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
+import { managerWithout } from "../../model/validation/state-features.ts";
+import type { Asked } from "../access/powers.ts";
+import { sees, shownSpec, shownText } from "../access/sight.ts";
+import type { Subject } from "../access/subjects.ts";
+import type { OperationContext } from "../context.ts";
+import {
+  appendReleases,
+  changesBetween,
+  currentOf,
+  nameOf,
+  outsideChanges,
+  releasesOf,
+  servicesOfStack,
+} from "../core/releases/history.ts";
+import { standingOf } from "../core/releases/standing.ts";
+import { operation } from "../operation.ts";
+import { againIfStale } from "../trial.ts";
+import { deployProject } from "./deploy.ts";
+import { rollBackStack } from "./rollback.ts";
+
+/** Nodes are asked for volumes, paths and devices. */
+const DEPLOY_TIMEOUT_MS = 60_000;
+
+interface Named {
+  readonly name: string;
+}
+
+function ofStack(_asked: Asked, { name }: Named): readonly Subject[] {
+  return [{ noun: "stack", ref: null, name }];
+}
+
+function viewOf(release: Release): ReleaseView {
+  const { number, origin, by, changes, state, returnsTo, failure, createdAtMs: atMs } = release;
+  return {
+    number,
+    origin,
+    by,
+    changes,
+    state,
+    atMs,
+    ...(returnsTo && { returnsTo }),
+    ...(failure && { failure }),
+  };
+}
+
+function shownRelease(asked: Asked, release: ReleaseView): ReleaseView {
+  const { failure } = release;
+  if (failure === undefined) return release;
+  return { ...release, failure: { ...failure, reason: shownText(asked, failure.reason) } };
+}
+
+function historyOf({ view }: OperationContext, { name }: Named): StackHistory {
+  const releases = releasesOf(view, name);
+  const outside = releases.length === 0 ? null : outsideChanges(view, name);
+  return { releases: releases.map(viewOf), current: currentOf(releases)?.number ?? 0, outside };
+}
+
+function statusOf(
+  { view, nowMs }: OperationContext,
+  args: Named & { readonly release: number; readonly withSpecs: boolean },
+): StackStatus {
+  const release = releasesOf(view, args.name).findLast(
+    ({ number }) => args.release === 0 || number === args.release,
+  );
+  const services = servicesOfStack(view, args.name);
+  return {
+    release: release === undefined ? null : viewOf(release),
+    services: services.map(service => {
+      const { state, text } = standingOf(view, service, nowMs);
+      return { name: nameOf(service.spec), state, text };
+    }),
+    specs: args.withSpecs ? services.map(({ spec }) => withRegistryAuth(spec, "")) : [],
+  };
+}
+
+/** For `stack deploy`, which changes the services one by one. */
+function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<StackOutcome> {
+  const { view, by } = ctx;
+  const attempt = async (): Promise<StackOutcome> => {
+    const services = servicesOfStack(view, stack).map(({ spec }) => spec);
+    const before = currentOf(releasesOf(view, stack))?.services ?? [];
+    const changes = changesBetween(stack, before, services);
+    const isPossible = services.length > 0 && managerWithout(view, RELEASES_FEATURE) === null;
+    if (changes.length === 0 || !isPossible) return { release: 0, changes };
+    const history = appendReleases(ctx, stack, [
+      { origin: "stack deploy", by, services, watched: [], changes, state: "deployed" },
+    ]);
+    await ctx.submit(history.changes);
+    return { release: history.number, changes };
+  };
+  return ctx.exclusive([`stack/${stack}`], () => againIfStale(attempt));
+}
+
+export const STACK_OPERATIONS = {
+  "stack.history": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofStack,
+      show: (asked, history) => ({
+        ...history,
+        releases: history.releases.map(release => shownRelease(asked, release)),
+      }),
+    },
+    run: historyOf,
+  }),
+  "stack.status": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofStack,
+      show: (asked, { release, services, specs }) => ({
+        release: release && shownRelease(asked, release),
+        services: services
+          .filter(({ name }) => sees(asked, name))
+          .map(one => ({ ...one, text: shownText(asked, one.text) })),
+        specs: specs.filter(spec => sees(asked, nameOf(spec))).map(spec => shownSpec(asked, spec)),
+      }),
+    },
+    run: statusOf,
+  }),
+  /** Each object of the request also needs the rights of its own operation. */
+  "stack.deploy": operation({
+    kind: "write",
+    repeatable: true,
+    timeoutMs: DEPLOY_TIMEOUT_MS,
+    access: { role: "deploy", on: ofStack },
+    run: deployProject,
+  }),
+  "stack.record": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "operate", on: ofStack },
+    run: recordRelease,
+  }),
+  "stack.rollback": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "operate", on: ofStack },
+    run: rollBackStack,
+  }),
+};

@@ -1,0 +1,73 @@
+import { SwarmError } from "../../base/errors.ts";
+import { isLimited } from "../../model/access/projects.ts";
+import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
+import type { Release } from "../../model/state/release-rows.ts";
+import { checkReturn } from "../access/services.ts";
+import type { OperationContext } from "../context.ts";
+import {
+  appendReleases,
+  currentOf,
+  foundRelease,
+  nameOf,
+  outsideChanges,
+  releasesOf,
+  servicesOfStack,
+} from "../core/releases/history.ts";
+import { linesOf, stepsBackTo } from "../core/releases/steps.ts";
+import { againIfStale, idsFrom } from "../trial.ts";
+import { checkedChanges, withLocks } from "./apply-steps.ts";
+
+export interface RollbackArgs {
+  readonly name: string;
+  /** Random. Services that return get their ids from it. */
+  readonly id: string;
+  /** 0: the last release that has worked before the present specs. */
+  readonly to: number;
+  readonly isPlan: boolean;
+}
+
+function targetOf({ view }: OperationContext, { name, to }: RollbackArgs): Release {
+  const releases = releasesOf(view, name);
+  const current = currentOf(releases)?.number ?? 0;
+  const newest = outsideChanges(view, name) === null ? current - 1 : current;
+  const target = releases.findLast(({ number, state }) =>
+    to === 0 ? number <= newest && state === "deployed" : number === to,
+  );
+  if (target !== undefined) return target;
+  const what = to === 0 ? "earlier release" : `release ${to}`;
+  throw new SwarmError("not_found", `stack ${name} has no ${what}: swarmd stack history ${name}`);
+}
+
+/** Gives all services of a stack the specs of an earlier release, in one transaction. */
+export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promise<RollbackOutcome> {
+  const { view, nowMs, person, by } = ctx;
+  const { name: stack, isPlan } = args;
+  const target = targetOf(ctx, args);
+  const returnsTo = target.number;
+  const attempt = async (): Promise<RollbackOutcome> => {
+    const steps = stepsBackTo(view, target, nowMs);
+    for (const { before, after } of steps) {
+      if (isLimited(person)) checkReturn({ view, nowMs, person }, before?.spec, after);
+    }
+    const options = {
+      ids: idsFrom(args.id),
+      rollback: `the stack returns to release ${returnsTo}`,
+    };
+    const writes = await checkedChanges(ctx, steps, options);
+    const changes = linesOf(stack, steps);
+    if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes };
+    const changed = steps.flatMap(({ after }) => after ?? []);
+    const kept = servicesOfStack(view, stack).filter(one =>
+      steps.every(step => step.before !== one),
+    );
+    const services = [...kept.map(({ spec }) => spec), ...changed];
+    const watched = changed.map(nameOf);
+    const history = appendReleases(ctx, stack, [
+      ...foundRelease(view, stack),
+      { origin: "rollback", by, services, watched, changes, state: "deploying", returnsTo },
+    ]);
+    await ctx.submit([...writes, ...history.changes]);
+    return { release: history.number, returnsTo, changes };
+  };
+  return withLocks(ctx, stack, target.services, () => againIfStale(attempt));
+}

@@ -1,0 +1,66 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { Release } from "../state/release-rows.ts";
+
+/** Stacks and their releases as users see them. */
+
+export interface ReleaseView
+  extends Pick<
+    Release,
+    "number" | "origin" | "by" | "changes" | "state" | "returnsTo" | "failure"
+  > {
+  readonly atMs: number;
+}
+
+export interface StackHistory {
+  /** The oldest first. */
+  readonly releases: readonly ReleaseView[];
+  /** The release that the stack has now. 0: none. */
+  readonly current: number;
+  /** What other clients have changed since then. */
+  readonly outside: Pick<ReleaseView, "by" | "atMs" | "changes"> | null;
+}
+
+export interface ServiceStanding {
+  readonly name: string;
+  readonly state: "ready" | "waiting" | "failed";
+  readonly text: string;
+}
+
+export interface StackStatus {
+  /** The one that was asked for, or the newest. */
+  readonly release: ReleaseView | null;
+  readonly services: readonly ServiceStanding[];
+  /** If they were asked for. Images have their digests, also those that no registry has. */
+  readonly specs: readonly ServiceSpec[];
+}
+
+export interface StackOutcome {
+  /** The number of the new release. 0: nothing is released. */
+  readonly release: number;
+  /** As in `Release`. */
+  readonly changes: readonly string[];
+}
+
+export interface DeployOutcome extends StackOutcome {
+  /** New networks, and new or changed secrets and configs: `network shop_default`. */
+  readonly objects: readonly string[];
+  /** The host of each kept volume. Empty for a new one. */
+  readonly volumes: Readonly<Record<string, string>>;
+  /** The host of the services that mean "this host". Empty if there are none. */
+  readonly host: string;
+  /** The directories that are created there. */
+  readonly newPaths: readonly string[];
+  /** Whether another command has made the stack. */
+  readonly takesOver: boolean;
+  readonly warnings: readonly string[];
+}
+
+export interface RollbackOutcome extends StackOutcome {
+  readonly returnsTo: number;
+}
+
+/** `compose up`, `rollback to 3` or `changed outside`. */
+export function originText({ origin, returnsTo }: ReleaseView): string {
+  if (origin === "rollback") return `rollback to ${returnsTo}`;
+  return origin === "outside" ? "changed outside" : origin;
+}

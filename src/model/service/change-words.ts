@@ -1,0 +1,52 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { unscoped } from "../state/stack-names.ts";
+import { givenName } from "./options/cluster-image.ts";
+import { FILES_TAG } from "./options/project-files.ts";
+import { type SpecChange, specChanges } from "./spec-changes.ts";
+import { serviceSpecDto } from "./spec-json.ts";
+
+const WORDS_MAX = 8;
+
+/** The words of compose files for fields of specs. The first pattern that matches counts. */
+const WORDS: readonly (readonly [RegExp, string])[] = [
+  [/^Env (.*)/s, "variable $1"],
+  [/^(?:Placement\.Platforms|Labels\.swarmd\.compose\.volumes).*/s, ""],
+  [/^Labels\.(.*)/s, "label $1"],
+  [/^(?:Command|Args).*/s, "command"],
+  [/^Mode.*/s, "replicas"],
+  [/^EndpointSpec.*/s, "ports"],
+  [/^Mounts.*/s, "volumes"],
+  [/^ForceUpdate$/, "restart"],
+  [/^(?:Update|Rollback)Config.*/s, "update settings"],
+];
+
+function wordOf({ what, before, after }: SpecChange): string {
+  if (what === "Image") {
+    const name = givenName(after ?? "");
+    return name === givenName(before ?? "") ? "image" : `image ${name}`;
+  }
+  const isFiles = [before, after].some(value => value?.includes(`:${FILES_TAG}@`));
+  if (what.startsWith("Mounts") && isFiles) return "files";
+  const [pattern, word] = WORDS.find(([one]) => one.test(what)) ?? [];
+  if (pattern !== undefined && word !== undefined) return what.replace(pattern, word);
+  return what
+    .replace(/[.[ ].*/s, "")
+    .replace(/\B[A-Z](?=[a-z])/g, " $&")
+    .toLowerCase();
+}
+
+/** `web: image, variable PORT`. It has no values, because users with the role `view` read it. */
+export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceSpec): string {
+  const name = unscoped(stack, (after ?? before)?.Name ?? "");
+  if (before === undefined) return `${name}: new`;
+  if (after === undefined) return `${name}: removed`;
+  const changes = specChanges(withDigest(before), withDigest(after));
+  const words = [...new Set(changes.map(wordOf))].filter(word => word !== "");
+  const more = words.length > WORDS_MAX ? [`${words.length - WORDS_MAX} more`] : [];
+  return `${name}: ${[...words.slice(0, WORDS_MAX), ...more].join(", ") || "runs again"}`;
+}
+
+/** Docker's form of a spec hides the content of an image that no registry has. */
+function withDigest(spec: ServiceSpec): object {
+  return { ...serviceSpecDto(spec), Image: spec.TaskTemplate?.ContainerSpec?.Image };
+}

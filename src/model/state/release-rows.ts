@@ -1,0 +1,42 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { RowMeta } from "./row-meta.ts";
+
+/** An earlier release would neither finish a deployment nor keep the images of a stack's history. */
+export const RELEASES_FEATURE = "releases of stacks";
+
+/**
+ * - `deploying`: the leader watches its services.
+ * - `failed`: one has failed, and the stack stays as it is.
+ * - `rolled back`: one has failed, and the stack has returned to an earlier release.
+ * - `replaced`: the next release came before the result.
+ */
+export type ReleaseState = "deploying" | "deployed" | "failed" | "rolled back" | "replaced";
+
+/** The services of a stack at one moment (docs/design/releases.md). */
+export interface Release extends RowMeta {
+  readonly stack: string;
+  /** From 1, in each stack. */
+  readonly number: number;
+  /** `outside`: other clients had made these specs, and a deployment has found them. */
+  readonly origin: "compose up" | "stack deploy" | "rollback" | "outside";
+  /** As in `Transaction`. */
+  readonly by: string;
+  readonly services: readonly ServiceSpec[];
+  /** The names of the services whose result decides its state. */
+  readonly watched: readonly string[];
+  /** What it has changed, for users: `web: image, variable PORT`. */
+  readonly changes: readonly string[];
+  readonly state: ReleaseState;
+  /** The release that it repeats, or to which the stack has returned after its failure. */
+  readonly returnsTo?: number;
+  readonly failure?: ReleaseFailure;
+}
+
+export interface ReleaseFailure {
+  readonly service: string;
+  readonly reason: string;
+  /** The release's jobs that had started. No rollback undoes their work. */
+  readonly jobs: readonly string[];
+}
+
+export type ReleaseFields = Omit<Release, "version" | "createdAtMs" | "updatedAtMs">;

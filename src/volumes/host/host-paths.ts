@@ -1,0 +1,26 @@
+import { mkdir, stat } from "node:fs/promises";
+import { errnoOf } from "../../base/errors.ts";
+import type { AnswerTo, Question } from "../../model/node/questions.ts";
+import { isEmptyFolder } from "./folders.ts";
+
+/** As Docker Engine creates the missing source of a bind mount. */
+const DIRECTORY_MODE = 0o755;
+
+/** Says which of the paths this host has. */
+export async function lookAtPaths({
+  paths,
+  creates,
+}: Question<"host-paths">): Promise<AnswerTo<"host-paths">> {
+  const [present, filled]: [string[], string[]] = [[], []];
+  for (const path of paths) {
+    if (creates) await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+    const found = await stat(path).catch((error: unknown) => {
+      if (["ENOENT", "ENOTDIR"].includes(errnoOf(error))) return null;
+      throw error;
+    });
+    if (found === null) continue;
+    present.push(path);
+    if (!found.isDirectory() || !(await isEmptyFolder(path))) filled.push(path);
+  }
+  return { present, filled };
+}

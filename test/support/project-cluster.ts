@@ -1,0 +1,205 @@
+import { RngIdSource } from "../../src/base/ids.ts";
+import { SeededRng } from "../../src/base/rng.ts";
+import { checkOperation } from "../../src/control/access/rules.ts";
+import type { OperationContext } from "../../src/control/context.ts";
+import { newLeaderPlanners } from "../../src/control/core/leader-planners.ts";
+import {
+  OPERATIONS,
+  type OperationArgs,
+  type OperationName,
+  type OperationResult,
+} from "../../src/control/operations.ts";
+import type { Person } from "../../src/model/access/person.ts";
+import type { StackRequest } from "../../src/model/answers/stack-request.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NodeQuestion } from "../../src/model/node/questions.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { OWN_ABILITIES } from "../../src/model/state/abilities.ts";
+import { isTerminal, isWanted } from "../../src/model/state/task-state.ts";
+import { specOfTask } from "../../src/model/state/view.ts";
+import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
+import { never } from "./control-calls.ts";
+import { aCluster, aStatus } from "./rows.ts";
+import { SimCluster } from "./sim-cluster.ts";
+
+export interface ServiceForm {
+  readonly image?: string;
+  readonly isJob?: true;
+  readonly after?: string;
+  readonly port?: number;
+  readonly secret?: string;
+  readonly bind?: string;
+  readonly volume?: string;
+  readonly restart?: "none" | "on-failure" | "any";
+  readonly startsFirst?: true;
+  readonly labels?: Record<string, string>;
+}
+
+/** A service of the project `shop`. Tasks of an image with the tag `bad` fail, and those with `step` exit. */
+export function projectSpec(name: string, form: ServiceForm = {}): ServiceSpec {
+  const { image = "app:1", isJob, after, port, secret, bind, volume } = form;
+  return {
+    Name: `shop_${name}`,
+    Labels: {
+      "com.docker.stack.namespace": "shop",
+      "swarmd.compose": "true",
+      ...(after && { "swarmd.after": after }),
+      ...(volume && { "swarmd.data": "keep" }),
+      ...form.labels,
+    },
+    Mode: isJob ? { ReplicatedJob: {} } : { Replicated: {} },
+    ...(form.startsFirst && { UpdateConfig: { Order: "start-first" } }),
+    TaskTemplate: {
+      ContainerSpec: {
+        Image: image,
+        Secrets: secret ? [{ SecretID: "", SecretName: secret, File: { Name: "key" } }] : [],
+        Mounts: [
+          ...(bind ? [{ Type: "bind", Source: bind, Target: "/host" } as const] : []),
+          ...(volume ? [{ Type: "volume", Source: volume, Target: "/data" } as const] : []),
+        ],
+      },
+      RestartPolicy: { Condition: form.restart ?? (isJob ? "none" : "any") },
+    },
+    EndpointSpec: { Ports: port ? [{ PublishedPort: port, TargetPort: 80 }] : [] },
+  };
+}
+
+/** A `SimCluster` with all planners of the leader, on which operations run. */
+export class ProjectCluster extends SimCluster {
+  person: Person | null = null;
+  /** The images of the tasks that have started, in order. */
+  readonly started: string[] = [];
+  /** By node id: the paths with data. */
+  readonly paths = new Map<string, string[]>();
+  /** By `NODE/VOLUME`: the containers of other programs that use it. */
+  readonly strangers = new Map<string, string[]>();
+  readonly #ids: RngIdSource;
+  readonly #seen = new Set<string>();
+
+  constructor(seed = 1) {
+    super(seed, () => newLeaderPlanners(newDueTimesReader()));
+    this.#ids = new RngIdSource(new SeededRng(seed + 2));
+    this.addNodes(3);
+    this.store.put({
+      op: "create",
+      table: "cluster",
+      row: aCluster({ defaultAddrPool: ["10.0.0.0/8"] }),
+    });
+    for (const { id, description } of this.store.view.table("nodes").unordered()) {
+      const fields = { description: description && { ...description, ...OWN_ABILITIES } };
+      this.store.put({ op: "patch", table: "nodes", id, fields });
+    }
+  }
+
+  async call<K extends OperationName>(op: K, args: OperationArgs<K>): Promise<OperationResult<K>> {
+    const ctx = {
+      view: this.store.view,
+      nowMs: this.clock.nowMs(),
+      person: this.person,
+      by: this.person?.name ?? "admin",
+      signal: never,
+      asker: {
+        ask: async (nodeId: string, question: NodeQuestion) => this.#answer(nodeId, question),
+        progress: () => null,
+        expected: () => null,
+      },
+      pause: async () => undefined,
+      submit: async changes => void (await this.store.submit(changes, never)),
+      exclusive: (_locks, work) => work(),
+    } as Partial<OperationContext> as OperationContext;
+    const { access, run } = OPERATIONS[op];
+    return run(ctx, checkOperation(ctx, access, args));
+  }
+
+  #answer(nodeId: string, question: NodeQuestion): unknown {
+    if (question.kind === "host-paths") {
+      const own = this.paths.get(nodeId) ?? [];
+      if (question.creates) this.paths.set(nodeId, [...own, ...question.paths]);
+      const present = question.paths.filter(path => own.includes(path));
+      return { present, filled: present };
+    }
+    const names = question.kind === "measure-volumes" ? question.names : [];
+    const volumes = names
+      .filter(name => this.volumes.get(nodeId)?.has(name))
+      .map(name => ({ name, containers: this.strangers.get(`${nodeId}/${name}`) ?? [] }));
+    return { volumes };
+  }
+
+  newId(): string {
+    return this.#ids.newId();
+  }
+
+  up(services: Record<string, ServiceForm>, more: StackRequest & { isPlan?: true } = {}) {
+    const Services = Object.entries(services).map(([name, form]) => projectSpec(name, form));
+    const options = { isPlan: more.isPlan ?? false, takesOver: false };
+    return this.call("stack.deploy", {
+      name: "shop",
+      id: this.newId(),
+      request: { Services, ...more },
+      ...options,
+    });
+  }
+
+  rollBack(to = 0) {
+    return this.call("stack.rollback", { name: "shop", id: this.newId(), to, isPlan: false });
+  }
+
+  /** Lets this many seconds pass. */
+  pass(seconds = 30, each: () => void = () => undefined): this {
+    for (let i = 0; i < seconds; i += 1) {
+      this.settle();
+      this.#work();
+      this.clock.advance(1_000);
+      each();
+    }
+    this.settle();
+    return this;
+  }
+
+  #work(): void {
+    const { view } = this.store;
+    for (const task of view.table("tasks").unordered()) {
+      const { id, status, desiredState, nodeId } = task;
+      if (isTerminal(status.state) || view.table("nodes").get(nodeId)?.status.state !== "ready")
+        continue;
+      if (["new", "pending"].includes(status.state)) continue;
+      const { image, isJob } = readService(specOfTask(view, task)?.spec);
+      const end = image.endsWith(":bad")
+        ? "failed"
+        : isJob || image.includes("step")
+          ? "complete"
+          : "running";
+      const goal =
+        desiredState === "ready" ? "ready" : status.state === "running" ? end : "running";
+      const state = isWanted(desiredState) ? goal : "shutdown";
+      if (state === status.state) continue;
+      if (state === "running" && !this.#seen.has(id)) this.started.push(image);
+      if (state === "running") this.#seen.add(id);
+      const err = state === "failed" ? "task: non-zero exit (1)" : "";
+      this.store.put({ op: "taskStatus", id, status: aStatus(state, { err, containerId: id }) });
+    }
+  }
+
+  /** `web app:1` for each task that runs. */
+  runs(): readonly string[] {
+    const { view } = this.store;
+    return view
+      .table("tasks")
+      .unordered()
+      .filter(({ status }) => status.state === "running")
+      .map(
+        task => `${task.serviceName.slice(5)} ${readService(specOfTask(view, task)?.spec).image}`,
+      )
+      .sort();
+  }
+
+  async history(): Promise<readonly string[]> {
+    const { releases, outside } = await this.call("stack.history", { name: "shop" });
+    return [
+      ...releases.map(
+        one => `${one.number} ${one.origin}, ${one.state}: ${one.changes.join("; ")}`,
+      ),
+      ...(outside ? [`outside: ${outside.changes.join("; ")}`] : []),
+    ];
+  }
+}
