@@ -6,6 +6,7 @@ import { Commands, Missing } from "./parts.tsx";
 import { stackLink } from "./service-list.tsx";
 import { SiteLinks } from "./site-links.tsx";
 import { StackActions } from "./stack-actions.tsx";
+import { StackReleases } from "./stack-releases.tsx";
 
 interface Props {
   readonly stacks: readonly StackView[];
@@ -45,6 +46,11 @@ export function StackPage({ stack }: { readonly stack: StackView | undefined }) 
       <section>
         <ServiceTable services={stack.services} />
       </section>
+      <StackReleases
+        key={stack.name}
+        stack={stack.name}
+        version={stack.services.map(({ service }) => service.specVersion).join()}
+      />
       <Commands lines={[`swarmd stack ps --no-trunc ${stack.name}`]} />
     </>
   );
