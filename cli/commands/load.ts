@@ -23,6 +23,7 @@ const MODULES: readonly CommandModule[] = [
   { names: ["events", "top"], load: async () => (await import("./watch.ts")).addWatchCommands },
   { names: ["status"], load: async () => (await import("./status.ts")).addStatusCommand },
   { names: ["ui"], load: async () => (await import("../ui/command.ts")).addUiCommand },
+  { names: ["compose"], load: async () => (await import("./compose.ts")).addComposeCommands },
   { names: ["stack"], load: async () => (await import("./stack.ts")).addStackCommands },
   { names: ["service"], load: async () => (await import("./service.ts")).addServiceCommands },
   { names: ["plan"], load: async () => (await import("./plan.ts")).addPlanCommands },

@@ -8,6 +8,7 @@ import { CliError } from "../errors.ts";
 import { ago } from "../format/human.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
+import { timeoutFlag, waitForServices } from "../service/progress.ts";
 import { addListFlags, type FilterFlags, parseLabels } from "./shared.ts";
 
 /** A secret or a config as the API shows it. */
@@ -91,6 +92,31 @@ async function create(
   context.out(`${ID}\n`);
 }
 
+interface UpdateFlags {
+  readonly detach?: boolean;
+  readonly quiet?: boolean;
+  readonly timeout?: string;
+}
+
+/** Keeps labels and template driver. */
+async function update(
+  context: CliContext,
+  noun: Noun,
+  ref: string,
+  file: string | undefined,
+  flags: UpdateFlags,
+): Promise<void> {
+  const client = context.client();
+  const { Spec } = await client.get<ApiObject>(`/${noun}s/${encodeURIComponent(ref)}`);
+  const Data = Buffer.from(await payload(context, noun, file)).toString("base64");
+  const input = { body: { ...Spec, Data }, query: { roll: true } };
+  const { id, isNew, services } = await client.own(`POST /swarmd/v1/${noun}s/versions`, input);
+  context.out(`${id}\n`);
+  if (!isNew) context.warn(`${noun} ${Spec.Name} has this content already`);
+  if (flags.detach === true || services.length === 0) return;
+  await waitForServices(context, services, { quiet: flags.quiet === true, timeout: flags.timeout });
+}
+
 function pretty({ ID, Spec, CreatedAt, UpdatedAt }: ApiObject): string {
   const lines = [`ID:\t\t\t${ID}`, `Name:\t\t\t${Spec.Name}`];
   const labels = Object.entries(Spec.Labels ?? {});
@@ -123,6 +149,17 @@ export function addObjectCommands(program: Command, context: CliContext): void {
         create(context, noun, name, file, flags),
       );
     if (noun === "secret") createCommand.option("-d, --driver <driver>", "secret driver");
+    group
+      .command("update")
+      .description(`Give a ${noun} a new content, and update the services that have it`)
+      .argument(`<${noun}>`)
+      .argument("[file|-]")
+      .option("-d, --detach", "do not wait until the services have converged")
+      .option("-q, --quiet", "suppress progress output")
+      .addOption(timeoutFlag())
+      .action((ref: string, file: string | undefined, flags: UpdateFlags) =>
+        update(context, noun, ref, file, flags),
+      );
     group
       .command("inspect")
       .description(`Display detailed information on one or more ${noun}s`)

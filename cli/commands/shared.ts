@@ -5,8 +5,13 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { ListFlags } from "../format/list.ts";
 
 export function addListFlags(command: Command): Command {
+  return addFormatFlags(
+    command.option("-f, --filter <key=value>", "filter output, repeatable", collect, []),
+  );
+}
+
+export function addFormatFlags(command: Command): Command {
   return command
-    .option("-f, --filter <key=value>", "filter output, repeatable", collect, [])
     .option("--format <template>", "'table', 'json' or a Go template")
     .option("--json", "one JSON object per line")
     .option("-q, --quiet", "only display IDs");

@@ -56,6 +56,7 @@ export function addStackFileCommands(
       "ask the registry for digests: always, changed or never",
       "always",
     )
+    .option("--take-over", "also deploy over a stack that swarmd compose has made")
     .option("--with-registry-auth", "send registry credentials to the nodes")
     .action(async (name: string, flags: DeployFlags) =>
       (await stack()).deploy(context, surroundings, name, flags),

@@ -1,29 +1,21 @@
 import type { Command } from "commander";
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
-import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
 import { offSwitch } from "../argv.ts";
 import { eachOf } from "../changes.ts";
-import { ApiError, filtersQuery } from "../client.ts";
-import { removeStack } from "../compose/remove.ts";
+import { filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { SERVICE_COLUMNS } from "../format/columns.ts";
-import { type Column, printList } from "../format/list.ts";
-import { patiently } from "../patience.ts";
-import { endOfWait, timeoutFlag } from "../service/progress.ts";
-import { stackApi } from "../stack/api.ts";
+import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { timeoutFlag } from "../service/progress.ts";
+import { printHistory, type RollbackFlags, rollBack } from "../stack/releases.ts";
+import { ofStack, removeAll, untilGone } from "../stack/removal.ts";
 import { printTasks } from "../tasks.ts";
-import type { ApiNode, ApiService, ApiTask } from "../types.ts";
-import { addListFlags, type FilterFlags, selectRows } from "./shared.ts";
+import type { ApiService, ApiTask } from "../types.ts";
+import { addFormatFlags, addListFlags, type FilterFlags, selectRows } from "./shared.ts";
 import { addStackFileCommands } from "./stack-deploy.ts";
 
-const GONE_POLL_MS = 250;
-
 type PsFlags = FilterFlags & { readonly resolve: boolean; readonly trunc: boolean };
-
-function ofStack(stack: string, more: readonly string[] = []): string | undefined {
-  return filtersQuery([...more, `label=${STACK_LABEL}=${stack}`]);
-}
 
 interface StackRow {
   readonly name: string;
@@ -83,61 +75,6 @@ async function remove(
   });
 }
 
-/**
- * Tasks of a removed service exist until their nodes have stopped them. A node that is down cannot,
- * so the wait ends when only such tasks are left.
- */
-async function untilGone(
-  context: CliContext,
-  stack: string,
-  timeout: string | undefined,
-): Promise<void> {
-  const client = context.client();
-  const query = { filters: ofStack(stack) };
-  const untilMs = endOfWait(context, timeout);
-  while (!context.signal.aborted) {
-    const tasks = await patiently(context, () => client.get<ApiTask[]>("/tasks", query));
-    const live = tasks.filter(({ Status }) => !isTerminal(Status.State as TaskState));
-    if (live.length === 0) return;
-    const nodes = await patiently(context, () => client.get<ApiNode[]>("/nodes"));
-    const down = nodes.filter(({ Status }) => Status.State === "down");
-    const isLost = ({ NodeID }: ApiTask): boolean => down.some(({ ID }) => ID === NodeID);
-    if (live.every(isLost)) throw new CliError(lostText(stack, live, down));
-    if (context.nowMs() >= untilMs) {
-      const problems = new Set(live.flatMap(({ Status: { Err = "" } }) => (Err === "" ? [] : Err)));
-      const text = `${live.length} tasks of stack ${stack} have not stopped within ${timeout}`;
-      throw new CliError([text, ...problems].join("\n"));
-    }
-    await context.sleep(GONE_POLL_MS);
-  }
-}
-
-function lostText(stack: string, live: readonly ApiTask[], down: readonly ApiNode[]): string {
-  const places = new Set(live.map(({ NodeID }) => NodeID));
-  const hosts = down.filter(({ ID }) => places.has(ID));
-  const names = hosts.map(({ ID, Description }) => Description?.Hostname ?? ID).join(" ");
-  return (
-    `${live.length} tasks of stack ${stack} may still run on hosts that are down: ${names}\nThey ` +
-    `stop when the hosts return. If the hosts are permanently lost: swarmd node rm --force ${names}`
-  );
-}
-
-async function removeAll(context: CliContext, stack: string): Promise<number> {
-  let failed = 0;
-  const found = await removeStack(
-    stackApi(context.client()),
-    stack,
-    ({ kind, name }) => context.out(`Removing ${kind} ${name}\n`),
-    ({ kind, id }, error) => {
-      if (!(error instanceof ApiError)) throw error;
-      context.warn(`Failed to remove ${kind} ${id}: ${error.message}`);
-      failed += 1;
-    },
-  );
-  if (failed > 0) throw new CliError(`failed to remove some resources from stack: ${stack}`);
-  return found;
-}
-
 /** `swarmd stack …`. */
 export function addStackCommands(program: Command, context: CliContext): void {
   const group = program.command("stack").description("Manage stacks of services");
@@ -162,4 +99,19 @@ export function addStackCommands(program: Command, context: CliContext): void {
     .addOption(timeoutFlag())
     .action((stacks: string[], flags: RemoveFlags) => remove(context, stacks, flags));
   addStackFileCommands(group, context);
+  addFormatFlags(group.command("history").description("List the last releases of a stack"))
+    .argument("<stack>")
+    .action((stack: string, flags: ListFlags) => printHistory(context, stack, flags));
+  group
+    .command("rollback")
+    .description("Return all services of a stack to the previous release, or to another one")
+    .argument("<stack>")
+    .argument("[release]")
+    .option("-d, --detach", "do not wait until the services are ready")
+    .option("--dry-run", "only show what would change")
+    .option("-q, --quiet", "suppress progress output")
+    .addOption(timeoutFlag())
+    .action((stack: string, release: string | undefined, flags: RollbackFlags) =>
+      rollBack(context, stack, release, flags),
+    );
 }

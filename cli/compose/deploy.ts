@@ -2,6 +2,7 @@ import { deepEqual } from "../../src/base/deep-equal.ts";
 import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { changeLine } from "../../src/model/service/change-words.ts";
 import { DATA_LABEL } from "../../src/model/service/options/data.ts";
 import { addressesAt, portsByReach } from "../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../src/model/service/options/schedule.ts";
@@ -23,6 +24,8 @@ import { authHeader, withDigest } from "./service-image.ts";
 export interface DeployOptions {
   readonly stack: string;
   readonly prune: boolean;
+  /** Also if `swarmd compose` has made the stack. */
+  readonly takesOver?: boolean;
   /** When to ask the registry for the digest of an image. */
   readonly resolveImage: "always" | "changed" | "never";
 }
@@ -92,8 +95,11 @@ class Deployment {
       const specs = await this.#specsOf(services);
       const inactive = file.inactive?.keys() ?? [];
       // Docker removes first, also if the new services then cannot be deployed.
-      if (this.#options.prune) await this.#prune([...Object.keys(file.services), ...inactive]);
-      return await this.#deployServices(specs);
+      if (this.#options.prune)
+        await this.#prune([...Object.keys(file.services), ...inactive], specs);
+      const ids = await this.#deployServices(specs);
+      await this.#record();
+      return ids;
     } catch (error) {
       this.#tellDone();
       throw error;
@@ -115,6 +121,36 @@ class Deployment {
     if (value !== undefined) return Buffer.from(value);
     throw composeError(
       `the variable ${content.name} is not set, and ${name} takes its content from it`,
+    );
+  }
+
+  /** The stack is deployed, whether or not its history knows. */
+  async #record(): Promise<void> {
+    const { api, warn } = this.#deps;
+    try {
+      await api.post(`/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}/releases`, {});
+    } catch (error) {
+      if (!(error instanceof Error)) throw error;
+      if (!isUnknownRequest(error)) warn(`The release was not recorded: ${error.message}`);
+    }
+  }
+
+  /** The services that the stack has. Throws if they belong to a compose project. */
+  async #held(specs: ReadonlyMap<string, ApiObject>): Promise<readonly ServiceObject[]> {
+    const { stack, takesOver = false } = this.#options;
+    const held = (await this.#deps.api.get("/services", this.#ofStack())) as ServiceObject[];
+    const ofProject = held.map(({ Spec }) => Spec).filter(spec => readService(spec).isCompose);
+    if (ofProject.length === 0 || takesOver) return held;
+    const lines = ofProject.flatMap(before => {
+      const after = specs.get(unscoped(stack, before.Name));
+      return after === undefined ? [] : `  ${changeLine(stack, before, after)}`;
+    });
+    throw composeError(
+      [
+        `stack ${stack} was made by swarmd compose, and stack deploy gives the file another meaning:`,
+        ...lines,
+        "Use swarmd compose up, or add --take-over",
+      ].join("\n"),
     );
   }
 
@@ -160,11 +196,11 @@ class Deployment {
   }
 
   /** As in docker, an object that cannot be removed only causes a message. */
-  async #prune(names: readonly string[]): Promise<void> {
+  async #prune(names: readonly string[], specs: ReadonlyMap<string, ApiObject>): Promise<void> {
     const { api, out, warn } = this.#deps;
     this.#deps.interrupt?.throwIfAborted();
     const wanted = new Set(names);
-    const held = (await api.get("/services", this.#ofStack())) as readonly ServiceObject[];
+    const held = await this.#held(specs);
     for (const { ID, Spec } of [...held].sort((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1))) {
       if (wanted.has(unscoped(this.#options.stack, Spec.Name))) continue;
       out(`Removing service ${Spec.Name}\n`);
@@ -209,7 +245,7 @@ class Deployment {
     }
   }
 
-  /** An existing object can only get new labels. The daemon refuses another content. */
+  /** An existing object can only get new labels. With another content it gets a new version. */
   async #putObject(kind: ObjectKind, object: ReadObject): Promise<void> {
     const { api, out, interrupt } = this.#deps;
     interrupt?.throwIfAborted();
@@ -223,14 +259,18 @@ class Deployment {
       return;
     }
     const { ID, Version } = found as StoredObject;
-    const advice =
-      `The content of ${kind} ${name} has changed, but a ${kind} is immutable. Give it a new name ` +
-      `in the file (name: ${name}-2), and deploy again`;
-    await this.#advising("only-labels", advice, () =>
-      saying(`failed to update ${kind} ${name}`, () =>
-        api.post(`/${kind}s/${ID}/update`, spec, { version: Version.Index }),
-      ),
-    );
+    await saying(`failed to update ${kind} ${name}`, async () => {
+      try {
+        await api.post(`/${kind}s/${ID}/update`, spec, { version: Version.Index });
+      } catch (error) {
+        if (!isRefusal(error, "only-labels")) throw error;
+        out(`Creating a new version of ${kind} ${name}\n`);
+        await api.post(`/swarmd/v1/${kind}s/versions`, spec).catch((later: unknown) => {
+          throw isUnknownRequest(later) ? error : later;
+        });
+        this.#done.push(`${kind} ${name}`);
+      }
+    });
   }
 
   /** Says what to do if the daemon refuses a request in this way. */
@@ -294,7 +334,7 @@ class Deployment {
 
   /** Compares the services with the present ones, and puts them into the order of their updates. */
   async #changesOf(specs: ReadonlyMap<string, ApiObject>): Promise<readonly PlannedChange[]> {
-    const held = (await this.#deps.api.get("/services", this.#ofStack())) as ServiceObject[];
+    const held = await this.#held(specs);
     const byName = new Map(held.map(service => [service.Spec.Name, service]));
     const changes = [...specs].map(([key, spec]): PlannedChange => {
       const name = scoped(this.#options.stack, key);
@@ -428,6 +468,11 @@ class Deployment {
     if (warning !== null) warn(warning);
     return known.ID;
   }
+}
+
+/** COMPAT(0.2): managers of release 0.2 know neither releases nor versions. */
+function isUnknownRequest(error: unknown): boolean {
+  return [404, 501].includes(Number(dictOf(error)["status"]));
 }
 
 async function saying<T>(what: string, work: () => Promise<T>): Promise<T> {

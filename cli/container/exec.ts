@@ -47,7 +47,14 @@ export async function execInTask(
     await client.post(`/exec/${execId}/start`, { Detach: true, Tty: tty });
     return;
   }
-  await runSession(context, client, { execId, tty, interactive });
+  const [path, resizePath] = [`/exec/${execId}/start`, `/exec/${execId}/resize`];
+  await runSession(context, client, {
+    path,
+    body: { Detach: false, Tty: tty },
+    resizePath,
+    tty,
+    interactive,
+  });
   const code = await exitCodeOf(client, execId);
   if (code !== 0) throw new ExitCode(code);
 }

@@ -5,8 +5,13 @@ import type { CliContext } from "../context.ts";
 import { splitStreams } from "./frames.ts";
 
 export interface Session {
-  /** The id of the command in the container. */
-  readonly execId: string;
+  /** The request that connects, and its body. */
+  readonly path: string;
+  readonly body?: unknown;
+  /** The request that sets the size of the terminal. */
+  readonly resizePath: string;
+  /** Starts the program, if the connection does not. The session ends if it rejects. */
+  readonly start?: () => Promise<void>;
   readonly tty: boolean;
   /** Whether input from the terminal or a pipe is sent. */
   readonly interactive: boolean;
@@ -16,16 +21,18 @@ export interface Session {
 export async function runSession(
   context: CliContext,
   client: ApiClient,
-  { execId, tty, interactive }: Session,
+  { path, body, resizePath, start, tty, interactive }: Session,
 ): Promise<void> {
   const { stdin, stdout, stderr } = context.streams;
-  const stream = await client.upgrade(`/exec/${execId}/start`, { Detach: false, Tty: tty });
+  const stream = await client.upgrade(path, body);
   const isRaw = tty && interactive && stdin.isTTY === true;
-  const stopResizing = tty ? keepSize(context, client, execId) : () => undefined;
+  let stopResizing = (): void => undefined;
   const onAbort = (): void => void stream.destroy();
   context.signal.addEventListener("abort", onAbort, { once: true });
   if (isRaw) stdin.setRawMode?.(true);
   try {
+    await start?.();
+    if (tty) stopResizing = keepSize(context, client, resizePath);
     if (interactive) stdin.pipe(stream);
     if (tty) await pipeline(stream, stdout, { end: false });
     else await splitStreams(stream, { stdout, stderr });
@@ -47,12 +54,11 @@ function letGo(context: CliContext, stream: Duplex): void {
 }
 
 /** Sends the size of this terminal, now and after each change. */
-function keepSize(context: CliContext, client: ApiClient, execId: string): () => void {
+function keepSize(context: CliContext, client: ApiClient, path: string): () => void {
   const { stdout } = context.streams;
   const tell = (): void => {
     const { rows, columns } = stdout;
     if (rows === undefined || columns === undefined) return;
-    const path = `/exec/${execId}/resize`;
     // If the command has ended or not begun, this fails. The next change of size is sent again.
     client.post(path, undefined, { h: rows, w: columns }).catch(() => undefined);
   };

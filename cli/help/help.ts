@@ -10,7 +10,19 @@ const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])
   ],
   [
     "What should run:",
-    ["stack", "service", "plan", "cron", "edge", "secret", "config", "network", "volume", "image"],
+    [
+      "compose",
+      "stack",
+      "service",
+      "plan",
+      "cron",
+      "edge",
+      "secret",
+      "config",
+      "network",
+      "volume",
+      "image",
+    ],
   ],
   [
     "The cluster:",

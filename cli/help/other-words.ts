@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import { isNamed, takesNext } from "../argv.ts";
 import { pathOf } from "./help.ts";
 
-const DEPLOY = "`swarmd stack deploy -c FILE NAME`";
+const DEPLOY = "`swarmd compose up`, or `swarmd stack deploy -c FILE NAME`";
 const CREATE = "`swarmd service create IMAGE`";
 const PLAN_STACK =
-  "`swarmd stack config -c FILE` to check a compose file, and " +
-  `${DEPLOY} to deploy it. \`swarmd plan\` takes one service: \`swarmd plan update --replicas 3 NAME\``;
+  "`swarmd compose up --dry-run`, or `swarmd stack config -c FILE` to check a stack file. " +
+  "`swarmd plan` takes one service: `swarmd plan update --replicas 3 NAME`";
 const STOP = "`swarmd scale NAME=0`, or `swarmd service rm NAME`";
 const RESTART = "`swarmd service update --force NAME`";
 const SCHEDULE = "`swarmd service create --label swarmd.cron='0 3 * * *' IMAGE`";
@@ -18,7 +18,15 @@ const SCHEDULE = "`swarmd service create --label swarmd.cron='0 3 * * *' IMAGE`"
 export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["run", CREATE],
   ["create", CREATE],
-  ["compose", DEPLOY],
+  ["compose build", "`swarmd compose up --dry-run`, which builds and changes nothing"],
+  ["compose pull", "`swarmd compose up --pull always`"],
+  ["compose start", "`swarmd compose up`"],
+  ["compose stop", "`swarmd scale PROJECT_SERVICE=0`, or `swarmd compose down`"],
+  ["compose restart", "`swarmd service update --force PROJECT_SERVICE`"],
+  ["compose ls", "`swarmd stack ls`"],
+  ["compose cp", "`swarmd cp PROJECT_SERVICE.1:PATH .`"],
+  ["compose rollback", "`swarmd stack rollback PROJECT`"],
+  ["compose history", "`swarmd stack history PROJECT`"],
   ["deploy", DEPLOY],
   ["apply", DEPLOY],
   ["up -d", `${DEPLOY}. \`swarmd up\` creates a cluster of servers`],
@@ -35,7 +43,7 @@ export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["kill", STOP],
   ["start", "`swarmd scale NAME=1`"],
   ["restart", RESTART],
-  ["rollback", "`swarmd service rollback NAME`"],
+  ["rollback", "`swarmd stack rollback NAME`, or `swarmd service rollback NAME`"],
   ["attach", "`swarmd exec -it NAME.1 sh`"],
   ["drain", "`swarmd node drain NAME`"],
   ["images", "`swarmd image ls`, or `docker images` for those of this host"],

@@ -117,7 +117,11 @@ export async function printLogs(context: CliContext, ref: string, flags: LogFlag
     tail: tailQuery(flags.tail),
     since: sinceSeconds(context, flags.since),
   };
-  const response = await client.open("GET", `${path}/logs`, { query, signal: context.signal });
+  const response = await client.open("GET", `${path}/logs`, {
+    query,
+    signal: context.signal,
+    ownConnection: flags.follow === true,
+  });
   if (isTerminal) return printTerminal(context, response);
   const names = new Names(client, flags);
   const isNotAbort = (error: unknown): boolean => !context.signal.aborted && error !== undefined;

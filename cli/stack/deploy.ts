@@ -27,6 +27,7 @@ export interface DeployFlags extends FileFlags {
   readonly prune?: boolean;
   readonly quiet?: boolean;
   readonly resolveImage: string;
+  readonly takeOver?: boolean;
   readonly timeout?: string;
   readonly withRegistryAuth?: boolean;
 }
@@ -73,7 +74,7 @@ export async function deploy(
   const sendsAuth = flags.withRegistryAuth === true;
   const ids = await deployStack(
     file,
-    { stack, prune: flags.prune === true, resolveImage },
+    { stack, prune: flags.prune === true, takesOver: flags.takeOver === true, resolveImage },
     {
       api: stackApi(context.client()),
       out: text => context.out(text),

@@ -8,6 +8,7 @@ export const SHORT_E2E = [
   "access",
   "cluster",
   "companions",
+  "compose",
   "containers",
   "data",
   "edge",

@@ -20,6 +20,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchCompare(process.argv.slice(3));
     },
   },
+  compose: {
+    what: "three hosts: compose up without a change, and with one ([--peer]: docker compose too)",
+    load: async () => {
+      const { benchCompose } = await import("./compose.ts");
+      process.exitCode = await benchCompose(process.argv.slice(3));
+    },
+  },
   cluster: {
     what: "five hosts: forming, services, updates, failover, memory ([--peer]: Docker's too)",
     load: async () => {

@@ -15,7 +15,7 @@ async function program(): Promise<Command> {
 t.test("words of docker, compose and kubectl lead to swarmd's command", async t => {
   const all = await program();
   const told = (line: string): string | null => otherWord(all, line.split(" "));
-  t.match(told("plan -c compose.yaml shop"), /no `plan -c`.*`swarmd stack deploy -c FILE NAME`/);
+  t.match(told("plan -c compose.yaml shop"), /no `plan -c`.*`swarmd compose up --dry-run`/);
   t.match(told("plan shop -c compose.yaml"), null, "commander names the unknown command");
   t.match(told("-H unix:///s run -d nginx"), /no `run`\. Use `swarmd service create IMAGE`/);
   t.match(told("ps -a"), /no `ps -a`/);

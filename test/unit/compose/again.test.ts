@@ -111,7 +111,6 @@ t.test("--prune removes nothing if the file cannot be deployed", async t => {
   const config = (content: string): string => `configs: {c: {content: ${content}}}`;
   await deploy(`services: {old: {image: a}, web: {image: a, configs: [c]}}\n${config("x")}`);
   for (const rest of [
-    `[c]}}\n${config("y")}`,
     "[x]}}\nconfigs: {x: {external: true}}",
     "[]}}\nnetworks: {default: {external: true, name: outer}}",
   ]) {
@@ -119,6 +118,10 @@ t.test("--prune removes nothing if the file cannot be deployed", async t => {
     t.not(error, null, rest);
     t.notMatch(out, /Removing service/);
   }
+  t.match(await deploy(`services: {web: {image: a, configs: [c]}}\n${config("y")}`, "--prune"), {
+    error: null,
+    out: /Creating a new version of config st_c\nRemoving service st_old\nUpdating service st_web/,
+  });
 });
 
 t.test("--prune keeps the services of other profiles", async t => {

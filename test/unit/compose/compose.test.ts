@@ -84,7 +84,7 @@ t.test("a file for docker compose alone says how to deploy it", async t => {
   }
 });
 
-t.test("a changed config needs a new name", async t => {
+t.test("a manager of an earlier release refuses a changed config", async t => {
   const refusal = "only updates to Labels are allowed";
   const { ran } = await deploy(
     t,
@@ -95,7 +95,6 @@ t.test("a changed config needs a new name", async t => {
     ran.error?.message,
     `failed to update config st_c: Error response from daemon: ${refusal}`,
   );
-  t.match(ran.err, /^The content of config st_c has changed.*name: st_c-2/m);
 });
 
 t.test("an invalid file changes nothing", async t => {

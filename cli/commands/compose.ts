@@ -1,0 +1,107 @@
+import { type Command, Option } from "commander";
+import { collect, passOn } from "../argv.ts";
+import type { CliContext } from "../context.ts";
+import type { ListFlags } from "../format/list.ts";
+import type { DownFlags } from "../project/down.ts";
+import type { ProjectFlags } from "../project/open.ts";
+import type { RunFlags } from "../project/run.ts";
+import type { ProjectExecFlags, ProjectLogFlags } from "../project/services.ts";
+import type { UpFlags } from "../project/up.ts";
+import { timeoutFlag } from "../service/progress.ts";
+import { addFormatFlags } from "./shared.ts";
+
+/** Other commands need not wait until the reader of compose files is loaded. */
+const load = (): Promise<typeof import("../project/commands.ts")> =>
+  import("../project/commands.ts");
+
+/** Scripts for docker compose have these flags, which ask for what swarmd does anyway. */
+function accepted(command: Command, ...flags: readonly string[]): Command {
+  for (const flag of flags) command.addOption(new Option(flag).hideHelp());
+  return command;
+}
+
+/** The flags that `exec` and `run` share. */
+function inContainer(command: Command): Command {
+  return accepted(passOn(command), "-i, --interactive", "-t, --tty")
+    .option("-d, --detach", "do not wait for the command")
+    .option("-e, --env <name=value>", "set a variable, repeatable", collect, [])
+    .option("-T, --no-TTY", "do not allocate a pseudo-TTY")
+    .option("-u, --user <user>", "run as this user (name or uid, and :group)")
+    .option("-w, --workdir <directory>", "working directory inside the container");
+}
+
+/** `swarmd compose …`. */
+export function addComposeCommands(program: Command, context: CliContext): void {
+  const group = program
+    .command("compose")
+    .description("Run a project of docker compose on the cluster")
+    .option("-f, --file <file>", "compose file, repeatable", collect, [])
+    .option("-p, --project-name <name>", "name of the project and its stack")
+    .option("--env-file <file>", "read variables from this file instead of .env", collect, [])
+    .option("--profile <profile>", "include the services of this profile", collect, [])
+    .option("--project-directory <directory>", "where relative paths start");
+  const project = (): ProjectFlags => group.opts<ProjectFlags>();
+  accepted(group.command("up"), "--build", "--wait")
+    .description("Build, send and deploy the project, and wait until it runs")
+    .argument("[service...]")
+    .option("-d, --detach", "do not wait until the services are ready")
+    .option("--dry-run", "build, check and show the plan, but change nothing")
+    .option("--no-build", "keep the images that the services have")
+    .addOption(
+      new Option(
+        "--pull <when>",
+        "when to ask registries for newer images (default: missing)",
+      ).choices(["always", "missing", "never"]),
+    )
+    .option("-q, --quiet", "suppress the output of builds and the progress")
+    .option("--remove-orphans", "remove services that are not in the file")
+    .option("--take-over", "do not ask if another command has made the stack")
+    .addOption(timeoutFlag())
+    .action(async (services: string[], flags: UpFlags) =>
+      (await load()).up(context, project(), services, flags),
+    );
+  accepted(group.command("down"), "--remove-orphans")
+    .description("Remove the services, networks, secrets and configs of the project")
+    .option("-v, --volumes", "also remove its volumes, with all their data")
+    .addOption(timeoutFlag())
+    .action(async (flags: DownFlags) => (await load()).down(context, project(), flags));
+  addFormatFlags(group.command("ps").description("List the services of the project"))
+    .argument("[service...]")
+    .option("-a, --all", "list the tasks instead, also those that have ended")
+    .action(async (services: string[], flags: ListFlags) =>
+      (await load()).ps(context, project(), services, flags),
+    );
+  group
+    .command("logs")
+    .description("Fetch the logs of the project's services")
+    .argument("[service...]")
+    .option("-f, --follow", "follow log output")
+    .option("--no-log-prefix", "do not name the task in each line")
+    .option("--since <time>", "show logs since timestamp or relative (e.g. 42m)")
+    .option("-n, --tail <n>", "number of lines to show from the end of the logs", "all")
+    .option("-t, --timestamps", "show timestamps")
+    .action(async (services: string[], flags: ProjectLogFlags) =>
+      (await load()).logs(context, project(), services, flags),
+    );
+  inContainer(group.command("exec <service> <command...>"))
+    .description("Run a command in a container of a service")
+    .option("--index <n>", "the replica, if there are several")
+    .action(async (service: string, command: string[], flags: ProjectExecFlags) =>
+      (await load()).exec(context, project(), { service, command }, flags),
+    );
+  inContainer(accepted(group.command("run <service> [command...]"), "--rm"))
+    .description("Run a command in a new container of a service, which is removed afterwards")
+    .option("--entrypoint <command>", "replace the entrypoint of the image")
+    .option("--no-deps", "do not deploy the services on which it depends")
+    .action(async (service: string, command: string[], flags: RunFlags) =>
+      (await load()).run(context, project(), { service, command }, flags),
+    );
+  group
+    .command("config")
+    .description("Show the project's file, after merging and interpolation")
+    .option("-q, --quiet", "only check the project")
+    .option("--services", "show the names of the services")
+    .action(async (flags: { quiet?: boolean; services?: boolean }) =>
+      (await load()).config(context, project(), flags),
+    );
+}

@@ -1,0 +1,108 @@
+import { groupBy } from "../../../src/base/group-by.ts";
+import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
+import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { unscoped } from "../../../src/model/state/stack-names.ts";
+import type { Notes, ServiceNote } from "./notes.ts";
+import type { Project } from "./project.ts";
+import type { Translation } from "./translate.ts";
+
+export interface PlanFacts {
+  readonly project: Pick<Project, "name" | "files" | "envFiles">;
+  readonly translation: Translation;
+  /** What is built and sent. */
+  readonly sources: readonly string[];
+  readonly outcome: DeployOutcome;
+  /** Services of the stack that the file no longer has, and that stay. */
+  readonly orphans: readonly string[];
+}
+
+/** What `swarmd compose up` prints before it changes anything. */
+export function planText({ project, translation, sources, outcome, orphans }: PlanFacts): string {
+  const { name, files, envFiles } = project;
+  const { notes } = translation;
+  const variables = envFiles.length === 0 ? "" : `, with the variables of ${envFiles.join(", ")}`;
+  const missing = notes.paths.filter(({ is }) => is === "missing");
+  const stay = orphans.map(
+    one => `${unscoped(name, one)} is not in the file, and stays: --remove-orphans removes it`,
+  );
+  const sections: readonly (readonly [string, readonly string[]])[] = [
+    ["Images and files", sources],
+    ["Data", dataLines(translation, outcome)],
+    ["Cannot fail over", tieLines(notes, outcome)],
+    ["Stops for each update", noteLines(notes.stopping)],
+    ["Open on every address of the hosts, also public ones", portLines(name, translation)],
+    [
+      "Note",
+      [
+        ...missing.map(({ shown }) => `${shown} does not exist, so it is an empty directory`),
+        ...notes.differences,
+        ...outcome.warnings,
+        ...stay,
+      ],
+    ],
+    [
+      outcome.takesOver ? "Changes of the stack, which another command has made" : "Changes",
+      [...outcome.objects, ...outcome.changes],
+    ],
+  ];
+  const lines = sections.flatMap(([title, own]) =>
+    own.length === 0 ? [] : [`${title}:`, ...own.map(line => `  ${line}`)],
+  );
+  const isSame = outcome.objects.length + outcome.changes.length === 0;
+  const head = `Project ${name}, from ${files.join(", ")}${variables}`;
+  return `${[head, ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
+}
+
+function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly string[] {
+  const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
+    const path = notes.paths.find(one => one.volume === volume);
+    const isUnsent = localData.some(one => one.volume === volume);
+    const files = path?.is === "filled" ? ", with the project's files" : "";
+    const what = path === undefined ? volume : `${path.shown} is volume ${volume}${files}`;
+    return `${what}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;
+  });
+  return [...volumes, ...outcome.newPaths.map(path => `${path}: new directory on ${outcome.host}`)];
+}
+
+function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readonly string[] {
+  const byData = data
+    .filter(
+      ({ service, volumes }) => volumes.length > 0 && !tied.some(one => one.service === service),
+    )
+    .map(({ service, volumes }) => {
+      const filled = paths.filter(
+        ({ is, volume }) => is === "filled" && volumes.includes(volume ?? ""),
+      );
+      const shown = filled.map(one => one.shown).join(", ");
+      const why =
+        filled.length === volumes.length
+          ? `may write to ${shown}. If it only reads, add :ro`
+          : `has its data in ${volumes.join(", ")}`;
+      return { service, why };
+    });
+  const byHost = tied.map(({ service, why }) => ({
+    service,
+    why: `${why}, so it stays on ${host}`,
+  }));
+  return noteLines([...byHost, ...byData]);
+}
+
+function noteLines(notes: readonly ServiceNote[]): readonly string[] {
+  return [...groupBy(notes, ({ why }) => why)].map(
+    ([why, same]) => `${same.map(({ service }) => service).join(", ")}: ${why}`,
+  );
+}
+
+function portLines(stack: string, { request }: Translation): readonly string[] {
+  return (request.Services ?? []).flatMap(spec => {
+    const { name, ports, publishAddresses } = readService(spec);
+    const open = ports
+      .filter(({ PublishedPort }) => addressesAt(publishAddresses, PublishedPort).length === 0)
+      .map(({ PublishedPort, TargetPort, Protocol }) => {
+        const port = PublishedPort || `a free port for ${TargetPort}`;
+        return Protocol === "tcp" ? `${port}` : `${port}/${Protocol}`;
+      });
+    return open.length === 0 ? [] : `${unscoped(stack, name)}: ${open.join(", ")}`;
+  });
+}

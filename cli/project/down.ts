@@ -1,0 +1,69 @@
+import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { scoped } from "../../src/model/state/stack-names.ts";
+import { eachOf } from "../changes.ts";
+import { dictOf } from "../compose/core/dict.ts";
+import { volumeOf } from "../compose/core/model.ts";
+import type { CliContext } from "../context.ts";
+import { removeAll, untilGone } from "../stack/removal.ts";
+import type { Project } from "./core/project.ts";
+import { openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
+
+export interface DownFlags {
+  readonly volumes?: boolean;
+  readonly timeout?: string;
+}
+
+/**
+ * The volumes that the file declares, and those that swarmd has named for its services. The name alone
+ * does not tell: `shop_staging_db` may belong to the project `shop_staging`.
+ */
+function ownerTest(
+  project: Project,
+  deployed: readonly ServiceSpec[],
+): (volume: VolumeView) => boolean {
+  const { name: stack, file, unselected } = project;
+  const isExternal = new Map(
+    Object.entries(file.volumes).map(([key, dict]) => {
+      const { name = "", external = false } = volumeOf(dictOf(dict));
+      return [name || scoped(stack, key), external];
+    }),
+  );
+  const services = new Set([
+    ...Object.keys({ ...file.services, ...unselected }).map(name => scoped(stack, name)),
+    ...deployed.map(({ Name }) => Name),
+  ]);
+  return ({ name, service }) =>
+    isExternal.has(name)
+      ? isExternal.get(name) === false
+      : name.startsWith(scoped(stack, "")) && services.has(service);
+}
+
+/** `swarmd compose down`. */
+export async function down(
+  context: CliContext,
+  flags: ProjectFlags,
+  options: DownFlags,
+): Promise<void> {
+  const client = context.client();
+  const quietly = { input: context.input, warn: () => undefined };
+  const project = options.volumes === true ? await openProject(quietly, flags) : null;
+  const stack = project?.name ?? (await projectName(context, flags));
+  const { specs } = await statusOf(context, stack);
+  if ((await removeAll(context, stack)) === 0) context.warn(`Nothing found in stack: ${stack}`);
+  await untilGone(context, stack, options.timeout);
+  const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
+  if (project === null) {
+    const kept = all.filter(({ service }) => specs.some(({ Name }) => Name === service));
+    const names = kept.map(({ name, hostname }) => `${name} on ${hostname}`);
+    if (names.length > 0) context.out(`Keeping volumes: ${names.join(", ")}\n`);
+    return;
+  }
+  const own = all.filter(ownerTest(project, specs));
+  const volumes = new Map(own.map(volume => [`${volume.hostname}/${volume.name}`, volume]));
+  await eachOf(context, [...volumes.keys()], async place => {
+    const { nodeId: node = "", name = "" } = volumes.get(place) ?? {};
+    context.out(`Removing volume ${place}\n`);
+    await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node, name } });
+  });
+}

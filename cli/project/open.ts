@@ -1,0 +1,75 @@
+import type { StackStatus } from "../../src/model/answers/stack-views.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { scoped, unscoped } from "../../src/model/state/stack-names.ts";
+import { ApiError } from "../client.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import type { Project } from "./core/project.ts";
+import { readProject } from "./read.ts";
+
+/** The flags before the command. */
+export interface ProjectFlags {
+  readonly file: readonly string[];
+  readonly projectName?: string;
+  readonly envFile: readonly string[];
+  readonly profile: readonly string[];
+  readonly projectDirectory?: string;
+}
+
+export function openProject(
+  { input, warn }: Pick<CliContext, "input" | "warn">,
+  flags: ProjectFlags,
+  services: readonly string[] = [],
+): Promise<Project> {
+  const { file: files, projectName: name, envFile: envFiles, profile: profiles } = flags;
+  const options = { files, name, envFiles, profiles, directory: flags.projectDirectory, services };
+  return readProject(options, { environment: process.env, cwd: process.cwd(), input, warn });
+}
+
+/** With `-p`, no file is needed. What the file warns of concerns only deployments. */
+export async function projectName({ input }: CliContext, flags: ProjectFlags): Promise<string> {
+  return flags.projectName ?? (await openProject({ input, warn: () => undefined }, flags)).name;
+}
+
+/** The stack as the cluster has it. It has no services if it does not exist. */
+export async function statusOf(context: CliContext, name: string): Promise<StackStatus> {
+  try {
+    const input = { params: { name }, query: { specs: true } };
+    return await context.client().own("GET /swarmd/v1/stacks/{name}", input);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 404) throw error;
+    throw new CliError(
+      "swarmd compose needs a cluster with swarmd 0.3 or newer: swarmd up --upgrade",
+    );
+  }
+}
+
+/** A name that services cannot have, such as `wazuh.manager`, is one of their aliases. */
+export function specNamed(
+  stack: string,
+  specs: readonly ServiceSpec[],
+  name: string,
+): ServiceSpec | undefined {
+  return (
+    specs.find(({ Name }) => Name === scoped(stack, name)) ??
+    specs.find(spec => readService(spec).networks.some(({ Aliases }) => Aliases.includes(name)))
+  );
+}
+
+/** The deployed services with these names in the file. Without names, all of them. */
+export async function deployedSpecs(
+  context: CliContext,
+  stack: string,
+  names: readonly string[],
+): Promise<readonly ServiceSpec[]> {
+  const { specs } = await statusOf(context, stack);
+  if (specs.length === 0) throw new CliError(`project ${stack} is not deployed: swarmd compose up`);
+  if (names.length === 0) return specs;
+  return names.map(name => {
+    const spec = specNamed(stack, specs, name);
+    if (spec !== undefined) return spec;
+    const known = specs.map(({ Name = "" }) => unscoped(stack, Name)).join(", ");
+    throw new CliError(`no such service: ${name}. ${stack} has ${known}`);
+  });
+}

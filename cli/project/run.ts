@@ -1,0 +1,97 @@
+import { randomBytes } from "node:crypto";
+import { splitShell } from "../../src/base/shell-words.ts";
+import type { StackRequest } from "../../src/model/answers/stack-request.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { dictOf } from "../compose/core/dict.ts";
+import { serviceOf } from "../compose/core/model.ts";
+import { attachToJob } from "../container/one-off.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { variable } from "../variables.ts";
+import { inPhase, oneOffOf } from "./core/one-off.ts";
+import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
+import { prepare, withAuth } from "./prepare.ts";
+import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./services.ts";
+import { up } from "./up.ts";
+
+const SUFFIX_BYTES = 4;
+
+export interface RunFlags extends TerminalFlags {
+  readonly detach?: boolean;
+  readonly deps: boolean;
+  readonly entrypoint?: string;
+  readonly env: readonly string[];
+  readonly user?: string;
+  readonly workdir?: string;
+}
+
+interface Model {
+  readonly spec: ServiceSpec;
+  /** What else it needs in the cluster. */
+  readonly request: StackRequest;
+}
+
+/** `swarmd compose run`. A deployed service is taken as it runs, so that nothing is built for it. */
+export async function run(
+  context: CliContext,
+  project: ProjectFlags,
+  { service, command }: ServiceCommand,
+  flags: RunFlags,
+): Promise<void> {
+  const name = await projectName(context, project);
+  const { specs } = await statusOf(context, name);
+  const deployed = specNamed(name, specs, service);
+  // Standard output belongs to the command.
+  const aside = { ...context, out: (text: string) => context.warn(text.trimEnd()) };
+  const { spec, request } =
+    deployed === undefined
+      ? await fromFile(aside, project, service, { specs, withDependencies: flags.deps })
+      : { spec: deployed, request: {} };
+  const isAttached = flags.detach !== true;
+  const tty = isAttached && wantsTerminal(context, flags);
+  const job = oneOffOf(spec, {
+    ...flags,
+    suffix: randomBytes(SUFFIX_BYTES).toString("hex"),
+    command,
+    entrypoint: flags.entrypoint === undefined ? undefined : splitShell(flags.entrypoint),
+    env: flags.env.flatMap(variable),
+    tty,
+    isAttached,
+  });
+  const { Name: jobName = "" } = job;
+  const OnOneHost = request.OnOneHost?.includes(spec.Name ?? "") ? [jobName] : [];
+  const body = await withAuth(context, { ...request, OnOneHost, Services: [job] });
+  const deploy = (Services: readonly ServiceSpec[]): Promise<unknown> =>
+    context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
+      params: { name },
+      body: { ...body, Services },
+    });
+  await deploy([job]);
+  if (!isAttached) return context.out(`${jobName}\n`);
+  await attachToJob(context, {
+    name: jobName,
+    tty,
+    start: () => deploy([inPhase(job, "started")]),
+  });
+}
+
+/** For a service that is not deployed, such as a tool with a profile of its own. */
+async function fromFile(
+  context: CliContext,
+  flags: ProjectFlags,
+  service: string,
+  options: { readonly specs: readonly ServiceSpec[]; readonly withDependencies: boolean },
+): Promise<Model> {
+  const project = await openProject(context, flags, [service]);
+  const { depends_on: needed = [] } = serviceOf(dictOf(project.file.services[service]));
+  const missing = needed
+    .map(({ name }) => name)
+    .filter(name => name in project.file.services && !specNamed(project.name, options.specs, name));
+  if (options.withDependencies && missing.length > 0)
+    await up(context, flags, missing, { build: true });
+  const prepared = await prepare(context, project, options.specs, { build: true });
+  const { request, serviceNames } = await prepared.send();
+  const spec = request.Services?.find(({ Name }) => Name === serviceNames.get(service));
+  if (spec === undefined) throw new CliError(`no such service: ${service}`);
+  return { spec, request };
+}

@@ -1,0 +1,84 @@
+import { originText, type ReleaseView } from "../../src/model/answers/stack-views.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
+import { ago } from "../format/human.ts";
+import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { type ReleaseWaitOptions, waitForRelease } from "./release-wait.ts";
+
+/** Changes of other clients have no number until the next release records them. */
+type Row = ReleaseView & { readonly isCurrent: boolean };
+
+function stateText({ state, isCurrent, returnsTo }: Row): string {
+  if (state === "rolled back") return `rolled back to ${returnsTo}`;
+  return state === "deployed" && isCurrent ? "current" : state;
+}
+
+function columns(nowMs: number): readonly Column<Row>[] {
+  return [
+    { name: "Release", title: "RELEASE", of: ({ number }) => String(number || "-") },
+    {
+      name: "CreatedAt",
+      title: "CREATED",
+      of: row => ago(nowMs, new Date(row.atMs).toISOString()),
+    },
+    { name: "By", title: "BY", of: row => row.by },
+    { name: "Origin", title: "ORIGIN", of: originText },
+    { name: "State", title: "STATE", of: stateText },
+    { name: "Changes", title: "CHANGES", of: row => row.changes.join("; ") },
+    { name: "Error", title: "ERROR", of: row => row.failure?.reason ?? "" },
+  ];
+}
+
+/** `swarmd stack history`. */
+export async function printHistory(
+  context: CliContext,
+  name: string,
+  flags: ListFlags,
+): Promise<void> {
+  const { releases, current, outside } = await context
+    .client()
+    .own("GET /swarmd/v1/stacks/{name}/releases", { params: { name } });
+  if (releases.length === 0) {
+    throw new CliError(
+      `stack ${name} has no releases: swarmd compose up and swarmd stack deploy record them`,
+    );
+  }
+  const rows: Row[] = releases.map(one => ({
+    ...one,
+    isCurrent: one.number === current && !outside,
+  }));
+  if (outside)
+    rows.push({ ...outside, number: 0, origin: "outside", state: "deployed", isCurrent: true });
+  printList(context, rows, columns(context.nowMs()), flags, ({ number }) => String(number));
+}
+
+export interface RollbackFlags extends ReleaseWaitOptions {
+  readonly detach?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/** `swarmd stack rollback`. */
+export async function rollBack(
+  context: CliContext,
+  name: string,
+  number: string | undefined,
+  flags: RollbackFlags,
+): Promise<void> {
+  if (number !== undefined && !/^[1-9]\d{0,8}$/.test(number)) {
+    throw new CliError(
+      `"${number}" is not the number of a release: swarmd stack history ${name}`,
+      EXIT_USAGE,
+    );
+  }
+  const query = { to: Number(number ?? 0), plan: flags.dryRun === true };
+  const { release, returnsTo, changes } = await context
+    .client()
+    .own("POST /swarmd/v1/stacks/{name}/rollback", { params: { name }, query });
+  if (changes.length === 0) {
+    context.out(`${name} has the services of release ${returnsTo} already\n`);
+    return;
+  }
+  context.out(`${name} ${query.plan ? "would return" : "returns"} to release ${returnsTo}:\n`);
+  for (const line of changes) context.out(`  ${line}\n`);
+  if (!query.plan && flags.detach !== true) await waitForRelease(context, name, release, flags);
+}

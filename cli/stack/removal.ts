@@ -1,0 +1,72 @@
+import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
+import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
+import { ApiError, filtersQuery } from "../client.ts";
+import { removeStack } from "../compose/remove.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { patiently } from "../patience.ts";
+import { endOfWait } from "../service/progress.ts";
+import type { ApiNode, ApiTask } from "../types.ts";
+import { stackApi } from "./api.ts";
+
+const GONE_POLL_MS = 250;
+
+export function ofStack(stack: string, more: readonly string[] = []): string | undefined {
+  return filtersQuery([...more, `label=${STACK_LABEL}=${stack}`]);
+}
+
+/**
+ * Tasks of a removed service exist until their nodes have stopped them. A node that is down cannot,
+ * so the wait ends when only such tasks are left.
+ */
+export async function untilGone(
+  context: CliContext,
+  stack: string,
+  timeout: string | undefined,
+): Promise<void> {
+  const client = context.client();
+  const query = { filters: ofStack(stack) };
+  const untilMs = endOfWait(context, timeout);
+  while (!context.signal.aborted) {
+    const tasks = await patiently(context, () => client.get<ApiTask[]>("/tasks", query));
+    const live = tasks.filter(({ Status }) => !isTerminal(Status.State as TaskState));
+    if (live.length === 0) return;
+    const nodes = await patiently(context, () => client.get<ApiNode[]>("/nodes"));
+    const down = nodes.filter(({ Status }) => Status.State === "down");
+    const isLost = ({ NodeID }: ApiTask): boolean => down.some(({ ID }) => ID === NodeID);
+    if (live.every(isLost)) throw new CliError(lostText(stack, live, down));
+    if (context.nowMs() >= untilMs) {
+      const problems = new Set(live.flatMap(({ Status: { Err = "" } }) => (Err === "" ? [] : Err)));
+      const text = `${live.length} tasks of stack ${stack} have not stopped within ${timeout}`;
+      throw new CliError([text, ...problems].join("\n"));
+    }
+    await context.sleep(GONE_POLL_MS);
+  }
+}
+
+function lostText(stack: string, live: readonly ApiTask[], down: readonly ApiNode[]): string {
+  const places = new Set(live.map(({ NodeID }) => NodeID));
+  const hosts = down.filter(({ ID }) => places.has(ID));
+  const names = hosts.map(({ ID, Description }) => Description?.Hostname ?? ID).join(" ");
+  return (
+    `${live.length} tasks of stack ${stack} may still run on hosts that are down: ${names}\nThey ` +
+    `stop when the hosts return. If the hosts are permanently lost: swarmd node rm --force ${names}`
+  );
+}
+
+/** Returns the number of objects that the stack had. */
+export async function removeAll(context: CliContext, stack: string): Promise<number> {
+  let failed = 0;
+  const found = await removeStack(
+    stackApi(context.client()),
+    stack,
+    ({ kind, name }) => context.out(`Removing ${kind} ${name}\n`),
+    ({ kind, id }, error) => {
+      if (!(error instanceof ApiError)) throw error;
+      context.warn(`Failed to remove ${kind} ${id}: ${error.message}`);
+      failed += 1;
+    },
+  );
+  if (failed > 0) throw new CliError(`failed to remove some resources from stack: ${stack}`);
+  return found;
+}

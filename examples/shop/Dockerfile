@@ -1,0 +1,3 @@
+FROM busybox
+COPY app /srv
+CMD ["httpd", "-f", "-p", "8080", "-h", "/srv"]

@@ -1,0 +1,186 @@
+import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import t from "tap";
+import { importProgram } from "../lab/programs.ts";
+import type { RunResult } from "../lab/run.ts";
+import {
+  census,
+  disturbances,
+  httpGet,
+  labUnavailable,
+  must,
+  startLab,
+  until,
+} from "../support/e2e.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { arrive, PEOPLE_PORT } from "../support/laptop.ts";
+import { requestsDuring } from "../support/load.ts";
+
+/** Tests docs/compose.md with `examples/shop`, from a machine that has its own Docker and a deploy key. */
+
+const SHOP = join(import.meta.dirname, "../../examples/shop");
+const TIMEOUT_MS = 300_000;
+
+/** What docker compose has run on one of the hosts so far. */
+const NOTES = `services:
+  notes:
+    image: busybox
+    init: true
+    command: sleep 1d
+    volumes: ["notes:/notes", "./motd:/etc/motd", "./skel:/skel"]
+    secrets: [token]
+    deploy: { update_config: { monitor: 1ms } }
+volumes: { notes: {} }
+secrets: { token: { file: token } }
+`;
+
+const skip = labUnavailable() ?? false;
+t.setTimeout(NO_TIMEOUT);
+
+t.test("a compose project runs on the cluster", { skip }, async t => {
+  const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
+  const lab = await startLab(t, "compose", { managers: 1, workers: 2, daemonArgs });
+  const [m1, w1, ci] = [lab.host("m1"), lab.host("w1"), lab.host("w2")];
+  const hosts = [m1, w1];
+  await must(ci, "leave");
+  await importProgram("postgres", [ci], ["postgres:15"]);
+  const { home } = await arrive(lab, m1, "ci", ["deploy", "--project", "shop"]);
+  const { DOCKER_HOST: _docker, SWARMD_HOST: _swarmd, ...login } = ci.loginEnv();
+  const env = { ...login, DOCKER_CONFIG: home };
+  await ci.exec(
+    ["docker", "context", "create", "own", "--docker", `host=unix://${ci.dockerSocketPath}`],
+    { env },
+  );
+  const cwd = join(lab.dir, "shop");
+  await cp(SHOP, cwd, { recursive: true });
+  const inShop = (args: readonly string[], input = ""): Promise<RunResult> =>
+    ci.tryExec(["env", "-C", cwd, "swarmd", ...args], {
+      input,
+      timeoutMs: TIMEOUT_MS,
+      env: { ...env, DOCKER_CONTEXT: "ci" },
+    });
+  const compose = async (...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await inShop(["compose", ...args]);
+    if (code !== 0) throw new Error(`compose ${args.join(" ")}: ${code}: ${stdout}${stderr}`);
+    return stdout;
+  };
+  const write = async (path: string, text: string): Promise<void> => {
+    await mkdir(dirname(join(cwd, path)), { recursive: true });
+    await writeFile(join(cwd, path), text);
+  };
+  const page = async (path = "", port = 8080): Promise<string> =>
+    (await httpGet(lab, `http://${w1.addr}:${port}/${path}`)).stdout;
+  const sql = (query: string, ...flags: string[]): Promise<string> =>
+    compose(...flags, "exec", "db", "psql", "-U", "postgres", "-Atc", query);
+  const urls = hosts.map(({ addr }) => `http://${addr}:8080/`);
+
+  await t.test("the plan changes nothing", async t => {
+    const plan = await compose("up", "--dry-run");
+    t.match(plan, /worker: built, send/);
+    t.match(plan, /\.\/uploads is volume shop_uploads-\w+: new/);
+    t.match(plan, /also public ones:\n {2}web: 8080\n/);
+    t.equal(await must(m1, "service", "ls", "-q"), "");
+    t.equal(await m1.docker(["images", "-q", "postgres"]), "");
+  });
+
+  await t.test("one command builds, sends, migrates and waits", async t => {
+    t.match(await compose("up"), /shop is running:\n {2}web: \*:8080->8080/);
+    t.equal(await page(), "Shop, version 1\n");
+    t.match(await page("cgi-bin/settings"), /EUR/);
+    t.equal(await sql("INSERT INTO orders (item) VALUES ('tea')"), "INSERT 0 1\n");
+    t.match(await compose("ps"), /^migrate .* completed$/m);
+    t.match(await compose("logs", "migrate"), /CREATE TABLE/);
+    const before = await census(hosts);
+    t.match(await compose("up"), /No changes/);
+    t.same(await disturbances(lab, before), []);
+  });
+
+  await t.test("a second version comes without a failed request", async t => {
+    const database = (await census(hosts)).filter(({ name }) => name.startsWith("shop_db."));
+    await write("app/index.html", "Shop, version 2\n");
+    await write("config/settings.json", `{ "currency": "CHF" }\n`);
+    const load = await requestsDuring(lab, urls, () => compose("up"));
+    t.equal(load.failed, 0, load.errors.join(", "));
+    t.same([...new Set(load.answers)], ["Shop, version 1", "Shop, version 2"]);
+    t.match(await page("cgi-bin/settings"), /CHF/);
+    t.same(await disturbances(lab, database), []);
+  });
+
+  await t.test("a bad version returns the whole stack, and its migration stays", async t => {
+    const dockerfile = await readFile(join(cwd, "Dockerfile"), "utf8");
+    await write("Dockerfile", `${dockerfile}CMD echo cannot read the settings; exit 3\n`);
+    await write("migrations/002-price.sql", "ALTER TABLE orders ADD IF NOT EXISTS price int;\n");
+    const load = await requestsDuring(lab, urls, async () => {
+      const { code, stderr } = await inShop(["compose", "up"]);
+      t.equal(code, 1);
+      t.match(stderr, /web has failed: .*exit \(3\).*\n {2}\| cannot read the settings\n/);
+      t.match(stderr, /had already run, and what they did stays: migrate\n/);
+      t.match(stderr, /shop is back at release 2/);
+    });
+    t.equal(load.failed, 0, load.errors.join(", "));
+    const images = (await compose("ps", "--format", "{{.Image}}", "web", "worker")).split("\n");
+    t.equal(images[0], images[1]);
+    t.equal(await sql("SELECT item, price FROM orders"), "tea|\n");
+    await write("Dockerfile", dockerfile);
+  });
+
+  await t.test("a rollback brings back the image and the files", async t => {
+    t.match(await inShop(["stack", "rollback", "shop"]), {
+      code: 0,
+      stdout: /returns to release 1/,
+    });
+    t.equal(await page(), "Shop, version 1\n");
+    t.match(await page("cgi-bin/settings"), /EUR/);
+    const { stdout } = await inShop(["stack", "history", "--format", "{{.By}} {{.State}}", "shop"]);
+    t.equal(stdout, "ci deployed\nci deployed\nci rolled back to 2\nci current\n");
+  });
+
+  await t.test("run has the service's data, the input and the exit code", async t => {
+    const script = "cat; test -s /srv/uploads/report.txt && exit 7";
+    const result = await inShop(["compose", "run", "web", "sh", "-c", script], "typed\n");
+    t.match(result, { code: 7, stdout: /^typed\n$/ });
+    t.notMatch(await must(m1, "service", "ls"), /run/);
+  });
+
+  await t.test("a copy runs beside it, and down -v removes only its volumes", async t => {
+    await write("staging.env", "PORT=8081\nPOSTGRES_PASSWORD=other\n");
+    const staging = ["-p", "shop_staging", "--env-file", "staging.env"];
+    await compose(...staging, "up");
+    t.equal(await page("", 8081), "Shop, version 2\n");
+    t.equal(await sql("SELECT count(*) FROM orders", ...staging), "0\n");
+    await compose(...staging, "down", "-v");
+    t.notMatch(await must(m1, "volume", "ls"), /staging/);
+    t.match(await inShop(["compose", "-p", "blog", "up"]), {
+      code: 1,
+      stderr: /stack blog is outside the projects of ci/,
+    });
+  });
+
+  await t.test("down keeps the data", async t => {
+    t.match(await compose("down"), /Keeping volumes: .*shop_db on/);
+    await compose("up", "db");
+    t.equal(await sql("SELECT item FROM orders"), "tea\n");
+  });
+
+  await t.test("a volume of docker compose is taken over, and written files stay", async t => {
+    const notes = ["-p", "shop_old", "-f", "notes.yaml"];
+    const inNotes = (script: string) => compose(...notes, "exec", "notes", "sh", "-c", script);
+    const files = { "notes.yaml": NOTES, motd: "hello\n", "skel/a": "a\n", token: "one\n" };
+    for (const [path, text] of Object.entries(files)) await write(path, text);
+    const old = ["run", "-d", "--init", "--name", "old", "-v", "shop_old_notes:/notes", "busybox"];
+    await w1.docker([...old, "sh", "-c", "echo kept >/notes/first; sleep 1d"]);
+    await until("the note", async () => (await w1.docker(["exec", "old", "ls", "/notes"])) !== "");
+    t.match(await inShop(["compose", ...notes, "up"]), {
+      code: 1,
+      stderr: /container old on w1 uses volume shop_old_notes/,
+    });
+    await w1.docker(["rm", "-f", "old"]);
+    t.match(await compose(...notes, "up"), /shop_old_notes: on w1/);
+    await inNotes("echo written >>/etc/motd");
+    const changed = { motd: "changed\n", "skel/a": "b\n", token: "two\n" };
+    for (const [path, text] of Object.entries(changed)) await write(path, text);
+    await compose(...notes, "up");
+    const shown = await inNotes("cat /notes/first /etc/motd /skel/a /run/secrets/token");
+    t.equal(shown, "kept\nhello\nwritten\nb\ntwo\n");
+  });
+});
