@@ -11,6 +11,8 @@ import { isPrivate } from "./core/addresses.ts";
 export async function encryptIfPublic(context: CliContext, manager: ApiClient): Promise<void> {
   const nodes = await manager.get<ApiNode[]>("/nodes");
   if (nodes.every(({ Status }) => isPrivate(Status.Addr ?? ""))) return;
+  // A failed test must not take the encryption from a cluster that was restored with it.
+  if ((await manager.own("GET /swarmd/v1/mesh")).encryptsAll) return;
   context.out("The hosts share no private network: encrypting all traffic between them\n");
   const problem = await tryEncryption(context, manager).catch((error: unknown) => {
     if (error instanceof ApiError) return error.message;

@@ -8,12 +8,13 @@ const DOWN: DoctorFinding = { what: "node", from: "w9", to: "", problem: "down",
 const BLOCKED: DoctorFinding = { ...DOWN, what: "wireguard", to: "m1", advice: "allow UDP ports" };
 
 /** Runs the step of `swarmd up`. The mesh works from the given test on. */
-async function up(addrs: readonly string[], worksAt: number) {
+async function up(addrs: readonly string[], worksAt: number, encryptsAll = false) {
   const seen = { settings: [] as boolean[], warning: "" };
   let [nowMs, tests] = [0, 0];
   const manager = {
     get: async () => addrs.map(Addr => ({ Status: { Addr } })),
     own: async (route: string, options?: { body: { On: boolean } }) => {
+      if (route.endsWith("mesh")) return { encryptsAll };
       if (route.endsWith("encrypt-all")) return seen.settings.push(options?.body.On === true);
       if (seen.settings.length > 0) tests += 1;
       const findings = tests > 0 && tests < worksAt ? [DOWN, BLOCKED] : [DOWN];
@@ -41,4 +42,8 @@ t.test("closed ports give a warning, and the cluster goes on without encryption"
   const { settings, warning } = await up(["203.0.113.2", "203.0.113.3"], Number.POSITIVE_INFINITY);
   t.same(settings, [true, false]);
   t.match(warning, /NOT encrypted.*allow UDP ports.*swarmd update --encrypt-all$/s);
+});
+
+t.test("a cluster that was restored with encryption keeps it", async t => {
+  t.same(await up(["203.0.113.2"], Number.POSITIVE_INFINITY, true), { settings: [], warning: "" });
 });
