@@ -140,7 +140,7 @@ export class Restic {
       RESTIC_PASSWORD: password,
       TZ: "UTC",
     };
-    const command = [...WITH_DAEMON, "nice", "restic", "--quiet", ...cache, ...args];
+    const command = [...WITH_DAEMON, "restic", "--quiet", ...cache, ...args];
     return runProgram(command, { ...options, env, signal: this.#signal });
   }
 

@@ -236,9 +236,9 @@ async function trialByHand(shell: (script: string) => Promise<string>): Promise<
   const copy = `${RSYNC} hand/_data/ hand/still/`;
   const live = await timed(() => shell(`sync -f .; ${copy}; touch -d @1 hand/still/*`));
   const pauseMs = await timed(() => shell(`docker pause hand; ${copy}; docker unpause hand`));
-  const upload = await timed(() => shell("cd hand; nice restic -q backup still"));
+  const upload = await timed(() => shell("cd hand; restic -q backup still"));
   const restoreMs = await timed(() =>
-    shell(`cd hand; nice restic -q restore --no-lock latest --target new; sync -f .; docker stop hand
+    shell(`cd hand; restic -q restore --no-lock latest --target new; sync -f .; docker stop hand
       mv _data old; mv new/still _data; docker start hand`),
   );
   await shell("rm -r hand/old hand/new");

@@ -116,7 +116,7 @@ t.test("everything comes back from the bucket", { skip }, async t => {
       everyMs: 500,
     });
   };
-  await inDb("sh", "-c", `${pgbench} --initialize --quiet`);
+  await inDb("sh", "-c", `${pgbench} --initialize --quiet 2>&1`);
   await startLoad();
   await untilServed(old);
   await swarmd(
