@@ -143,13 +143,18 @@ async function compare(
   const before = await healthOf(lab);
   const watches = await Promise.all(lab.hosts().map(one => MemoryWatch.of(one)));
   const [own, byHand]: [Trial[], Trial[]] = [[], []];
-  for (let round = 0; round < rounds; round += 1) {
-    await fill("hand");
-    byHand.push(await trialByHand(shell));
-    await fill("data");
-    own.push(await trial(manager));
+  try {
+    for (let round = 0; round < rounds; round += 1) {
+      // Otherwise the backup that follows a restore would run during the next trial.
+      if (round > 0) await manager.swarmd(["volume", "backup", "data"], WAIT);
+      await fill("hand");
+      byHand.push(await trialByHand(shell));
+      await fill("data");
+      own.push(await trial(manager));
+    }
+  } finally {
+    for (const watch of watches) watch.stop();
   }
-  for (const watch of watches) watch.stop();
   report("swarmd", own);
   report("by hand", byHand);
   const growth = Math.max(...watches.map(watch => watch.peak - watch.before));
@@ -227,8 +232,6 @@ async function trial(manager: LabHost): Promise<Trial> {
       ...WAIT,
     });
   });
-  // A restored volume is backed up at once.
-  await untilIdle(manager);
   return { backupMs, pauseMs, restoreMs };
 }
 

@@ -40,7 +40,8 @@ const sh = (script: string, dir: string): string =>
 
 function world(t: Test, root = t.testdir()) {
   const disk = new FolderEngine(root);
-  const deps = { engine: disk.engine, engineSocket: "", clock: realClock };
+  const { engine } = disk;
+  const deps = { engine, engineSocket: "", clock: realClock };
   const runDir = join(root, "run");
   const work = new BucketWork({ runDir, cacheDir: join(root, "cache"), engineSocket: "" }, deps);
   const access = { address: join(root, "bucket"), credentials: {}, password: "p".repeat(32) };
@@ -52,6 +53,7 @@ function world(t: Test, root = t.testdir()) {
   const stills = new Stills(runDir, deps);
   return {
     disk,
+    engine,
     work,
     repository,
     source: disk.folder("data"),
@@ -115,6 +117,15 @@ for (const [way, mount, why] of [
     if (mount !== "") t.match(sh('filefrag -v "$1/mapped"', copy), /shared/);
   });
 }
+
+t.test("a still is made again if a container has started during the copy", { skip }, async t => {
+  const { engine, still } = world(t);
+  const started = { Id: "c1", Names: ["/late"], State: "running", Mounts: [{ Name: "data" }] };
+  const lists = [[], [started], [], []];
+  Object.assign(engine.docker(signal), { listContainers: async () => lists.shift() });
+  await still();
+  t.same(lists, []);
+});
 
 t.test("a still never fills the disk", { skip }, async t => {
   const { source, still } = world(t, mounted(t, 'mount -t tmpfs -o size=280m tmpfs "$1"'));

@@ -121,7 +121,8 @@ export class AcmeAuthority {
   }
 
   stop(): void {
-    for (const { pid } of this.#programs) if (pid !== undefined) process.kill(-pid, "SIGKILL");
+    for (const { pid } of this.#programs.splice(0))
+      if (pid !== undefined) process.kill(-pid, "SIGKILL");
   }
 
   /** Makes the certificate of its server. Returns the path of the key. */

@@ -13,6 +13,8 @@ import { DEFAULT_POLICY, keptNames, OFF, policyOf } from "./policy.ts";
 
 /** The wait doubles with each failure, because each attempt may pause a database. */
 const RETRY_MS = 2 * MS_PER_MINUTE;
+/** The services of a restored volume start first. */
+const START_WAIT_MS = MS_PER_MINUTE;
 /** A deployment reaches the bucket this long after the last backup of the state. */
 const CHANGES_WAIT_MS = 5 * MS_PER_MINUTE;
 /** The lock of a host that died prevents the clean-up for a while, which needs no attention. */
@@ -85,7 +87,8 @@ function dueOf(
     const retryMs = failure.atMs + RETRY_MS * 2 ** (failure.count - 1);
     return Math.min(retryMs, next(failure.atMs) ?? retryMs);
   }
-  if (last?.generation !== generation) return generation;
+  if (last === null) return generation;
+  if (last.generation !== generation) return generation + START_WAIT_MS;
   const dueMs = next(last.atMs);
   return changedMs === null || dueMs === null ? dueMs : Math.min(dueMs, last.atMs + changedMs);
 }

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { orNull, SwarmError } from "../../base/errors.ts";
+import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { formatBytes } from "../../model/service/resources.ts";
@@ -20,6 +20,7 @@ import { type PauseDeps, whilePaused } from "./pause.ts";
 /** Its value is the name of the volume. */
 const STILL_LABEL = "swarmd.still";
 const HASH_CHARS = 16;
+const ATTEMPTS_MAX = 2;
 /** Left for the services. */
 const SPARE_BYTES = 256 * MIB;
 
@@ -54,6 +55,17 @@ export class Stills {
 
   /** Copies all volumes at one moment. With a limit of 0, their containers are not paused. */
   async take(names: readonly string[], limitMs: number, signal: AbortSignal): Promise<Moment> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.#takeOnce(names, limitMs, signal);
+      } catch (error) {
+        // A task has started meanwhile, for example in an update.
+        if (attempt === ATTEMPTS_MAX || !isSwarmError(error, "unavailable")) throw error;
+      }
+    }
+  }
+
+  async #takeOnce(names: readonly string[], limitMs: number, signal: AbortSignal): Promise<Moment> {
     const { clock } = this.#deps;
     const stills: Still[] = [];
     let atMs = clock.nowMs();

@@ -50,9 +50,7 @@ export class BareHost {
 
   /** Ends all its processes at once, and takes it off the network. */
   async destroy(): Promise<void> {
-    await this.sh(
-      "for link in $(ip -o link | grep -o 'eth[0-9]'); do ip link set $link down; done",
-    );
+    await this.sh("ip address flush scope global");
     process.kill(this.#pid, "SIGKILL");
   }
 
