@@ -178,7 +178,7 @@ function wayToBack(name: string, connectionMode: string, serverOptions: string):
 }
 
 /**
- * A new connection to the back takes half of the proxy's time. On a kept one, the back closes silently if
+ * A new connection to the back costs more than all rules. On a kept one, the back closes silently if
  * the task does. The front then "retries" the request at a server that only answers 502. HAProxy can
  * do so only for requests that it has whole.
  */
