@@ -34,7 +34,6 @@ export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["get", "`swarmd service ls`, or `swarmd ps` for tasks"],
   ["container", "`swarmd ps`"],
   ["ps -a", "`swarmd ps`, which also lists tasks that have exited"],
-  ["status", "`swarmd node ls`, or `swarmd info` for this host"],
   ["inspect", "`swarmd service inspect --pretty NAME`"],
   ["describe", "`swarmd service inspect --pretty NAME`"],
   ["rm", "`swarmd service rm NAME`, or `swarmd stack rm NAME`"],
