@@ -8,8 +8,9 @@ import { clusterEvent, type DockerEvent } from "./past.ts";
 const RETRY_MS = 1_000;
 
 /**
- * Tells the events of backups until the returned function is called. They are in Docker's stream of
- * events, because clients of release 0.2 fail at a new type in the feed.
+ * Tells the events of backups until the returned function is called.
+ *
+ * COMPAT(0.2): they are in Docker's stream of events, because its clients fail at a new type in the feed.
  */
 export function followBackups(
   context: CliContext,

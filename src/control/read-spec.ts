@@ -1,7 +1,7 @@
 import { OFF } from "../bucket/core/policy.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { withStoredContent } from "../model/service/edit-spec.ts";
-import { BACKUP_LABEL } from "../model/service/options/backup.ts";
+import { readService } from "../model/service/read-service.ts";
 import { knownSchedule } from "../model/service/schedule.ts";
 import type { StateView } from "../model/state/view.ts";
 import { normalizeServiceSpec, validateServiceSpec } from "../model/validation/service.ts";
@@ -42,6 +42,6 @@ export function readSpec(
 function checkDueTimes(view: StateView, spec: ServiceSpec): void {
   const schedule = knownSchedule(view, spec);
   if (schedule !== null) readDueTimes(schedule.expression, schedule.timezone);
-  const backups = spec.Labels?.[BACKUP_LABEL] ?? OFF;
+  const backups = readService(spec).backup.schedule ?? OFF;
   if (backups !== OFF) readDueTimes(backups, "UTC");
 }
