@@ -3,6 +3,7 @@ import { platformsOf } from "../../src/model/api/raw-spec.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
 import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
 import { authHeader } from "../compose/service-image.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -33,6 +34,7 @@ export interface HeldImage {
 }
 
 export interface PrepareOptions {
+  readonly stack: string;
   /** The project's directory. */
   readonly directory: string;
   /** For the `docker` command. */
@@ -159,7 +161,7 @@ class Preparation {
   async #build(source: ImageSource, build: Build): Promise<Prepared> {
     const { platform, services } = source;
     const [name, architecture] = [sentName(source), this.#architecture];
-    const title = services[0] ?? name;
+    const title = unscoped(this.#options.stack, services[0] ?? name);
     const local = await this.#builds.build({ name, title, build, platform, architecture });
     const { isCluster } = await this.#builds.builder();
     const prepared = await this.#fromDocker(
@@ -179,13 +181,13 @@ class Preparation {
     const name = sentName(source);
     const held = this.#heldOf(source);
     const { ready } = held === null ? { ready: null } : await this.#resolve(held.image);
-    if (ready !== null) return described(source, ready, "not built, unchanged");
+    if (ready !== null) return this.#described(source, ready, "not built, unchanged");
     for (const tag of new Set([...tags, name])) {
       const local = await this.#docker.image(tag);
       if (typeof local !== "string")
         return this.#fromDocker(source, tag, local, `not built, from ${tag}`);
     }
-    throw new CliError(`${source.services.join(", ")} has no image yet: leave out --no-build`);
+    throw new CliError(`${this.#shown(source)} has no image yet: leave out --no-build`);
   }
 
   async #lookUp(source: ImageSource): Promise<Prepared> {
@@ -207,13 +209,13 @@ class Preparation {
         `${name} of this machine, as no registry gives it`,
       );
     if (ready !== null)
-      return described(source, ready, `${name} of the manager, as no registry gives it`);
+      return this.#described(source, ready, `${name} of the manager, as no registry gives it`);
     const here =
       typeof local === "string"
         ? "does not have it"
         : `has it only for ${local.found.Architecture}`;
     throw new CliError(
-      `image ${name} of ${source.services.join(", ")} is not available: ${reason}\n` +
+      `image ${name} of ${this.#shown(source)} is not available: ${reason}\n` +
         `This machine's Docker ${here}. Check the name, or use docker login if the image is private`,
     );
   }
@@ -227,7 +229,7 @@ class Preparation {
     if (platforms.length > 0 && this.#architectures.includes(wanted)) {
       return { source: name, ready: { ...found, platforms }, lines: [] };
     }
-    return described(
+    return this.#described(
       source,
       found,
       `platform ${platform} is ignored, each host runs its own variant of ${name}`,
@@ -244,7 +246,8 @@ class Preparation {
     const name = sentName(source);
     const image = `${name}@${contentDigest(found)}`;
     const { ready: there, inUse } = await this.#resolve(image);
-    if (there !== null) return described(source, there, `${origin}, ${stateOf(image, inUse)}`);
+    if (there !== null)
+      return this.#described(source, there, `${origin}, ${stateOf(image, inUse)}`);
     const platforms = platformsOf(platformsFor({ architecture: found.Architecture, os: found.Os }));
     const send = async (): Promise<ReadyImage> => {
       if (tag !== name) await new LocalDocker(env, this.#signal).tag(found.Id, name);
@@ -253,7 +256,7 @@ class Preparation {
     };
     const ready = { image, platforms, volumes: volumesOf(found) };
     return {
-      ...described(source, ready, `${origin}, send up to ${formatBytes(found.Size)}`),
+      ...this.#described(source, ready, `${origin}, send up to ${formatBytes(found.Size)}`),
       send,
     };
   }
@@ -268,6 +271,14 @@ class Preparation {
   #runsOnHosts({ found }: LocalImage): boolean {
     const platforms = platformsFor({ architecture: found.Architecture, os: found.Os });
     return platforms.some(({ architecture }) => this.#architectures.includes(architecture));
+  }
+
+  #shown({ services }: ImageSource): string {
+    return services.map(name => unscoped(this.#options.stack, name)).join(", ");
+  }
+
+  #described(source: ImageSource, ready: ReadyImage, text: string): Prepared {
+    return { source: source.name, ready, lines: [`${this.#shown(source)}: ${text}`] };
   }
 
   #heldOf({ name, services }: ImageSource): ReadyImage | null {
@@ -296,8 +307,4 @@ function sentName({ name, services: [first = ""] }: ImageSource): string {
 
 function stateOf(image: string, inUse: UsedImage | undefined): string {
   return inUse?.Image === image ? "unchanged" : "already on the manager";
-}
-
-function described({ name, services }: ImageSource, ready: ReadyImage, text: string): Prepared {
-  return { source: name, ready, lines: [`${services.join(", ")}: ${text}`] };
 }

@@ -44,6 +44,7 @@ export async function prepare(
   // Faults of the file need not wait for a build.
   translated(new Map());
   const prepared = await prepareSources(context, sources, {
+    stack: project.name,
     directory: project.directory,
     environment: process.env,
     held: new Map(deployed.flatMap(heldImage)),

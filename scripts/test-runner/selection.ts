@@ -8,7 +8,6 @@ export const SHORT_E2E = [
   "access",
   "cluster",
   "companions",
-  "compose",
   "containers",
   "data",
   "edge",

@@ -1,11 +1,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, HETZNER, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import { writeImages } from "../lab/images.ts";
 import { clientAddr } from "../lab/plan.ts";
+import { importArgs } from "../lab/programs.ts";
 import { plainEnv, type RunResult } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
@@ -103,6 +105,20 @@ t.test(
       }
     };
     t.match(await swarmd("edge", "on", ...authority.flags), { code: 0, stderr: "" });
+
+    // The Engine of one host serves as the laptop's Docker.
+    const project = join(lab.dir, "store");
+    await cp("examples/shop", project, { recursive: true });
+    const oneLabel = `services: {web: {labels: {swarmd.host: ${site}}}}`;
+    await writeFile(join(project, "compose.override.yaml"), oneLabel);
+    const options = { env: { ...engine, PORT: String(PORT + 1) }, timeoutMs: TIMEOUT_MS };
+    await lab.onLaptop(["docker", ...(await importArgs("postgres")), "postgres:15"], options);
+    const compose = (...args: string[]): Promise<RunResult> =>
+      lab.onLaptop(["env", "-C", project, program, "-H", first ?? "", "compose", ...args], options);
+    t.match(await compose("up"), { code: 0, stdout: `web: https://${site}` });
+    await untilTrusted(authority);
+    t.match(await compose("down", "-v"), { code: 0 });
+
     const label = ["--label", `swarmd.host=${site}`];
     const web = ["service", "create", "--name", "web", "--replicas", "3", ...label, "swarmd/web:1"];
     t.match(await swarmd(...web), { code: 0 });

@@ -51,6 +51,10 @@ export const VERBS: Readonly<Record<string, VerbSpec>> = {
     hosts: ["RELEASE"],
     help: "fetch, once, the Engine of another Debian release, or `servers` for tests of `swarmd up`",
   },
+  postgres: {
+    hosts: ["HOST"],
+    help: "give a host the image postgres:15, made of Debian's packages",
+  },
   down: { hosts: [], help: "end everything and leave nothing" },
   status: {
     hosts: [],

@@ -6,6 +6,7 @@ import type { LabMode } from "./context.ts";
 import { prepareEngine } from "./engines.ts";
 import { LabError, UsageError } from "./errors.ts";
 import { Lab, type LabHost } from "./lab.ts";
+import { importProgram } from "./programs.ts";
 import { formatStatus, readStatus } from "./status.ts";
 
 /** `npm run lab -- VERB`. Exits with 0, with 1 on a failure, with 2 on bad usage. */
@@ -47,6 +48,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     console.log("the lab is down");
     return 0;
   },
+  postgres: onHost("has postgres:15", host => importProgram("postgres", [host], ["postgres:15"])),
   kill: onHost("swarmd killed", host => host.kill()),
   start: onHost("swarmd started", host => host.start()),
   stop: onHost("swarmd stopped", host => host.stop()),

@@ -148,14 +148,18 @@ export async function importProgram(
   hosts: readonly LabHost[],
   tags: readonly string[],
 ): Promise<void> {
-  const file = await prepareProgram(program);
-  const changes = programChanges(program);
+  const args = await importArgs(program);
   await Promise.all(
     hosts.map(async host => {
-      const id = await host.docker(["import", ...changes, file], { timeoutMs: TIMEOUT_MS });
+      const id = await host.docker(args, { timeoutMs: TIMEOUT_MS });
       for (const tag of tags) await host.docker(["tag", id.trim(), tag]);
     }),
   );
+}
+
+/** The arguments with which `docker` imports the image of a program. */
+export async function importArgs(program: Program): Promise<readonly string[]> {
+  return ["import", ...programChanges(program), await prepareProgram(program)];
 }
 
 /** Makes the image's archive unless it is here; returns its path. */

@@ -78,7 +78,7 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
       const why =
         filled.length === volumes.length
           ? `may write to ${shown}. If it only reads, add :ro`
-          : `has its data in ${volumes.join(", ")}`;
+          : `data in ${volumes.join(", ")}`;
       return { service, why };
     });
   const byHost = tied.map(({ service, why }) => ({

@@ -211,6 +211,7 @@ async function aLaptop(t: Test, machines = ["x86_64"]) {
       authOf: () => "auth",
       quiet: false,
       noBuild: false,
+      stack: "shop",
       ...more,
     };
     let result = {};
@@ -253,8 +254,8 @@ t.test("images are built and files are packed first, and sent once", async t => 
   };
   t.match(await up({ images: [WEB], files }), {
     error: null,
-    err: "shop_web | step t\n",
-    lines: ["shop_web: built, send up to 2 KiB", "./conf: send 3 B"],
+    err: "web | step t\n",
+    lines: ["web: built, send up to 2 KiB", "./conf: send 3 B"],
     isEarly: false,
     ready: { [WEB.name]: ready },
     sent: { [WEB.name]: ready, "shop/conf:swarmd-files": { image: /@sha384:/ } },
@@ -262,7 +263,7 @@ t.test("images are built and files are packed first, and sent once", async t => 
   t.equal(loaded.size, 2);
   const held = new Map([["shop_web", { name: WEB.name, ready }]]);
   const again = await up({ images: [WEB], files }, { held, quiet: true });
-  t.match(again, { err: /^$/, lines: ["shop_web: built, unchanged", "./conf: unchanged"] });
+  t.match(again, { err: /^$/, lines: ["web: built, unchanged", "./conf: unchanged"] });
   t.same(again.calls.slice(1), [
     `build --build-arg TOKEN --tag=${WEB.name} --tag=shop-web -- web`,
     `image inspect -- ${WEB.name}`,
@@ -293,7 +294,7 @@ t.test("a failed build shows its output, and no build starts from it", async t =
     { images: [{ ...WEB, build: { ...BUILD, context: "broken" } }, next] },
     { quiet: true },
   );
-  t.equal(ran.error?.message, "no such step\nthe build of shop_web failed");
+  t.equal(ran.error?.message, "no such step\nthe build of web failed");
   t.same([ran.calls.length, loaded.size], [2, 0]);
   const needs = (dockerfile: string | null): boolean => mayNeed(BUILD, dockerfile, BUILD);
   t.same(
@@ -323,7 +324,7 @@ t.test("an image that is not built comes from its registry, or else from this ma
   });
   t.match(
     (await up(images("nowhere:1"))).error?.message,
-    /image nowhere:1 of shop_web is not available: denied/,
+    /image nowhere:1 of web is not available: denied/,
   );
   const local = await up(images("mine:1"));
   t.match(local, { sent: { "mine:1": { image: BUILT } } });

@@ -603,6 +603,19 @@ t.test("a name means the asker's own stack first, then a service, then an alias"
   t.same(ask(shop, "cache"), ["10.0.1.2"]);
 });
 
+t.test("a task that is not healthy is found only while no other one is", async t => {
+  const table = new OverlayTable();
+  const first = endpoint("net", "t1", { addr: "10.0.1.5", serving: false, lastResort: true });
+  const ask = (): readonly string[] | undefined => {
+    const rows = table.network("net");
+    return rows && new NetworkNames(rows).lookUp("tasks.web", "")?.addrs;
+  };
+  table.apply([network("net"), service("net", "s1", "10.0.1.2"), first], true);
+  t.same(ask(), ["10.0.1.5"]);
+  table.apply([endpoint("net", "t2", { addr: "10.0.1.6" })], false);
+  t.same(ask(), ["10.0.1.6"]);
+});
+
 t.test("names of tasks that shut down", async t => {
   const table = new OverlayTable();
   const ending = { serving: false, ending: true } as const;

@@ -39,6 +39,12 @@ const SYSTEM_LABELS = {
   "swarmd.cluster.id": "cluster1",
 };
 
+t.test("variables of a compose project are not templates", async t => {
+  const container = { Env: ["FORMAT={{.Name}}"] };
+  t.throws(() => build({ container }));
+  t.same(build({ container, spec: { Labels: { "swarmd.compose": "true" } } }).Env, container.Env);
+});
+
 t.test("a task without options", async t => {
   t.strictSame(build(), {
     Image: "busybox:latest",
