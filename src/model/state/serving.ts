@@ -1,5 +1,5 @@
-import { COMPOSE_LABEL } from "../service/options/compose.ts";
 import type { Task, TaskStatus } from "./rows.ts";
+import { COMPOSE_LABEL } from "./stack-names.ts";
 import { isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
 import { type StateView, specOfTask } from "./view.ts";
 
