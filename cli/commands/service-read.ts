@@ -11,6 +11,7 @@ import { prettyService } from "../format/pretty-service.ts";
 import { missingMainText } from "../service/companions.ts";
 import { tellContainerOptions } from "../service/container-options.ts";
 import { type LogFlags, printLogs } from "../service/logs.ts";
+import { tellScaling } from "../service/scaling.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiService, ApiTask } from "../types.ts";
 import { addListFlags } from "./shared.ts";
@@ -48,6 +49,7 @@ async function ps(context: CliContext, refs: readonly string[], flags: PsFlags):
     await printTasks(context, tasks, flags);
     if (!isForPrograms(flags)) {
       await tellSchedules(context, found);
+      await tellScaling(context, found);
       await tellMissingMains(context, found);
       for (const { Spec } of found) tellContainerOptions(context, Spec);
     }

@@ -4,9 +4,10 @@ import type { CliContext } from "../context.ts";
 import { SERVICE_GROUP } from "../service/flag-groups.ts";
 import { addCreateFlags, addUpdateFlags, type Flags } from "../service/flags.ts";
 import { timeoutFlag } from "../service/progress.ts";
+import { type RebalanceFlags, rebalance } from "../service/rebalance.ts";
 import { create, remove, rollback, scale, update } from "../service/write.ts";
 
-/** `service create|update|rollback|scale|rm`. */
+/** `service create|update|rollback|scale|rebalance|rm`. */
 export function addServiceWriteCommands(service: Command, context: CliContext): void {
   passOn(addCreateFlags(service.command("create").description("Create a new service")))
     .addOption(timeoutFlag().helpGroup(SERVICE_GROUP))
@@ -26,6 +27,14 @@ export function addServiceWriteCommands(service: Command, context: CliContext): 
     .addOption(timeoutFlag())
     .action((ref: string, flags: Flags) => rollback(context, ref, flags));
   addScaleCommand(service, context);
+  service
+    .command("rebalance")
+    .description("Spread the tasks of these services, or of all, evenly over the nodes")
+    .argument("[service...]")
+    .option("-d, --detach", "exit immediately instead of waiting for the tasks to move")
+    .option("--dry-run", "only show the moves")
+    .option("-y, --yes", "do not ask")
+    .action((refs: string[], flags: RebalanceFlags) => rebalance(context, refs, flags));
   service
     .command("rm")
     .alias("remove")

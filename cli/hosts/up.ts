@@ -6,6 +6,7 @@ import type { CliContext } from "../context.ts";
 import { findContext } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
+import { offerRebalance } from "../service/rebalance.ts";
 import { sshUrl } from "../ssh/address.ts";
 import type { ApiNode } from "../types.ts";
 import { openApiPort } from "./api-port.ts";
@@ -94,6 +95,9 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     if (wish.apiAddr !== null) context.out(ACCESS_HINT);
     if (restore !== null) await restoreAll(withClient(context, joined.manager));
     if (isBlocked) throw new CliError("the network between the hosts has problems");
+    const hasGrown = cluster !== null && plan.hosts.some(({ nodeId }) => nodeId === "");
+    // --yes has agreed to the plan for the hosts, which moves no task.
+    if (hasGrown) await offerRebalance(context, joined.manager, options.isSure ? "tell" : "ask");
   } finally {
     cluster?.manager.close();
   }

@@ -18,7 +18,9 @@ import { NODE_OPERATIONS } from "./ops/nodes.ts";
 import { OBJECT_NAME_OPERATIONS } from "./ops/object-names.ts";
 import { PRIVILEGED_OPERATIONS } from "./ops/privileged.ts";
 import { PROBLEM_OPERATIONS } from "./ops/problems.ts";
+import { REBALANCE_OPERATIONS } from "./ops/rebalance.ts";
 import { RECEIVER_OPERATIONS } from "./ops/receivers.ts";
+import { SCALING_OPERATIONS } from "./ops/scaling.ts";
 import { SECRET_OPERATIONS } from "./ops/secrets.ts";
 import { SERVICE_PORT_OPERATIONS } from "./ops/service-ports.ts";
 import { SERVICE_OPERATIONS } from "./ops/services.ts";
@@ -60,6 +62,8 @@ const DECLARED = {
   ...TASK_OPERATIONS,
   ...USAGE_OPERATIONS,
   ...VERSION_OPERATIONS,
+  ...SCALING_OPERATIONS,
+  ...REBALANCE_OPERATIONS,
   ...VOLUME_OPERATIONS,
   ...VOLUME_DATA_OPERATIONS,
   ...MOVE_OPERATIONS,

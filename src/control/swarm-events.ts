@@ -1,5 +1,6 @@
 import { withoutPins } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
+import { replicasOf } from "../model/service/replicas.ts";
 import type { Backup } from "../model/state/bucket-rows.ts";
 import type { Commit, RowEvent } from "../model/state/change.ts";
 import type { Config, Member, Network, Node, Secret, Service } from "../model/state/rows.ts";
@@ -185,8 +186,8 @@ function imageChange(before: Service, after: Service): Attributes {
 }
 
 function replicasText(service: Service): string {
-  const { mode, replicas } = readService(service.spec);
-  return mode === "replicated" ? String(replicas) : "";
+  const { mode } = readService(service.spec);
+  return mode === "replicated" ? String(replicasOf(service)) : "";
 }
 
 /** What happened to the schedule of a service: a run failed, or none was started when it was due. */

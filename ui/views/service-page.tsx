@@ -2,6 +2,7 @@ import type { ApiService } from "../../cli/types.ts";
 import type { FeedService, FeedTask } from "../../src/feed/core/objects.ts";
 import type { SiteView } from "../../src/model/answers/edge-view.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { activeScale } from "../../src/model/service/replicas.ts";
 import { specChanges } from "../../src/model/service/spec-changes.ts";
 import { updateText } from "../../src/model/state/update-text.ts";
 import { mayWrite } from "../access.ts";
@@ -15,7 +16,7 @@ import {
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
 import { siteText } from "../core/site-text.ts";
 import { bytes, duration, imageName, portText, rounded, time } from "../core/text.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useAnswer, useOwnAnswer } from "../use-answer.ts";
 import { ChangeTable } from "./change-table.tsx";
 import { LogPane } from "./log-pane.tsx";
 import { Commands, Fact, TaskTable } from "./parts.tsx";
@@ -36,6 +37,18 @@ interface Props {
   readonly nowMs: number;
 }
 
+const SCALING_EVERY_MS = 15_000;
+
+function Scaling({ id, nowMs }: { readonly id: string; readonly nowMs: number }) {
+  const round = Math.floor(nowMs / SCALING_EVERY_MS);
+  const { value, error } = useOwnAnswer(
+    "GET /swarmd/v1/scaling",
+    { query: { service: id } },
+    round,
+  );
+  return <Fact name="Replicas by load">{value?.[0]?.text ?? error}</Fact>;
+}
+
 export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: Props) {
   const { service, colour, running, notReady, wanted } = found;
   const path = `/services/${service.id}`;
@@ -54,6 +67,9 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
           {running} {!isJob(service) && <small>of {wanted}</small>}
           {notReady > 0 && <small> ({notReady} not ready)</small>}
         </Fact>
+        {full !== null && activeScale(full.Spec) !== null && (
+          <Scaling id={service.id} nowMs={nowMs} />
+        )}
         <Fact name="Image">{imageName(service.image)}</Fact>
         <Fact name="Mode">{service.mode}</Fact>
         {service.sites === undefined ? null : (

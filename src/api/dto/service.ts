@@ -1,5 +1,7 @@
 import type { ServiceView } from "../../control/views.ts";
+import { withReplicas } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { activeScale, replicasOf } from "../../model/service/replicas.ts";
 import {
   endpointSpecDto,
   portDto,
@@ -18,7 +20,11 @@ export function serviceDto(
 ): object {
   const { service, status } = view;
   const update = waitingUpdate(service) ?? service.updateStatus;
-  const spec = options.insertDefaults ? withDefaults(service.spec) : service.spec;
+  // Docker's clients wait until as many tasks run as the spec says.
+  const present = activeScale(service.spec)
+    ? withReplicas(service.spec, replicasOf(service))
+    : service.spec;
+  const spec = options.insertDefaults ? withDefaults(present) : present;
   return {
     ...metaDto(service),
     Spec: serviceSpecDto(spec),

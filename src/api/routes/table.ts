@@ -12,6 +12,7 @@ import { LOG_ROUTES } from "./logs.ts";
 import { NETWORK_ROUTES } from "./networks.ts";
 import { NODE_ROUTES } from "./nodes.ts";
 import { PLAN_ROUTES } from "./plan.ts";
+import { POOL_ROUTES } from "./pool.ts";
 import { PRIVILEGED_ROUTES } from "./privileged.ts";
 import { PROBLEM_ROUTES } from "./problems.ts";
 import { RECEIVER_ROUTES } from "./receivers.ts";
@@ -50,6 +51,7 @@ export const API_ROUTES = [
   ...WATCH_ROUTES,
   ...REQUEST_ROUTES,
   ...USAGE_ROUTES,
+  ...POOL_ROUTES,
   ...PROBLEM_ROUTES,
   ...RECEIVER_ROUTES,
   ...ACCESS_ROUTES,

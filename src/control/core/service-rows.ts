@@ -1,6 +1,7 @@
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import type { PortConfig, ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { scaledAfter } from "../../model/service/replicas.ts";
 import { isScheduled, nextScheduleState } from "../../model/service/schedule-state.ts";
 import {
   changesOldNetworks,
@@ -177,6 +178,7 @@ export function updateServiceChanges(
         specVersion,
         ...(by && { author: { specVersion, by, atMs: nowMs } }),
         ...previous,
+        ...scaledAfter(service, update.spec),
         updateStatus: update.updateStatus ?? statusAfter(service, update.spec),
         ...nextEndpoint(service, update.spec),
         ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),

@@ -3,6 +3,7 @@ import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { replicasWarnings } from "../../model/service/replicas.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
 import { servicesAfter } from "../../model/service/start-order.ts";
 import type { Service } from "../../model/state/rows.ts";
@@ -124,7 +125,9 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     await ctx.submit(updateServiceChanges(service, update, ctx));
     return service;
   });
-  return dataWarnings(ctx, before.id, before.spec);
+  const { warnings: ofData = [] } = await dataWarnings(ctx, before.id, before.spec);
+  const warnings = [...ofData, ...(isBack ? [] : replicasWarnings(before, given))];
+  return warnings.length === 0 ? {} : { warnings };
 }
 
 interface PlanServiceArgs extends Create {

@@ -11,6 +11,7 @@ import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
 import { Notifier, type NotifyDeps } from "../../notify/notifier.ts";
+import { runAutoscaler } from "../../orchestrator/autoscaler.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import { untilState } from "../../state/on-changes.ts";
@@ -81,6 +82,7 @@ export class LeaderDuties {
     group.start("moves", inner => runMoves(volumes, inner));
     const backups = new Backups({ ...volumes, cluster: this.#deps.cluster });
     group.start("backups", inner => backups.run(inner));
+    group.start("autoscaler", inner => runAutoscaler({ store, carrier, clock, logger }, inner));
     group.start("root rotation", inner => rotation.run(inner));
     group.start("mesh rotation", inner => mesh.run(inner));
     group.start("certificates", inner => certificates.run(inner));

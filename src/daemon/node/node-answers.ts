@@ -4,7 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { BucketWork } from "../../bucket/host/bucket-work.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
 import type { ImageStore } from "../../images/store.ts";
-import type { Question, ReachReport } from "../../model/node/questions.ts";
+import type { Answerers, Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
 import { lookAtPaths } from "../../volumes/host/host-paths.ts";
@@ -26,6 +26,7 @@ export interface NodeAnswersDeps {
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
   readonly usage: Pick<UsageMeter, "read">;
+  readonly taskMetrics: Answerers["task-metrics"];
   readonly requests: Pick<AuditLog, "read">;
   readonly session: () => Pick<SessionClient, "wasServedBy">;
 }
@@ -43,6 +44,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "edge-requests": question => deps.edge.requests(question),
     "edge-traffic": () => deps.edge.recentTraffic(),
     usage: (_, signal) => deps.usage.read(signal),
+    "task-metrics": deps.taskMetrics,
     requests: (question, signal) => deps.requests.read(question, signal),
     reach: (question, signal) => reach(question, deps, signal),
   });

@@ -38,6 +38,7 @@ import { DockerExecutor } from "../../worker/docker/executor.ts";
 import { ensureGatewayBridge } from "../../worker/docker/gateway-bridge.ts";
 import { MemoryFolder } from "../../worker/docker/memory-folder.ts";
 import { TaskFileStore } from "../../worker/docker/task-files.ts";
+import { readTaskMetrics } from "../../worker/docker/task-metrics.ts";
 import { readContainerUsage, readHostUsage } from "../../worker/docker/usage-readings.ts";
 import { LevelLocalStore } from "../../worker/local-store.ts";
 import { ProjectFiles } from "../../worker/project-files/project-files.ts";
@@ -138,9 +139,9 @@ export class WorkerSide {
       await this.#session.whenOpen(signal).catch(() => undefined);
       await ensureGatewayBridge(engine, deps, signal);
     };
+    const running = { clock, logger, containers: () => runningContainers(this.#agent) };
     const usage = new UsageMeter({
-      clock,
-      containers: () => runningContainers(this.#agent),
+      ...running,
       readContainer: (container, signal) => readContainerUsage(engine, container, signal),
       readHost: readHostUsage,
     });
@@ -179,6 +180,7 @@ export class WorkerSide {
           executor,
           dataPath,
           usage,
+          taskMetrics: (question, signal) => readTaskMetrics(question, running, signal),
           images: deps.images.store,
           requests: deps.requests,
           edge: this.#edge,

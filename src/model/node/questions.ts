@@ -11,7 +11,13 @@ import {
 } from "./edge-requests.ts";
 import { decodeTraffic, type SiteTraffic } from "./edge-traffic.ts";
 import type { ConnectQuestion } from "./tunnel.ts";
-import { decodeNodeUsage, type NodeUsage } from "./usage.ts";
+import {
+  decodeNodeUsage,
+  decodeTaskMetric,
+  type MetricSource,
+  type NodeUsage,
+  type TaskMetric,
+} from "./usage.ts";
 import {
   decodeFoundVolume,
   decodeJobReport,
@@ -181,6 +187,16 @@ const KINDS = {
   }),
   /** The first answer takes half a second, because a load needs two readings. */
   usage: kind<Nothing, NodeUsage>({ timeoutMs: 3_000, decode: decodeNodeUsage }),
+  /** The numbers that tasks serve. Those that could not be read are missing. */
+  "task-metrics": kind<
+    { readonly tasks: readonly { readonly taskId: string; readonly source: MetricSource }[] },
+    { readonly values: readonly TaskMetric[] }
+  >({
+    timeoutMs: 3_000,
+    decode: (value, { tasks }) => ({
+      values: itemsOf(fieldsOf(value)["values"], tasks.length, decodeTaskMetric),
+    }),
+  }),
   /** The requests that a manager's API has answered. Clients ask for further pages. */
   requests: kind<Omit<RequestsQuestion, "kind">, RequestPage>({
     timeoutMs: 5_000,

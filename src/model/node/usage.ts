@@ -57,6 +57,24 @@ export function decodeNodeUsage(value: unknown): NodeUsage | null {
   };
 }
 
+/** Where in its container a task serves a number about its load. */
+export interface MetricSource {
+  readonly scheme: "http" | "https";
+  readonly port: number;
+  readonly path: string;
+}
+
+/** A number that a task serves about its own load. */
+export interface TaskMetric {
+  readonly taskId: string;
+  readonly value: number;
+}
+
+export function decodeTaskMetric(item: unknown): TaskMetric | null {
+  const { taskId, value } = fieldsOf(item);
+  return amountOf(value) === value ? { taskId: textOf(taskId), value: amountOf(value) } : null;
+}
+
 function usageOf(value: unknown): Usage {
   const { cpus, memoryBytes } = fieldsOf(value);
   return { cpus: amountOf(cpus), memoryBytes: amountOf(memoryBytes) };

@@ -82,6 +82,8 @@ export interface DockerSettings {
     readonly memoryBytes: number;
     readonly generic: readonly GenericResourceSpec[];
   };
+  /** 0: no limit. */
+  readonly limits: { readonly nanoCpus: number; readonly memoryBytes: number };
   readonly restart: DockerRestart;
   readonly update: DockerUpdate;
   readonly rollback: DockerUpdate;
@@ -193,6 +195,10 @@ export function readDockerSettings(spec: ServiceSpec): DockerSettings {
       nanoCpus: reserved.NanoCPUs ?? 0,
       memoryBytes: reserved.MemoryBytes ?? 0,
       generic: reserved.GenericResources ?? [],
+    },
+    limits: {
+      nanoCpus: task.Resources?.Limits?.NanoCPUs ?? 0,
+      memoryBytes: task.Resources?.Limits?.MemoryBytes ?? 0,
     },
     restart: task.RestartPolicy ? restartOf(task.RestartPolicy) : USUAL_RESTART,
     update,

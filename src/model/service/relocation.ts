@@ -25,6 +25,6 @@ function hasDataOnNode(spec: ServiceSpec): boolean {
 
 /** Whether a task may start before its predecessor has ended. A single one may rely on being alone. */
 export function mayOverlap(spec: ServiceSpec): boolean {
-  const { replicas, update } = readService(spec);
-  return replicas > 1 || update.order === "start-first";
+  const { replicas, scale, update } = readService(spec);
+  return (scale?.max ?? replicas) > 1 || update.order === "start-first";
 }

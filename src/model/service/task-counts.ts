@@ -2,6 +2,7 @@ import type { Service, Task, TaskStatus } from "../state/rows.ts";
 import { isFit } from "../state/serving.ts";
 import { isWanted } from "../state/task-state.ts";
 import { readService } from "./read-service.ts";
+import { replicasOf } from "./replicas.ts";
 import { isScheduled } from "./schedule-state.ts";
 
 /** The fields of a task that the counts depend on. */
@@ -57,12 +58,12 @@ export class TaskCounts {
 }
 
 /**
- * The tasks that a service should have, if its spec has their number. This number counts even if all
+ * The tasks that a service should have, if it has a number of replicas. This number counts even if all
  * tasks have given up. Null for global services, and for those that run as jobs.
  */
 export function fixedReplicas(service: Service): number | null {
-  const { mode, replicas } = readService(service.spec);
-  return mode === "replicated" && !isScheduled(service) ? replicas : null;
+  const { mode } = readService(service.spec);
+  return mode === "replicated" && !isScheduled(service) ? replicasOf(service) : null;
 }
 
 /** Whether the task runs, and gets no connections because its checks fail. */

@@ -287,6 +287,8 @@ export interface Service extends RowMeta {
   /** Number of executions of a job or a service on a schedule. 0 for other services. */
   readonly jobIteration: number;
   readonly jobLastExecutionMs: number;
+  /** The replicas that its load has asked for. Read it with `replicasOf`. */
+  readonly scaledTo?: number | null;
   /** Null or absent if the service has no schedule. */
   readonly schedule?: ScheduleState | null;
   /** Null or absent if the tasks need not wait for other services. */

@@ -18,9 +18,9 @@ export interface VolumeUser {
 
 /** The slots of the service, up to a limit. One that is scaled to zero still has its first. */
 function slotsOf({ spec }: Mounting): readonly number[] {
-  const { mode, replicas, completions, schedule } = readService(spec);
+  const { mode, replicas, scale, completions, schedule } = readService(spec);
   const isNumbered = mode === "replicated";
-  const count = isNumbered ? (schedule?.replicas ?? replicas) : completions;
+  const count = isNumbered ? (schedule?.replicas ?? scale?.max ?? replicas) : completions;
   const length = Math.min(Math.max(1, count), NAMED_SLOTS_MAX);
   return Array.from({ length }, (_, i) => i + Number(isNumbered));
 }

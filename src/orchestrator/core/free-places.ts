@@ -30,6 +30,7 @@ function takesRoom({ hostPorts, maxReplicas, nanoCpus, memoryBytes, generic }: D
 export class FreePlaces {
   readonly #draft: ServiceDraft;
   readonly #demand: Demand;
+  readonly #newSlots: number;
   /** False if tasks of the service never compete for places. */
   readonly limited: boolean;
   /** Tasks that keep their places; null until needed. */
@@ -42,7 +43,9 @@ export class FreePlaces {
   /** By the tasks that stay. */
   readonly #affinities = new WeakMap<ReadonlySet<string>, Affinity | null>();
 
-  constructor(draft: ServiceDraft) {
+  /** @param newSlots - how many places the caller may ask for besides those of the slots. */
+  constructor(draft: ServiceDraft, newSlots = 0) {
+    this.#newSlots = newSlots;
     this.#draft = draft;
     this.#demand = new PairDemands().of(draft.view, draft.service.spec);
     const bonds = bondsOf(draft.view, draft.service);
@@ -93,8 +96,7 @@ export class FreePlaces {
   /** Examines nodes until it has found `count` places. */
   #find(count: number, staying: ReadonlySet<string>): boolean {
     this.#unseen ??= this.#draft.view.table("nodes").all()[Symbol.iterator]();
-    // No caller asks for more places than slots.
-    const most = this.#draft.slots().length;
+    const most = this.#draft.slots().length + this.#newSlots;
     while (this.#found < count) {
       const next = this.#unseen.next();
       if (next.done === true) return false;

@@ -1,4 +1,5 @@
 import { readService } from "../../model/service/read-service.ts";
+import { replicasOf } from "../../model/service/replicas.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
@@ -142,7 +143,8 @@ function checkService(
 ): string[] {
   const { id: serviceId } = service;
   const counts = countSlots(view, service, after);
-  const { mode, main, replicas, stateful, startsFirst } = readService(service.spec);
+  const { mode, main, stateful, startsFirst } = readService(service.spec);
+  const replicas = replicasOf(service);
   const faults = [...sharedIdentities(view, service, after)];
   let before = 0;
   let total = 0;

@@ -1,4 +1,4 @@
-import { readService } from "../../model/service/read-service.ts";
+import { replicasOf } from "../../model/service/replicas.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isGone, isUp, nodeOf } from "./nodes.ts";
@@ -16,7 +16,7 @@ export function planReplicas(draft: ServiceDraft): void {
     if (wantedOf(slot).length > 0 || isExhausted(draft, slot)) occupied.push(slot);
     else dead.push(slot);
   }
-  const replicas = readService(draft.service.spec).replicas;
+  const replicas = replicasOf(draft.service);
   const refilled = fillSlots(draft, occupied, replicas - occupied.length);
   for (const slot of dead) if (!refilled.has(slot.slot)) removeSlot(draft, slot);
   if (occupied.length > replicas) removeExtra(draft, occupied, replicas);

@@ -153,6 +153,14 @@ export class ClusterTracker {
     this.#moved(info);
   }
 
+  /** Takes a task off its node, to see where else it would go. `release` does not undo it. */
+  vacate(nodeId: string, claim: Claim): void {
+    const info = this.#infos.get(nodeId);
+    assert(info !== undefined, `task on unknown node ${nodeId}`);
+    removeClaim(info, claim);
+    this.#moved(info);
+  }
+
   /** Ends a plan and releases its claims. */
   release(): void {
     for (const { info, claim, genericBefore } of this.#claimed.reverse()) {

@@ -1,4 +1,4 @@
-import { request } from "node:http";
+import { type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
@@ -26,7 +26,7 @@ export async function askContainer(
     await withDeadline(clock, "check", timeoutMs, signal, async inner => {
       const socket = await connectToContainer(pid, port, inner);
       try {
-        if (scheme !== "tcp") await askHttp(socket, target, inner);
+        if (scheme !== "tcp") await getFrom(socket, target, inner);
       } finally {
         socket.destroy();
       }
@@ -37,7 +37,12 @@ export async function askContainer(
   }
 }
 
-function askHttp(socket: Socket, target: CheckTarget, signal: AbortSignal): Promise<void> {
+/** Sends a GET over the connection. Rejects unless the status is good. */
+export function getFrom(
+  socket: Socket,
+  target: Omit<CheckTarget, "timeoutMs">,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
   const { scheme, port, path, headers } = target;
   // A health check accepts any certificate.
   const secured = (): Socket => connectTls({ socket, rejectUnauthorized: false });
@@ -54,8 +59,9 @@ function askHttp(socket: Socket, target: CheckTarget, signal: AbortSignal): Prom
       signal,
     });
     asking.once("error", reject);
-    asking.once("response", ({ statusCode = 0 }) => {
-      if (statusCode >= GOOD_FROM && statusCode < BAD_FROM) resolve();
+    asking.once("response", response => {
+      const { statusCode = 0 } = response;
+      if (statusCode >= GOOD_FROM && statusCode < BAD_FROM) resolve(response);
       else reject(new SwarmError("failed_precondition", `answered ${statusCode}`));
     });
     asking.end();

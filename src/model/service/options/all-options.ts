@@ -17,6 +17,7 @@ import { ONE_OFF } from "./one-off.ts";
 import type { NodeAbility, ServiceOption } from "./option.ts";
 import { PUBLISH_ADDRESSES } from "./publish-address.ts";
 import { RESTART_BACKOFF } from "./restart-backoff.ts";
+import { SCALE } from "./scale.ts";
 import { SCHEDULE } from "./schedule.ts";
 import { START_ORDER } from "./start-order.ts";
 import { START_IN_ORDER, STATEFUL } from "./stateful.ts";
@@ -30,6 +31,7 @@ const OPTIONS = {
   startsAfter: START_ORDER,
   strategy: STRATEGY,
   affinity: AFFINITY,
+  scale: SCALE,
   publishAddresses: PUBLISH_ADDRESSES,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,

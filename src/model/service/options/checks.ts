@@ -174,7 +174,7 @@ function checkOf(kind: CheckKind, labels: Labels): Check | null {
   };
 }
 
-function readTarget(text: string): Pick<Check, "scheme" | "port" | "path"> | null {
+export function readTarget(text: string): Pick<Check, "scheme" | "port" | "path"> | null {
   const [, tcp, tcpPort, http, httpPort, path = "/"] = TARGET.exec(text) ?? [];
   const port = Number(tcpPort ?? httpPort ?? 0);
   if (port === 0 || port > PORT_MAX) return null;

@@ -1,0 +1,110 @@
+import type { MoveView, RebalanceView } from "../../src/model/answers/pool-views.ts";
+import { isTerminal } from "../../src/model/state/task-state.ts";
+import { type ApiClient, filtersQuery, orNull } from "../client.ts";
+import { agrees, confirm } from "../confirm.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { formatTable } from "../format/table.ts";
+import { patiently } from "../patience.ts";
+import type { ApiTask } from "../types.ts";
+
+const POLL_MS = 1_000;
+
+export interface RebalanceFlags {
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+}
+
+function planOf(client: ApiClient, services: readonly string[]): Promise<RebalanceView> {
+  return client.own("GET /swarmd/v1/rebalance", { query: { services: services.join() } });
+}
+
+function nameOf({ service, slot }: MoveView): string {
+  return `${service}.${slot}`;
+}
+
+function movesTable(moves: readonly MoveView[]): string {
+  return formatTable(
+    ["TASK", "FROM", "TO"],
+    moves.map(move => [nameOf(move), move.from, move.to]),
+  );
+}
+
+/** `swarmd service rebalance`. */
+export async function rebalance(
+  context: CliContext,
+  services: readonly string[],
+  flags: RebalanceFlags,
+): Promise<void> {
+  const client = context.client();
+  const { moves, underway, skipped } = await planOf(client, services);
+  if (underway.length > 0) {
+    context.out(`Tasks are moving already:\n${movesTable(underway)}`);
+    if (!flags.dryRun && !flags.detach) await untilMoved(context, client, services, underway);
+    return;
+  }
+  for (const { service, reason } of skipped) context.warn(`${service} stays: ${reason}`);
+  if (moves.length === 0) return context.out("No task needs to move.\n");
+  context.out(movesTable(moves));
+  if (flags.dryRun) return;
+  if (!flags.yes) await confirm(context, "Move these tasks?");
+  await move(context, client, services, flags);
+}
+
+/** After hosts were added or have returned. Does nothing if the tasks are spread evenly. */
+export async function offerRebalance(
+  context: CliContext,
+  client: ApiClient,
+  how: "tell" | "ask" | "move",
+): Promise<void> {
+  // COMPAT(0.2): managers of earlier releases cannot rebalance.
+  const moves = (await orNull(planOf(client, [])))?.moves ?? [];
+  if (moves.length === 0) return;
+  context.out(`\nThese moves would spread the tasks over the hosts:\n${movesTable(moves)}`);
+  const isWanted = how === "ask" ? await agrees(context, "Move these tasks?") : how === "move";
+  if (isWanted) await move(context, client, [], {});
+  else context.out("To move them later: swarmd service rebalance\n");
+}
+
+async function move(
+  context: CliContext,
+  client: ApiClient,
+  Services: readonly string[],
+  { detach }: RebalanceFlags,
+): Promise<void> {
+  const { moves, underway } = await client.own("POST /swarmd/v1/rebalance", { body: { Services } });
+  if (!detach) await untilMoved(context, client, Services, [...moves, ...underway]);
+}
+
+async function untilMoved(
+  context: CliContext,
+  client: ApiClient,
+  services: readonly string[],
+  moves: readonly MoveView[],
+): Promise<void> {
+  const open = new Set(moves);
+  const stayed: MoveView[] = [];
+  const query = { filters: filtersQuery(services.map(name => `service=${name}`)) };
+  while (open.size > 0) {
+    if (context.signal.aborted) return context.out("The tasks go on moving in the background.\n");
+    await context.sleep(POLL_MS);
+    const { underway } = await patiently(context, () => planOf(client, services));
+    const moving = new Set(underway.map(({ taskId }) => taskId));
+    const tasks = await patiently(context, () => client.get<ApiTask[]>("/tasks", query));
+    const byId = new Map(tasks.map(task => [task.ID, task]));
+    for (const one of open) {
+      const old = byId.get(one.taskId);
+      const isEnding =
+        old?.DesiredState !== "running" && !isTerminal(old?.Status.State ?? "shutdown");
+      if (moving.has(one.taskId) || isEnding) continue;
+      open.delete(one);
+      if (old?.DesiredState === "running") stayed.push(one);
+      else context.out(`${nameOf(one)} has left ${one.from}\n`);
+    }
+  }
+  if (stayed.length === 0) return;
+  const failed = [...new Set(stayed.map(({ service }) => service))].join(" ");
+  const names = stayed.map(nameOf).join(", ");
+  throw new CliError(`${names} stayed, because a new task did not run: see swarmd ps ${failed}`);
+}

@@ -1,0 +1,43 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { Service } from "../state/rows.ts";
+import { SCALE_LABEL, type Scale } from "./options/scale.ts";
+import { readService } from "./read-service.ts";
+
+/**
+ * The replicas of a service that follows its load are not part of its spec. So deployments, rollbacks and
+ * releases neither see nor reset them.
+ */
+
+export function withinRange({ min, max }: Scale, replicas: number): number {
+  return Math.min(max, Math.max(min, replicas));
+}
+
+/** Null if the number of replicas is fixed. A service that was scaled to 0 is stopped. */
+export function activeScale(spec: ServiceSpec): Scale | null {
+  const { scale, replicas } = readService(spec);
+  return replicas === 0 ? null : scale;
+}
+
+/** The replicas that a replicated service should have now. */
+export function replicasOf({ spec, scaledTo }: Pick<Service, "spec" | "scaledTo">): number {
+  const { replicas } = readService(spec);
+  const scale = activeScale(spec);
+  return scale === null ? replicas : withinRange(scale, scaledTo ?? replicas);
+}
+
+/** The field `scaledTo` after an update. A service that begins to follow its load loses no replica. */
+export function scaledAfter(service: Service, spec: ServiceSpec): Pick<Service, "scaledTo"> {
+  const scale = activeScale(spec);
+  if (scale === null) return service.scaledTo ? { scaledTo: null } : {};
+  const given = activeScale(service.spec) === null ? readService(spec).replicas : 0;
+  return { scaledTo: withinRange(scale, Math.max(replicasOf(service), given)) };
+}
+
+/** Tells users that the replicas which they ask for have no effect. None if they ask for no others. */
+export function replicasWarnings(service: Service, spec: ServiceSpec): readonly string[] {
+  const { name, replicas } = readService(spec);
+  const present = replicasOf(service);
+  const isAsked = replicas !== present && replicas !== readService(service.spec).replicas;
+  if (!isAsked || activeScale(service.spec) === null || activeScale(spec) === null) return [];
+  return [`the replicas of ${name} follow its load: change label ${SCALE_LABEL} instead`];
+}

@@ -1,0 +1,130 @@
+import { newDeferred, withSignal } from "../base/async.ts";
+import { type Clock, sleep } from "../base/clock.ts";
+import { errorMessage, isSwarmError } from "../base/errors.ts";
+import { groupBy } from "../base/group-by.ts";
+import type { Logger } from "../base/logger.ts";
+import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import type { Question } from "../model/node/questions.ts";
+import { activeScale, replicasOf } from "../model/service/replicas.ts";
+import type { Service } from "../model/state/rows.ts";
+import type { StateView } from "../model/state/view.ts";
+import type { StateStore } from "../state/ports.ts";
+import { AdviceHistory, advise, type Loads, measuredTasks } from "./core/scaling.ts";
+
+export const SCALING_INTERVAL_MS = 15_000;
+
+export interface AutoscalerDeps {
+  readonly store: StateStore;
+  readonly carrier: QuestionCarrier;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+function isScaled({ spec, pendingDelete }: Service): boolean {
+  return !pendingDelete && activeScale(spec) !== null;
+}
+
+/** The services whose replicas follow their load. */
+export function scaledServices(view: StateView): readonly Service[] {
+  return view.table("services").unordered().filter(isScaled);
+}
+
+/** Asks the nodes that have tasks of these services, and only for what their targets need. */
+export async function measureLoads(
+  { view, nowMs }: { readonly view: StateView; readonly nowMs: number },
+  services: readonly Service[],
+  carrier: QuestionCarrier,
+  signal: AbortSignal,
+): Promise<Loads> {
+  const tasks = services.flatMap(service => {
+    const scale = activeScale(service.spec);
+    return measuredTasks(view, service, nowMs).map(({ id, nodeId }) => ({ id, nodeId, scale }));
+  });
+  const using = tasks.filter(({ scale }) => scale?.goals.some(({ kind }) => kind !== "metric"));
+  const serving = groupBy(
+    tasks.flatMap(({ id, nodeId, scale }) =>
+      scale?.metric ? { id, nodeId, source: scale.metric } : [],
+    ),
+    ({ nodeId }) => nodeId,
+  );
+  const questionFor = (nodeId: string): Question<"task-metrics"> => ({
+    kind: "task-metrics",
+    tasks: (serving.get(nodeId) ?? []).map(({ id, source }) => ({ taskId: id, source })),
+  });
+  const [usage, metrics] = await Promise.all([
+    askAll(carrier, [...new Set(using.map(({ nodeId }) => nodeId))], { kind: "usage" }, signal),
+    askAll(carrier, [...serving.keys()], questionFor, signal),
+  ]);
+  // A node speaks only for its own tasks.
+  const ownOf = <T extends { readonly taskId: string }>(nodeId: string, items: readonly T[]) =>
+    items.filter(({ taskId }) => view.table("tasks").get(taskId)?.nodeId === nodeId);
+  const used = [...usage.answers].flatMap(([nodeId, answer]) => ownOf(nodeId, answer.tasks));
+  const served = [...metrics.answers].flatMap(([nodeId, answer]) => ownOf(nodeId, answer.values));
+  return {
+    usage: new Map(used.map(task => [task.taskId, task])),
+    metrics: new Map(served.map(({ taskId, value }) => [taskId, value])),
+  };
+}
+
+/** Sets the replicas of services by their load, until the signal aborts. Runs on the leader. */
+export async function runAutoscaler(deps: AutoscalerDeps, signal: AbortSignal): Promise<void> {
+  const { store, clock, carrier } = deps;
+  const histories = new Map<string, AdviceHistory>();
+  while (!signal.aborted) {
+    await sleep(clock, SCALING_INTERVAL_MS, signal);
+    const services = scaledServices(store.view);
+    const ids = new Set(services.map(({ id }) => id));
+    for (const id of histories.keys()) if (!ids.has(id)) histories.delete(id);
+    if (services.length === 0) {
+      await untilScaled(store, signal);
+      continue;
+    }
+    const scene = { view: store.view, nowMs: clock.nowMs() };
+    const loads = await measureLoads(scene, services, carrier, signal);
+    for (const id of ids) {
+      const history = histories.get(id) ?? new AdviceHistory();
+      histories.set(id, history);
+      await step(deps, id, { loads, history }, signal);
+    }
+  }
+}
+
+/** Reads only the rows that change, so that other clusters pay nothing. */
+async function untilScaled(store: StateStore, signal: AbortSignal): Promise<void> {
+  const found = newDeferred<void>();
+  const stop = store.onCommit(({ events }) => {
+    if (events.some(event => event.table === "services" && event.after && isScaled(event.after))) {
+      found.resolve();
+    }
+  });
+  await withSignal(found.promise, signal).finally(stop);
+}
+
+async function step(
+  { store, clock, logger }: AutoscalerDeps,
+  id: string,
+  { loads, history }: { readonly loads: Loads; readonly history: AdviceHistory },
+  signal: AbortSignal,
+): Promise<void> {
+  const service = store.view.table("services").get(id);
+  const scale = service === undefined ? null : activeScale(service.spec);
+  if (service === undefined || scale === null) return;
+  const present = replicasOf(service);
+  const advice = advise(store.view, service, scale, { loads, nowMs: clock.nowMs() });
+  const scaledTo = history.next(present, advice.replicas, clock.monoMs());
+  if (scaledTo === present) return;
+  const fields = { service: service.spec.Name, replicas: scaledTo, before: advice.text };
+  try {
+    const ifVersion = service.version;
+    await store.submit(
+      [{ op: "patch", table: "services", id, fields: { scaledTo }, ifVersion }],
+      signal,
+    );
+    logger.info("service scaled", fields);
+  } catch (error) {
+    signal.throwIfAborted();
+    // The next round decides again. Out of sequence: somebody has just changed the service.
+    if (isSwarmError(error, "out_of_sequence")) return;
+    logger.warn("cannot scale a service", { ...fields, error: errorMessage(error) });
+  }
+}

@@ -1,0 +1,159 @@
+import { groupBy } from "../../base/group-by.ts";
+import { bondsOf } from "../../model/service/affinity.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { mayOverlap, reasonToStay } from "../../model/service/relocation.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { Affinity } from "../../scheduler/core/affinity.ts";
+import { ClusterTracker } from "../../scheduler/core/cluster-info.ts";
+import { demandOf } from "../../scheduler/core/demand.ts";
+import { type Claim, claimOf, occupiesNode, serviceTasks } from "../../scheduler/core/node-info.ts";
+import { PairDemands } from "../../scheduler/core/pair-demand.ts";
+import { Survey, type TaskGroup } from "../../scheduler/core/survey.ts";
+import { isUp, nodeOf } from "./nodes.ts";
+import { hasOpenUpdate } from "./relocation.ts";
+
+export interface TaskMove {
+  readonly task: Task;
+  readonly toNodeId: string;
+}
+
+/** Why a rebalancing leaves the tasks of the service where they are. Null if it may move them. */
+export function reasonToSkip(view: StateView, service: Service): string | null {
+  const { spec } = service;
+  const reason = reasonToStay(view, spec);
+  if (reason !== null) return reason;
+  const { strategy } = readService(spec);
+  if (strategy !== "spread") return `its strategy is ${strategy}`;
+  if (new PairDemands().of(view, spec).generic.size > 0) return "it reserves generic resources";
+  if (!mayOverlap(spec)) return "its only task would stop first (--update-order start-first)";
+  if (hasOpenUpdate(service) || service.startWait) return "its update has not ended";
+  const wanted = wantedTasks(view, service);
+  if (wanted.some(({ relocation }) => relocation)) return "its tasks are moving already";
+  return wanted.every(task => isUp(view, task)) ? null : "not all of its tasks are running";
+}
+
+function wantedTasks(view: StateView, { id }: Service): readonly Task[] {
+  return view.tasksOfService(id).filter(task => isWanted(task.desiredState));
+}
+
+/** A task with its companions, and the node that the plan has for them so far. */
+interface Replica {
+  readonly task: Task;
+  readonly claims: readonly Claim[];
+  nodeId: string;
+}
+
+/**
+ * Finds moves that spread the tasks of the services more evenly. A task moves if the scheduler would put
+ * it on a node with fewer tasks of its service beside it, or with as many and fewer tasks in all. Each
+ * move lowers a sum of squares, so the search ends, and a second one finds nothing.
+ *
+ * @param pause - lets other work run. The view may change meanwhile.
+ */
+export async function planRebalance(
+  view: StateView,
+  services: readonly Service[],
+  pause: () => Promise<void>,
+): Promise<readonly TaskMove[]> {
+  const cluster = new ClusterTracker();
+  cluster.reset();
+  cluster.read(view, Number.POSITIVE_INFINITY);
+  const movers = services
+    .filter(service => reasonToSkip(view, service) === null)
+    .map(service => new Mover(view, cluster, service));
+  for (let hasMoved = true; hasMoved; ) {
+    hasMoved = false;
+    for (const mover of movers) hasMoved = (await mover.tryAll(pause)) || hasMoved;
+  }
+  return movers.flatMap(mover => mover.moves());
+}
+
+/** Moves the tasks of one service in the scheduler's picture of the cluster. */
+class Mover {
+  readonly #view: StateView;
+  readonly #cluster: ClusterTracker;
+  readonly #service: Service;
+  readonly #group: TaskGroup;
+  readonly #replicas: readonly Replica[];
+  /** Tasks of other services would have to follow the last task of a node. */
+  readonly #isNeededNear: boolean;
+  #survey: Survey | null = null;
+
+  constructor(view: StateView, cluster: ClusterTracker, service: Service) {
+    this.#view = view;
+    this.#cluster = cluster;
+    this.#service = service;
+    const demand = new PairDemands().of(view, service.spec);
+    this.#group = { serviceId: service.id, demand, lastResorts: new Map() };
+    this.#isNeededNear = bondsOf(view, service).some(
+      ({ kind, isReverse, isSoft }) => kind === "near" && isReverse && !isSoft,
+    );
+    const companions = groupBy(
+      view.companionsOf(service.spec.Name ?? "").flatMap(other => wantedTasks(view, other)),
+      ({ mainTaskId }) => mainTaskId,
+    );
+    const claimFor = (task: Task): Claim =>
+      claimOf(task, demandOf(specOfTask(view, task)?.spec ?? {}));
+    this.#replicas = wantedTasks(view, service)
+      // A paused node keeps its tasks.
+      .filter(({ nodeId }) => nodeOf(view, nodeId)?.spec.Availability === "active")
+      .sort((a, b) => b.slot - a.slot)
+      .map(task => {
+        const tasks = [task, ...(companions.get(task.id) ?? []).filter(occupiesNode)];
+        return { task, claims: tasks.map(claimFor), nodeId: task.nodeId };
+      });
+  }
+
+  /** Gives each task one chance, those of the fullest nodes first. Returns whether one has moved. */
+  async tryAll(pause: () => Promise<void>): Promise<boolean> {
+    this.#survey = null;
+    const ranked = [...groupBy(this.#replicas, ({ nodeId }) => nodeId).values()]
+      .flatMap(here => here.map((replica, i) => ({ replica, rank: here.length - i })))
+      .sort((a, b) => b.rank - a.rank);
+    let hasMoved = false;
+    for (const { replica } of ranked) {
+      await pause();
+      hasMoved = this.#try(replica) || hasMoved;
+    }
+    return hasMoved;
+  }
+
+  #try(replica: Replica): boolean {
+    const cluster = this.#cluster;
+    const { serviceId } = this.#group;
+    const from = cluster.get(replica.nodeId);
+    if (from === undefined) return false;
+    if (this.#isNeededNear && serviceTasks(from, serviceId) === 1) return false;
+    for (const claim of replica.claims) cluster.vacate(replica.nodeId, claim);
+    const best = this.#surveyNow().choose(replica.task.id) ?? from;
+    const gain =
+      serviceTasks(from, serviceId) - serviceTasks(best, serviceId) || from.tasks - best.tasks;
+    if (gain > 0) replica.nodeId = best.node.id;
+    for (const claim of replica.claims) cluster.claim(replica.nodeId, claim);
+    return gain > 0;
+  }
+
+  #surveyNow(): Survey {
+    const cluster = this.#cluster;
+    const affinity = Affinity.of(this.#view, this.#service, id => cluster.nodesWith(id));
+    const group = { ...this.#group, affinity };
+    if (this.#survey?.isOf(group)) for (const id of cluster.touched) this.#survey.refresh(id);
+    else this.#survey = new Survey(group, cluster);
+    cluster.touched.clear();
+    this.#survey.advance(Number.POSITIVE_INFINITY);
+    return this.#survey;
+  }
+
+  /** Replicas are interchangeable, so no node both loses and gains one. */
+  moves(): readonly TaskMove[] {
+    const moved = this.#replicas.filter(({ task, nodeId }) => nodeId !== task.nodeId);
+    const arriving = groupBy(moved, ({ nodeId }) => nodeId);
+    const leaving = moved.filter(({ task }) => arriving.get(task.nodeId)?.pop() === undefined);
+    const places = [...arriving.values()].flat();
+    return leaving
+      .map(({ task }, i) => ({ task, toNodeId: places[i]?.nodeId ?? "" }))
+      .sort((a, b) => a.task.slot - b.task.slot);
+  }
+}
