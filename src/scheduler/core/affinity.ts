@@ -3,6 +3,7 @@ import {
   bondsOf,
   bondText,
   type NamedService,
+  ownBonds,
   placeReader,
 } from "../../model/service/affinity.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
@@ -28,6 +29,22 @@ export function nodesOfTasks(view: StateView, tasks: readonly Task[]): readonly 
     .flatMap(({ nodeId }) => view.table("nodes").get(nodeId) ?? []);
 }
 
+/** The services in their order, but each after those that it is to run near. */
+export function* neededFirst(view: StateView, serviceIds: readonly string[]): Generator<string> {
+  const left = new Set(serviceIds);
+  for (const first of left) {
+    left.delete(first);
+    const chain = [first];
+    for (const id of chain) {
+      const service = view.table("services").get(id);
+      for (const { kind, other } of service === undefined ? [] : ownBonds(view, service)) {
+        if (kind === "near" && other !== undefined && left.delete(other.id)) chain.push(other.id);
+      }
+    }
+    yield* chain.reverse();
+  }
+}
+
 type NodeCheck = (info: NodeInfo) => boolean;
 
 /**
@@ -40,10 +57,15 @@ export class Affinity {
   /** Tests for nodes in a group that has no task of the service yet. */
   readonly #entersGroup: NodeCheck[] = [];
   #key = "";
+  #neededId: string | null = null;
 
   /** Null if no rule concerns the service. */
   static of(view: StateView, service: NamedService, census: Census): Affinity | null {
-    const bonds = bondsOf(view, service);
+    // Services that are to run near this one only matter once they have nodes.
+    const bonds = bondsOf(view, service).filter(
+      ({ kind, isReverse, other }) =>
+        kind === "apart" || !isReverse || view.tasksOfService(other?.id ?? "").some(occupiesNode),
+    );
     return bonds.length === 0 ? null : new Affinity(service.id, bonds, census);
   }
 
@@ -61,6 +83,7 @@ export class Affinity {
         continue;
       }
       if (unit !== "" && other?.id === serviceId) this.#entersGroup.push(lacksOther);
+      if (kind === "near" && unit === "" && !isSoft) this.#neededId = other?.id ?? "";
       const accepts = kind === "near" ? hasOther : lacksOther;
       if (isSoft) this.#preferences.push(accepts);
       else this.filters.push(filterOf(bond, accepts));
@@ -86,6 +109,11 @@ export class Affinity {
   /** Whether a task on this node changes the answers for other nodes. Then a new object is needed. */
   isOutdatedBy(info: NodeInfo): boolean {
     return this.#entersGroup.some(enters => enters(info));
+  }
+
+  /** A service without whose tasks no node is suitable. Null if there is none. */
+  get neededId(): string | null {
+    return this.#neededId;
   }
 
   /** Two objects with the same key give the same answers. */

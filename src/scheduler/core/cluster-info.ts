@@ -70,8 +70,12 @@ export class ClusterTracker {
 
   /** The nodes that are not down and have tasks of the service, with those of the present plan. */
   nodesWith(serviceId: string): readonly Node[] {
-    const infos = [...this.#infos.values()].filter(info => serviceTasks(info, serviceId) > 0);
-    return infos.map(({ node }) => node).filter(({ status }) => status.state !== "down");
+    const nodes: Node[] = [];
+    for (const info of this.#infos.values()) {
+      const isThere = serviceTasks(info, serviceId) > 0 && info.node.status.state !== "down";
+      if (isThere) nodes.push(info.node);
+    }
+    return nodes;
   }
 
   /** Nodes by number of tasks. Only valid after `read` has returned true. */

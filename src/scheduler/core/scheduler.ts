@@ -12,7 +12,7 @@ import type {
 import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
-import { Affinity } from "./affinity.ts";
+import { Affinity, neededFirst } from "./affinity.ts";
 import { ClusterTracker } from "./cluster-info.ts";
 import { dependsOnData } from "./data-need.ts";
 import { DataPlacement, type VolumeFacts } from "./data-placement.ts";
@@ -175,7 +175,7 @@ export class Scheduler implements Planner, PlannerCache {
     let left = due.length;
     let unfinished = false;
     try {
-      for (const serviceId of due) {
+      for (const serviceId of neededFirst(view, due)) {
         const outcome = pass.planService(serviceId, this.#pending.queueOf(serviceId));
         this.#pending.planned(serviceId, outcome);
         left -= 1;

@@ -53,6 +53,8 @@ export class Survey {
   #level = 0;
   #seenTo = "";
   #complete = false;
+  /** Whether all nodes have been examined that a rule of affinity leaves. */
+  #hasShortlist = false;
 
   constructor(group: TaskGroup, cluster: ClusterTracker) {
     const { demand } = group;
@@ -74,7 +76,7 @@ export class Survey {
 
   /** Whether `choose` can answer. */
   get ready(): boolean {
-    if (this.#complete) return true;
+    if (this.#complete || (this.#hasShortlist && this.#tree.best !== undefined)) return true;
     const best = this.#byLevel ? this.#tree.best : undefined;
     if (best === undefined || best.own > 0 || best.unmet > 0 || best.failedAtMs > 0) return false;
     return this.#isBehind(best.tasks, best.nodeId);
@@ -95,6 +97,13 @@ export class Survey {
    * Examines up to `looks` further nodes until the survey is ready. Returns how many it examined.
    */
   advance(looks: number): number {
+    const neededId = this.group.affinity?.neededId ?? null;
+    if (neededId !== null && !this.#hasShortlist) {
+      const nodes = this.#cluster.nodesWith(neededId);
+      for (const { id } of nodes) this.#look(id);
+      this.#hasShortlist = true;
+      if (this.ready) return nodes.length;
+    }
     return this.#byLevel ? this.#advanceByLevel(looks) : this.#advanceById(looks);
   }
 
@@ -136,7 +145,8 @@ export class Survey {
   /** Updates the survey after a node was changed, added or removed. */
   refresh(nodeId: string): void {
     const tasks = this.#cluster.get(nodeId)?.tasks ?? 0;
-    if (this.#entries.has(nodeId) || this.#isBehind(tasks, nodeId)) this.#look(nodeId);
+    const isKnown = this.#hasShortlist || this.#entries.has(nodeId);
+    if (isKnown || this.#isBehind(tasks, nodeId)) this.#look(nodeId);
   }
 
   /** Whether the examination has passed the position of this node, and will not come back to it. */
