@@ -1,7 +1,7 @@
 import type { ServiceView } from "../../control/views.ts";
 import { withReplicas } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { activeScale, replicasOf } from "../../model/service/replicas.ts";
+import { replicasOf } from "../../model/service/replicas.ts";
 import {
   endpointSpecDto,
   portDto,
@@ -21,9 +21,9 @@ export function serviceDto(
   const { service, status } = view;
   const update = waitingUpdate(service) ?? service.updateStatus;
   // Docker's clients wait until as many tasks run as the spec says.
-  const present = activeScale(service.spec)
-    ? withReplicas(service.spec, replicasOf(service))
-    : service.spec;
+  const replicas = replicasOf(service);
+  const isScaled = replicas !== readService(service.spec).replicas;
+  const present = isScaled ? withReplicas(service.spec, replicas) : service.spec;
   const spec = options.insertDefaults ? withDefaults(present) : present;
   return {
     ...metaDto(service),

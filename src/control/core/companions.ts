@@ -59,8 +59,10 @@ function modeOfCompanion(
   if (readService(spec).isJob) return spec.Mode ?? {};
   const said = fieldsOf(given["Replicated"])["Replicas"] ?? undefined;
   const isGlobal = given["Global"] !== undefined && given["Global"] !== null;
+  // Clients send back the number that they have read, which may have changed since.
+  const isByLoad = readService(main).scale !== null;
   const isOther =
-    (said !== undefined && said !== main.Mode?.Replicated?.Replicas) ||
+    (said !== undefined && said !== main.Mode?.Replicated?.Replicas && !isByLoad) ||
     (isGlobal && main.Mode?.Global === undefined);
   if (!isOther) return main.Mode ?? {};
   throw refusal(

@@ -20,7 +20,9 @@ export function activeScale(spec: ServiceSpec): Scale | null {
 
 /** The replicas that a replicated service should have now. */
 export function replicasOf({ spec, scaledTo }: Pick<Service, "spec" | "scaledTo">): number {
-  const { replicas } = readService(spec);
+  const { replicas, main } = readService(spec);
+  // A companion has the number of its main service.
+  if (main !== null) return scaledTo ?? replicas;
   const scale = activeScale(spec);
   return scale === null ? replicas : withinRange(scale, scaledTo ?? replicas);
 }
@@ -28,6 +30,7 @@ export function replicasOf({ spec, scaledTo }: Pick<Service, "spec" | "scaledTo"
 /** The field `scaledTo` after an update. A service that begins to follow its load loses no replica. */
 export function scaledAfter(service: Service, spec: ServiceSpec): Pick<Service, "scaledTo"> {
   const scale = activeScale(spec);
+  if (readService(spec).main !== null && readService(service.spec).main !== null) return {};
   if (scale === null) return service.scaledTo ? { scaledTo: null } : {};
   const given = activeScale(service.spec) === null ? readService(spec).replicas : 0;
   return { scaledTo: withinRange(scale, Math.max(replicasOf(service), given)) };

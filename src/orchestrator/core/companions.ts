@@ -1,5 +1,6 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { activeScale, replicasOf } from "../../model/service/replicas.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import {
@@ -88,21 +89,27 @@ function planPairs(draft: ServiceDraft, main: Service | undefined): void {
 }
 
 /**
- * A companion has the mode of its main service, because clients read the number of tasks from the
+ * A companion has the mode and replicas of its main service, because clients read the number of tasks from the
  * spec. A plan may change the row of a service only once, so this is combined with an earlier
  * change.
  */
 function withModeOf(
   main: Service | undefined,
-  { id, spec, version: ifVersion }: Service,
+  { id, spec, scaledTo: own = null, version: ifVersion }: Service,
   changes: readonly Change[],
 ): readonly Change[] {
   const Mode = main?.spec.Mode;
-  if (Mode === undefined || deepEqual(spec.Mode, Mode)) return changes;
+  const scaledTo = main !== undefined && activeScale(main.spec) !== null ? replicasOf(main) : null;
+  const hasMode = Mode === undefined || deepEqual(spec.Mode, Mode);
+  if (hasMode && scaledTo === own) return changes;
   const isOwn = (change: Change): boolean => change.op === "patch" && change.table === "services";
-  const own = changes.find(isOwn);
-  const fields = own?.op === "patch" && own.table === "services" ? own.fields : {};
-  const next = { ...fields, spec: { ...(fields.spec ?? spec), Mode } };
+  const earlier = changes.find(isOwn);
+  const fields = earlier?.op === "patch" && earlier.table === "services" ? earlier.fields : {};
+  const next = {
+    ...fields,
+    ...(!hasMode && { spec: { ...(fields.spec ?? spec), Mode } }),
+    ...(scaledTo !== own && { scaledTo }),
+  };
   const change: Change = { op: "patch", table: "services", id, fields: next, ifVersion };
   return [...changes.filter(one => !isOwn(one)), change];
 }

@@ -189,6 +189,16 @@ t.test("the label can come and go, and 0 stops the service", async t => {
   t.same(await rig.steps(3), [3]);
 });
 
+t.test("a companion shows the replicas of its main service", async t => {
+  const rig = new Rig(t, WEB);
+  rig.pool.put("log", { replicas: 2, labels: { "swarmd.with": "web" } });
+  rig.load = 2;
+  await rig.rounds(4);
+  t.equal(rig.pool.tasksOf("log").length, 4);
+  t.equal(replicasOf(rig.pool.service("log")), 4);
+  t.equal(rig.pool.service("log").spec.Mode?.Replicated?.Replicas, 2);
+});
+
 t.test("a number that the tasks serve is a load, too", async t => {
   const metric = { "swarmd.scale.metric": "http://:80/queue", "swarmd.scale.metric.target": "20" };
   const rig = new Rig(t, { labels: { "swarmd.scale": "1..4", ...metric } });
