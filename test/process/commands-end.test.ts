@@ -65,6 +65,8 @@ const FAILURES: readonly (readonly [command: string, error: RegExp])[] = [
   ["forward web.1 80", /refused: POST/],
   ["backup /no/such/folder/file", /ENOENT/],
   ["restore LARGE", /refused: POST/],
+  ["compose -p shop logs -f", /refused: GET/],
+  ["compose -p shop run web sh", /refused: GET/],
   ["logs -f web", /refused: GET/],
   ["events", /refused: GET/],
   ["stats", /refused: GET/],
@@ -85,7 +87,7 @@ t.test("commands end after a failure", { skip: WITHOUT_SSH }, async t => {
     rmSync(folder, { recursive: true });
   });
   const { NODE_OPTIONS: _, ...inherited } = process.env;
-  const docker = `#!/bin/sh\n[ "$1" != save ] || { trap '' TERM; exec cat /dev/zero; }\n`;
+  const docker = `#!/bin/sh\n[ "$1" != save ] || { trap '' TERM; exec cat /dev/zero; }\necho '[{}]'\n`;
   writeFileSync(join(folder, "docker"), docker, { mode: 0o755 });
   const env = { ...inherited, DOCKER_CONFIG: folder, PATH: `${folder}:${inherited["PATH"]}` };
   const run = async (host: string, command: string): Promise<unknown> => {

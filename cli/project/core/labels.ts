@@ -1,7 +1,7 @@
 import type { Labels } from "../../../src/model/api/service-spec.ts";
+import { COMPOSE_LABEL } from "../../../src/model/service/options/compose.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { HOST_LABEL } from "../../../src/model/service/options/host-names.ts";
-import { COMPOSE_LABEL } from "../../../src/model/state/stack-names.ts";
 import type { ComposeFile, ComposeService } from "../../compose/core/model.ts";
 import type { Differ } from "./notes.ts";
 import { isGlobal, withServices } from "./services.ts";

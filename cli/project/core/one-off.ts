@@ -1,9 +1,10 @@
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { COMPOSE_LABEL } from "../../../src/model/service/options/compose.ts";
 import { containerOption } from "../../../src/model/service/options/container-options.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { type OneOff, RUN_LABEL } from "../../../src/model/service/options/one-off.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import { COMPOSE_LABEL, STACK_LABEL } from "../../../src/model/state/stack-names.ts";
+import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { composeError } from "../../compose/core/errors.ts";
 
 /** The limit for the name of a service. */

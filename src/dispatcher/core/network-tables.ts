@@ -32,7 +32,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
-import { isEnding, isLastResort, isServing } from "../../model/state/serving.ts";
+import { isEnding, isServing } from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -404,4 +404,15 @@ function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       ...(isLastResort(view, task) && { lastResort: true }),
     };
   });
+}
+
+/**
+ * Whether connections may go to a task that is not healthy, if there is no other. docker compose connects
+ * containers from their start, and the members of a clustered program become healthy only then.
+ */
+function isLastResort(view: StateView, task: Task): boolean {
+  const { nodeId, status, desiredState } = task;
+  const hasStarted = status.pid > 0 && isWanted(desiredState) && !isServing(view, task);
+  if (!hasStarted || view.table("nodes").get(nodeId)?.status.state === "down") return false;
+  return readService(specOfTask(view, task)?.spec).isCompose;
 }

@@ -1,7 +1,6 @@
 import type { Task, TaskStatus } from "./rows.ts";
-import { COMPOSE_LABEL } from "./stack-names.ts";
 import { isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
-import { type StateView, specOfTask } from "./view.ts";
+import type { StateView } from "./view.ts";
 
 /** COMPAT(0.1): nodes of release 0.1 report the health only through the error text. */
 export function isUnhealthy({ health, err }: Pick<TaskStatus, "health" | "err">): boolean {
@@ -25,17 +24,6 @@ export function isFit(status: Pick<TaskStatus, "health" | "err">): boolean {
 export function isServing(view: StateView, { nodeId, status, desiredState }: Task): boolean {
   if (view.table("nodes").get(nodeId)?.status.state === "down") return false;
   return status.state === "running" && isFit(status) && isWanted(desiredState);
-}
-
-/**
- * Whether connections may go to a task that is not healthy, if there is no other. docker compose connects
- * containers from their start, and the members of a clustered program become healthy only then.
- */
-export function isLastResort(view: StateView, task: Task): boolean {
-  const { nodeId, status, desiredState } = task;
-  const hasStarted = status.pid > 0 && isWanted(desiredState) && !isServing(view, task);
-  if (!hasStarted || view.table("nodes").get(nodeId)?.status.state === "down") return false;
-  return specOfTask(view, task)?.spec.Labels?.[COMPOSE_LABEL] === "true";
 }
 
 /** Whether the task shuts down, as far as its node tells. */

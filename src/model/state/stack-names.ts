@@ -3,9 +3,6 @@ import type { Labels } from "../api/service-spec.ts";
 /** `docker stack deploy` gives this label to all objects of a stack. Its value is the stack's name. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 
-/** `swarmd compose` gives this label to all services of a project. */
-export const COMPOSE_LABEL = "swarmd.compose";
-
 /** The name of the stack to which an object belongs. Empty if it belongs to none. */
 export function stackOf(labels: Labels | undefined): string {
   return labels?.[STACK_LABEL] ?? "";

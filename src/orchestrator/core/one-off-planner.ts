@@ -1,5 +1,4 @@
 import { MS_PER_HOUR } from "../../base/units.ts";
-import { RUN_LABEL } from "../../model/service/options/one-off.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { RowEvent } from "../../model/state/change.ts";
 import {
@@ -22,7 +21,7 @@ export class OneOffPlanner implements Planner {
   readonly name = "one-offs";
   readonly keysAreIndependent = true;
   readonly #jobs = new ServiceIndex(({ spec, pendingDelete }: Service) =>
-    pendingDelete || spec.Labels?.[RUN_LABEL] === undefined ? null : true,
+    pendingDelete || readService(spec).oneOff === null ? null : true,
   );
   readonly caches = [this.#jobs];
 

@@ -1,5 +1,4 @@
 import { badRequest } from "../../api/validate-errors.ts";
-import { COMPOSE_LABEL } from "../../state/stack-names.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import {
   type CheckedService,
@@ -11,6 +10,9 @@ import {
   type ServiceOption,
 } from "./option.ts";
 import { filesOf } from "./project-files.ts";
+
+/** `swarmd compose` gives this label to all services of a project. */
+export const COMPOSE_LABEL = "swarmd.compose";
 
 /** Remembers the VOLUME paths of the image, so that an unchanged image need not be read again. */
 export const IMAGE_VOLUMES_LABEL = "swarmd.compose.volumes";

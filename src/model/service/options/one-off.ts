@@ -1,5 +1,5 @@
 import { refusal } from "../../api/validate-errors.ts";
-import { COMPOSE_LABEL } from "../../state/stack-names.ts";
+import { COMPOSE_LABEL } from "./compose.ts";
 import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
 
 export const RUN_LABEL = "swarmd.run";
