@@ -34,7 +34,7 @@ import {
 } from "../../model/state/rows.ts";
 import { isEnding, isServing } from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
-import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
+import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /** Services and endpoints of one network, by item id. */
