@@ -1,12 +1,13 @@
 import type { Command } from "commander";
 import { collect } from "../argv.ts";
 import { eachOf } from "../changes.ts";
-import { filtersQuery } from "../client.ts";
+import { ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { nodeColumns } from "../format/columns.ts";
+import { freeInodes, freeSpace } from "../format/disk.ts";
 import { inspectObjects } from "../format/inspect.ts";
-import { type ListFlags, printList } from "../format/list.ts";
+import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import { resolveSelf, setRole, updateNode } from "../node/update.ts";
@@ -36,7 +37,22 @@ async function list(
       numeric: true,
     }),
   );
-  printList(context, byHostname, nodeColumns(Swarm), flags, node => node.ID);
+  const columns = [...nodeColumns(Swarm), ...(await diskColumns(context))];
+  printList(context, byHostname, columns, flags, node => node.ID);
+}
+
+/** None if the manager does not tell: it is of an earlier release, or the user's role is too small. */
+async function diskColumns(context: CliContext): Promise<readonly Column<ApiNode>[]> {
+  try {
+    const { nodes } = await context.client().own("GET /swarmd/v1/disks");
+    return [
+      { name: "DiskFree", title: "DISK FREE", of: ({ ID }) => freeSpace(nodes[ID]) },
+      { name: "InodesFree", title: "INODES FREE", of: ({ ID }) => freeInodes(nodes[ID]) },
+    ];
+  } catch (error) {
+    if (error instanceof ApiError) return [];
+    throw error;
+  }
 }
 
 async function inspect(

@@ -131,8 +131,8 @@ export function addPsCommand(parent: Command, context: CliContext, services: str
 }
 
 /** `service logs` and `logs`. */
-export function addLogsCommand(parent: Command, context: CliContext): void {
-  parent
+export function addLogsCommand(parent: Command, context: CliContext, print = printLogs): Command {
+  return parent
     .command("logs")
     .description("Fetch the logs of a service or task")
     .argument("<service|task>")
@@ -145,5 +145,5 @@ export function addLogsCommand(parent: Command, context: CliContext): void {
     .option("--since <time>", "show logs since timestamp or relative (e.g. 42m)")
     .option("-n, --tail <n>", "number of lines to show from the end of the logs", "all")
     .option("-t, --timestamps", "show timestamps")
-    .action((ref: string, flags: LogFlags) => printLogs(context, ref, flags));
+    .action((ref: string, flags: LogFlags) => print(context, ref, flags));
 }

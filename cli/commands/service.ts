@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
+import { printAllLogs } from "../service/kept-logs.ts";
 import { addLogsCommand, addPsCommand, addServiceReadCommands } from "./service-read.ts";
 import { addScaleCommand, addServiceWriteCommands } from "./service-write.ts";
 import { addReleaseCommand } from "./volume.ts";
@@ -9,7 +10,9 @@ export function addEverydayCommands(program: Command, context: CliContext): void
   addPsCommand(program, context, "[service...]").description(
     "List the tasks of these services, or all tasks",
   );
-  addLogsCommand(program, context);
+  addLogsCommand(program, context, printAllLogs)
+    .description("Fetch the logs of a task, or of a service with those of its removed tasks")
+    .option("--until <time>", "show logs before timestamp or relative (e.g. 42m)");
   addScaleCommand(program, context);
 }
 

@@ -4,7 +4,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { updateEncryption } from "../network/encrypt-all.ts";
 import { type ExternalCa, parseExternalCa, readPem } from "../service/external-ca.ts";
-import { parseCount, parseDuration, parseInteger } from "../service/parse.ts";
+import { parseBytes, parseCount, parseDuration, parseInteger } from "../service/parse.ts";
 import type { ApiNode } from "../types.ts";
 
 /**
@@ -107,6 +107,7 @@ type UpdateFlags = SpecFlags & {
   readonly autolock?: boolean;
   readonly autolockOff?: boolean;
   readonly foreignLabels?: string;
+  readonly logLimit?: string;
   readonly allowPrivileged?: boolean;
   readonly allowPrivilegedOff?: boolean;
   readonly encryptAll?: boolean;
@@ -137,9 +138,13 @@ async function update(context: CliContext, { yes = false, ...flags }: UpdateFlag
     throw new CliError("nothing to update: no flag given (see swarmd update --help)", EXIT_USAGE);
   }
   const { foreignLabels, allowPrivileged, allowPrivilegedOff, ...others } = flags;
-  const { encryptAll, encryptAllOff, ...settings } = others;
+  const { encryptAll, encryptAllOff, logLimit, ...settings } = others;
   // An invalid value must be found before the first of several requests.
   withFlags({}, settings);
+  if (logLimit !== undefined) {
+    const body = { Bytes: parseBytes("log-limit", logLimit) };
+    await context.client().own("POST /swarmd/v1/disks/log-limit", { body });
+  }
   if (encryptAll || encryptAllOff) await updateEncryption(context, !encryptAllOff, yes);
   if (foreignLabels !== undefined) await understandLabels(context, foreignLabels);
   if (allowPrivilegedOff === true) await setPrivileged(context, false);
@@ -305,6 +310,10 @@ export function addSettingsCommands(program: Command, context: CliContext): void
     .option("--encrypt-all", "encrypt all networks between the hosts with WireGuard (true|false)")
     .addOption(offSwitch("encrypt-all"))
     .option("-y, --yes", "do not ask before --encrypt-all interrupts connections")
+    .option(
+      "--log-limit <bytes>",
+      "for the log of each new container without a limit (30 MB); 0: none",
+    )
     .option(
       "--foreign-labels <names>",
       "labels of other tools to support: cronjob,traefik, or none",

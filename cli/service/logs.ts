@@ -18,13 +18,14 @@ export interface LogFlags {
   readonly trunc: boolean;
   readonly raw?: boolean;
   readonly since?: string;
+  readonly until?: string;
   readonly tail: string;
   readonly timestamps?: boolean;
 }
 
 const PREFIX = "com.docker.swarm.";
 
-function tailQuery(tail: string): string {
+export function tailQuery(tail: string): string {
   if (tail === "all" || /^\d{1,9}$/.test(tail)) return tail;
   throw usage("tail", tail, 'must be a non-negative integer or "all"');
 }
@@ -83,20 +84,26 @@ interface Source {
   readonly path: string;
   /** Whether the log is the output of a terminal, which has no frames. Older APIs do not say it. */
   readonly isTerminal: boolean;
+  /** Its name, if it is a service. */
+  readonly service?: string | undefined;
 }
 
 /** Finds a service or a task by id or name. Tasks have names such as `web.2`. */
-async function sourceOf(client: ApiClient, ref: string): Promise<Source> {
+export async function findSource(client: ApiClient, ref: string): Promise<Source | null> {
   const servicePath = `/services/${encodeURIComponent(ref)}`;
   const service = await orNull(client.get<ApiService>(servicePath));
   if (service !== null) {
-    return { path: servicePath, isTerminal: hasTerminal(service.Spec.TaskTemplate) };
+    const { Name, TaskTemplate } = service.Spec;
+    return { path: servicePath, isTerminal: hasTerminal(TaskTemplate), service: Name };
   }
   const task =
     (await orNull(client.get<ApiTask>(`/tasks/${encodeURIComponent(ref)}`))) ??
     (await newestTask(client, ref));
-  if (task !== null) return { path: `/tasks/${task.ID}`, isTerminal: hasTerminal(task.Spec) };
-  throw new CliError(`no such task or service: ${ref}. To list tasks: swarmd ps`);
+  return task && { path: `/tasks/${task.ID}`, isTerminal: hasTerminal(task.Spec) };
+}
+
+export function noSource(ref: string): CliError {
+  return new CliError(`no such task or service: ${ref}. To list tasks: swarmd ps`);
 }
 
 function hasTerminal(task: ApiTask["Spec"] | undefined): boolean {
@@ -105,8 +112,18 @@ function hasTerminal(task: ApiTask["Spec"] | undefined): boolean {
 
 /** `service logs`. */
 export async function printLogs(context: CliContext, ref: string, flags: LogFlags): Promise<void> {
+  const source = await findSource(context.client(), ref);
+  if (source === null) throw noSource(ref);
+  await printSource(context, source, flags);
+}
+
+export async function printSource(
+  context: CliContext,
+  source: Source,
+  flags: LogFlags,
+): Promise<void> {
   const client = context.client();
-  const { path, isTerminal } = await sourceOf(client, ref);
+  const { path, isTerminal } = source;
   const raw = flags.raw === true || isTerminal;
   const query = {
     stdout: 1,
@@ -116,6 +133,7 @@ export async function printLogs(context: CliContext, ref: string, flags: LogFlag
     timestamps: flags.timestamps === true ? 1 : undefined,
     tail: tailQuery(flags.tail),
     since: sinceSeconds(context, flags.since),
+    "swarmd-until": sinceSeconds(context, flags.until, "until"),
   };
   const response = await client.open("GET", `${path}/logs`, {
     query,

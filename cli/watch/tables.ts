@@ -11,6 +11,7 @@ import {
   isWanted as isWantedState,
   type TaskState,
 } from "../../src/model/state/task-state.ts";
+import { freeInodes, freeSpace } from "../format/disk.ts";
 import { humanDuration, replicasText } from "../format/human.ts";
 import { wrapped } from "../format/table.ts";
 import { visibleCell } from "../format/visible.ts";
@@ -86,10 +87,11 @@ export function hostTable(picture: Picture, { hosts }: UsageById = UNKNOWN_USAGE
       ...[node.name, role, state, sums.tasks],
       ...[`${cpus}/${round(node.cpus)}`, round(sums.cpus)],
       ...[`${memory}/${round(node.memoryBytes / GIB)}G`, `${round(sums.bytes / GIB)}G`],
+      ...[freeSpace(node.disk), freeInodes(node.disk)],
     ]);
   });
   const header = ["HOST", "ROLE", "STATE", "TASKS", "CPU", "RESERVED", "MEMORY", "RESERVED"];
-  return { header, rows };
+  return { header: [...header, "DISK FREE", "INODES"], rows };
 }
 
 interface ServiceSums extends Usage {

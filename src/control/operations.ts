@@ -5,12 +5,14 @@ import { AUDIT_LOG_OPERATIONS } from "./ops/audit-log.ts";
 import { BUCKET_OPERATIONS } from "./ops/bucket.ts";
 import { CRON_OPERATIONS } from "./ops/cron.ts";
 import { DATA_PATH_OPERATIONS } from "./ops/data-path.ts";
+import { DISK_OPERATIONS } from "./ops/disks.ts";
 import { EDGE_OPERATIONS } from "./ops/edge.ts";
 import { EDGE_MAINTENANCE_OPERATIONS } from "./ops/edge-maintenance.ts";
 import { EDGE_REQUEST_OPERATIONS } from "./ops/edge-requests.ts";
 import { EDGE_SETTINGS_OPERATIONS } from "./ops/edge-settings.ts";
 import { FOREIGN_LABEL_OPERATIONS } from "./ops/foreign-labels.ts";
 import { IMAGE_OPERATIONS } from "./ops/images.ts";
+import { KEPT_LOG_OPERATIONS } from "./ops/kept-logs.ts";
 import { LEASE_OPERATIONS } from "./ops/leases.ts";
 import { MESH_OPERATIONS } from "./ops/mesh.ts";
 import { NETWORK_OPERATIONS } from "./ops/networks.ts";
@@ -39,12 +41,14 @@ const DECLARED = {
   ...ACCESS_OPERATIONS,
   ...CRON_OPERATIONS,
   ...DATA_PATH_OPERATIONS,
+  ...DISK_OPERATIONS,
   ...EDGE_OPERATIONS,
   ...EDGE_MAINTENANCE_OPERATIONS,
   ...EDGE_REQUEST_OPERATIONS,
   ...EDGE_SETTINGS_OPERATIONS,
   ...FOREIGN_LABEL_OPERATIONS,
   ...IMAGE_OPERATIONS,
+  ...KEPT_LOG_OPERATIONS,
   ...LEASE_OPERATIONS,
   ...MESH_OPERATIONS,
   ...NETWORK_OPERATIONS,

@@ -239,6 +239,11 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   }),
   "DELETE /swarmd/v1/receivers/{name}": () => ({ params: ["none"] }),
   "POST /swarmd/v1/receivers/{name}/test": () => ({ params: ["none"] }),
+  "POST /swarmd/v1/disks/log-limit": () => ({ json: { Bytes: 0 } }),
+  "GET /swarmd/v1/kept-logs/{service}": p => ({ params: [`${p}_gone`] }),
+  "GET /swarmd/v1/kept-logs/{service}/{nodeId}/{taskId}": p => ({
+    params: [`${p}_gone`, SELF_ID, "t"],
+  }),
   "POST /swarmd/v1/privileged": () => ({ json: { Allowed: true } }),
   "GET /events": () => ({ query: "since=0&until=1" }),
   "GET /distribution/{name...}/json": () => ({ params: ["reg.io/app"] }),

@@ -1,4 +1,5 @@
 import { useContext } from "preact/hooks";
+import { inodePercent, isUnderPressure } from "../../src/model/state/disk.ts";
 import { mayWrite } from "../access.ts";
 import type { ClusterView, HostView } from "../core/cluster.ts";
 import { bytes, rounded } from "../core/text.ts";
@@ -43,6 +44,15 @@ export function HostPage({ host, view, nowMs }: Props) {
         <Fact name="Memory reserved">
           {bytes(reservedMemoryBytes)} <small>of {bytes(node.memoryBytes)}</small>
         </Fact>
+        {node.disk !== undefined && (
+          <Fact name="Disk free" isBad={isUnderPressure(node.disk)}>
+            {bytes(node.disk.freeBytes)}{" "}
+            <small>
+              of {bytes(node.disk.totalBytes)}, {Math.floor(100 - inodePercent(node.disk))}% of
+              inodes
+            </small>
+          </Fact>
+        )}
         <Fact name="Address">{node.addr}</Fact>
         <Fact name="Engine">{node.engine}</Fact>
       </dl>

@@ -101,6 +101,10 @@ async function send(
 ): Promise<void> {
   const { response, query, signal, version } = exchange;
   const { serviceIds, taskIds, serviceId, tty } = selector;
+  // Docker ignores `until` for services, and some clients send it.
+  const untilMs = readSince(query.get("swarmd-until") ?? "");
+  const isInTime = ({ timestampNs }: LogMessage): boolean =>
+    untilMs === 0 || BigInt(timestampNs) / BIG_NS_PER_MS <= untilMs;
   const lines = control.logs({ serviceIds, taskIds, options }, signal);
   const timestamps = boolParam(query, "timestamps");
   const details = boolParam(query, "details");
@@ -124,7 +128,7 @@ async function send(
   };
   try {
     for await (const batch of batchesOf(lines)) {
-      if (!(await writeChunk(response, Buffer.concat(batch.map(textOf))))) break;
+      if (!(await writeChunk(response, Buffer.concat(batch.filter(isInTime).map(textOf))))) break;
     }
   } catch (error) {
     // The answer has begun, so the error is sent inside the stream.

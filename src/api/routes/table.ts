@@ -4,9 +4,11 @@ import { BUCKET_ROUTES } from "./bucket.ts";
 import { CONTAINER_ROUTES } from "./containers.ts";
 import { CRON_ROUTES } from "./cron.ts";
 import { DATA_PATH_ROUTES } from "./data-path.ts";
+import { DISK_ROUTES } from "./disks.ts";
 import { EDGE_ROUTES } from "./edge.ts";
 import { EVENT_ROUTES } from "./events.ts";
 import { IMAGE_ROUTES } from "./images.ts";
+import { KEPT_LOG_ROUTES } from "./kept-logs.ts";
 import { LEASE_ROUTES } from "./leases.ts";
 import { LOG_ROUTES } from "./logs.ts";
 import { NETWORK_ROUTES } from "./networks.ts";
@@ -47,11 +49,13 @@ export const API_ROUTES = [
   ...DATA_PATH_ROUTES,
   ...LEASE_ROUTES,
   ...LOG_ROUTES,
+  ...KEPT_LOG_ROUTES,
   ...EVENT_ROUTES,
   ...WATCH_ROUTES,
   ...REQUEST_ROUTES,
   ...USAGE_ROUTES,
   ...POOL_ROUTES,
+  ...DISK_ROUTES,
   ...PROBLEM_ROUTES,
   ...RECEIVER_ROUTES,
   ...ACCESS_ROUTES,

@@ -7,6 +7,7 @@ import type { ErrandRunDeps } from "../../bucket/errand-run.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
 import { lookAtName } from "../../edge/acme/look.ts";
+import { relieveDisks } from "../../images/disk-relief.ts";
 import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
@@ -86,6 +87,9 @@ export class LeaderDuties {
     group.start("root rotation", inner => rotation.run(inner));
     group.start("mesh rotation", inner => mesh.run(inner));
     group.start("certificates", inner => certificates.run(inner));
+    group.start("disks", inner =>
+      relieveDisks({ store, clock, logger, carrier: dispatcher }, inner),
+    );
     group.start("notifications", inner => notifier.run(inner));
     group.start("roles", inner => roles.run(inner));
     this.#dispatcher = dispatcher;

@@ -10,6 +10,8 @@ import type { TunnelDialer } from "../../tunnel/dialer.ts";
 import { lookAtPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
+import type { PulledImages } from "../../worker/docker/pulled-images.ts";
+import type { KeptLogs } from "../../worker/logs/kept-logs.ts";
 import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
 import type { SessionClient } from "../../worker/session/client.ts";
 import { reaches } from "../../worker/session/reach.ts";
@@ -22,6 +24,8 @@ export interface NodeAnswersDeps {
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
   readonly bucket: Pick<BucketWork, "answers">;
+  readonly pulled: Pick<PulledImages, "answers">;
+  readonly keptLogs: Pick<KeptLogs, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
@@ -36,6 +40,8 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
   return answerBy({
     ...deps.dataPath.answers,
     ...deps.volumes.answers,
+    ...deps.pulled.answers,
+    ...deps.keptLogs.answers,
     ...deps.bucket.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     "host-paths": lookAtPaths,

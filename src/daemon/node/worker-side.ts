@@ -47,6 +47,7 @@ import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
 import { bucketCacheOf, workerDirOf } from "../disk/folders.ts";
 import { nodeAnswers } from "./node-answers.ts";
+import { NodeDisk } from "./node-disk.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
 
 export interface WorkerSideOptions extends OwnAddresses {
@@ -99,6 +100,7 @@ export class WorkerSide {
   readonly #tunnels: TunnelDialer;
   readonly #volumes: HostVolumes;
   readonly #projectFiles: ProjectFiles;
+  readonly #disk: NodeDisk;
   readonly #makeBridge: (signal: AbortSignal) => Promise<void>;
 
   private constructor(
@@ -114,12 +116,21 @@ export class WorkerSide {
     this.#dataPath = dataPath;
     const dir = join(workerDirOf(options.dataDir), "project-files");
     this.#projectFiles = new ProjectFiles({ dir }, deps);
-    const executor = new DockerExecutor(
+    const onChange = (): void => void this.#session.describeNow();
+    this.#disk = new NodeDisk(options.dataDir, {
+      ...deps,
+      enginePaths: () => executor.dataPaths,
+      onChange,
+    });
+    const { pulled, keptLogs } = this.#disk;
+    const executor: DockerExecutor = new DockerExecutor(
       { clusterId },
       {
         engine,
         info: deps.engineInfo,
         files,
+        pulled,
+        keptLogs,
         projectFiles: this.#projectFiles,
         networks: dataPath,
         clock,
@@ -171,13 +182,18 @@ export class WorkerSide {
     this.#session = new SessionClient(
       { nodeId, addr: options.addr, process: new RngIdSource(rng).newId() },
       {
-        agent: withEdge(withSettings(this.#agent, deps, options), this.#edge),
+        agent: withEdge(
+          withSettings(this.#disk.describing(this.#agent), deps, options),
+          this.#edge,
+        ),
         outbox,
         answer: nodeAnswers({
           clock,
           volumes: this.#volumes,
           bucket,
           executor,
+          pulled,
+          keptLogs,
           dataPath,
           usage,
           taskMetrics: (question, signal) => readTaskMetrics(question, running, signal),
@@ -278,6 +294,7 @@ export class WorkerSide {
       await this.#volumes.run(inner);
     });
     group.start("project files", inner => this.#projectFiles.run(inner));
+    group.start("kept logs", inner => this.#disk.keptLogs.run(inner));
     group.start("edge", inner => this.#edge.run(inner));
     group.start("overlay", async inner => {
       await networksReady;

@@ -1,5 +1,9 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import type { AssignmentChange, DependencyKind } from "../../model/node/assignment.ts";
+import type {
+  AssignedTask,
+  AssignmentChange,
+  DependencyKind,
+} from "../../model/node/assignment.ts";
 import { withHostname, withLogDriver } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Config, Secret, Task } from "../../model/state/rows.ts";
@@ -40,11 +44,15 @@ function concernsNode(task: Task): boolean {
   return compareTaskStates(task.status.state, "assigned") >= 0 && task.status.state !== "orphaned";
 }
 
-/** Fills in the cluster's defaults for tasks (Docker's SwarmSpec.TaskDefaults). */
-function withTaskDefaults(view: StateView, spec: ServiceSpec): ServiceSpec {
+/** Fills in the cluster's defaults for tasks: Docker's SwarmSpec.TaskDefaults, and the limit of logs. */
+function withTaskDefaults(view: StateView, task: Task, spec: ServiceSpec): AssignedTask {
   const [cluster] = view.table("cluster").all();
   const LogDriver = cluster?.spec.TaskDefaults.LogDriver;
-  return LogDriver?.Name ? withLogDriver(spec, LogDriver) : spec;
+  return {
+    task,
+    spec: LogDriver?.Name ? withLogDriver(spec, LogDriver) : spec,
+    ...(cluster?.logLimitBytes !== undefined && { logLimitBytes: cluster.logLimitBytes }),
+  };
 }
 
 interface SentTask {
@@ -144,7 +152,7 @@ export class NodeAssignments {
       const fingerprint = taskFingerprint(task);
       this.#tasks.set(taskId, { fingerprint, dependencies });
       if (sent?.fingerprint !== fingerprint) {
-        const item = { task, spec: withTaskDefaults(view, withHostname(spec.spec)) };
+        const item = withTaskDefaults(view, task, withHostname(spec.spec));
         taskChanges.push({ action: "update", kind: "task", item });
       }
     }

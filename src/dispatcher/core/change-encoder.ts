@@ -17,12 +17,13 @@ export class ChangeEncoder {
     return `{"action":"update","kind":"${change.kind}","item":${item}}`;
   }
 
-  #task({ task, spec }: AssignedTask): string {
+  #task({ task, spec, logLimitBytes }: AssignedTask): string {
     if (spec !== this.#spec) {
       this.#spec = spec;
       this.#specJson = JSON.stringify(spec);
     }
-    return `{"task":${JSON.stringify(task)},"spec":${this.#specJson}}`;
+    const limit = logLimitBytes === undefined ? "" : `,"logLimitBytes":${logLimitBytes}`;
+    return `{"task":${JSON.stringify(task)},"spec":${this.#specJson}${limit}}`;
   }
 
   #item(item: object): string {

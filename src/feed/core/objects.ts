@@ -3,6 +3,7 @@ import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { completePort } from "../../model/service/service-port.ts";
 import { fixedReplicas } from "../../model/service/task-counts.ts";
+import type { Disk } from "../../model/state/disk.ts";
 import type {
   Network,
   Node,
@@ -38,6 +39,8 @@ export interface FeedNode {
   readonly engine: string;
   readonly cpus: number;
   readonly memoryBytes: number;
+  /** Absent: not known. */
+  readonly disk?: Disk;
 }
 
 export interface FeedService {
@@ -146,6 +149,7 @@ export function feedNode(node: Node): FeedNode {
     engine: description?.engineVersion ?? "",
     cpus: (description?.resources.nanoCpus ?? 0) / NANO,
     memoryBytes: description?.resources.memoryBytes ?? 0,
+    ...(description?.disk && { disk: description.disk }),
   };
 }
 

@@ -57,7 +57,17 @@ export function neededImages(view: StateView): ReadonlySet<string> {
   ]);
 }
 
-/** The same by their names on nodes (`nameOnNode`). */
+/** All images that a service, a schedule or a rollback may need, also those of registries. */
+export function namedImages(view: StateView): ReadonlySet<string> {
+  const services = view.table("services").unordered();
+  const specs = services.flatMap(({ id, spec, previousSpec }) => [
+    ...[spec, previousSpec ?? spec],
+    ...view.specsOfService(id).map(version => version.spec),
+  ]);
+  return new Set(specs.flatMap(spec => imagesOf(readService(spec))));
+}
+
+/** The images of the cluster by their names on nodes (`nameOnNode`). */
 export function neededNames(view: StateView): ReadonlySet<string> {
   return new Set([...neededImages(view)].map(nameOnNode));
 }

@@ -6,6 +6,7 @@ import type { SiteCertificate } from "../../model/state/rows.ts";
 import { isSilent } from "../../model/state/serving.ts";
 import { TASK_STATES, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { diskFamilies } from "./disk-families.ts";
 import { type Family, family, gauge, type Sample } from "./exposition.ts";
 
 /** These states always appear, also with a count of 0. */
@@ -140,6 +141,7 @@ export function stateFamilies(view: StateView): Family[] {
       "Tasks of the cluster by observed state.",
       TASK_STATES.map(state => ({ labels: { state }, value: counts.byState.get(state) ?? 0 })),
     ),
+    ...diskFamilies(view),
     ...tables.map(table =>
       gauge(
         `swarm_manager_${table}_total`,

@@ -7,6 +7,8 @@ import type { Config, NodeDescription, Secret, Task, TaskStatus } from "../state
 export interface AssignedTask {
   readonly task: Task;
   readonly spec: ServiceSpec;
+  /** The cluster's `logLimitBytes`. */
+  readonly logLimitBytes?: number;
 }
 
 export type DependencyKind = "secret" | "config";

@@ -103,7 +103,16 @@ export function readNodeDescription(value: unknown): NodeDescription {
     }),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
+    ...diskOf(fields["disk"]),
   };
+}
+
+function diskOf(value: unknown): Pick<NodeDescription, "disk"> {
+  const fields = fieldsOf(value);
+  const [totalBytes, totalInodes] = [countOf(fields["totalBytes"]), countOf(fields["totalInodes"])];
+  const freeBytes = Math.min(totalBytes, countOf(fields["freeBytes"]));
+  const freeInodes = Math.min(totalInodes, countOf(fields["freeInodes"]));
+  return totalBytes === 0 ? {} : { disk: { totalBytes, freeBytes, totalInodes, freeInodes } };
 }
 
 function siteFaultsOf(value: unknown): Pick<NodeDescription, "siteFaults"> {

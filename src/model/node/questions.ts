@@ -10,6 +10,7 @@ import {
   olderRequests,
 } from "./edge-requests.ts";
 import { decodeTraffic, type SiteTraffic } from "./edge-traffic.ts";
+import { decodeKeptLogs, KEPT_PAGE_BYTES, type KeptLog } from "./kept-logs.ts";
 import type { ConnectQuestion } from "./tunnel.ts";
 import {
   decodeNodeUsage,
@@ -168,6 +169,29 @@ const KINDS = {
         last && images.length < IMAGES_MAX ? { ...first, after: last } : null,
       join: (all, page) => ({ images: [...all.images, ...page.images] }),
     },
+  }),
+  /** The images that swarmd has pulled from registries, as services named them. */
+  "pulled-images": kind<Nothing, { readonly images: readonly string[] }>({
+    timeoutMs: 10_000,
+    decode: value => ({ images: names(fieldsOf(value)["images"], IMAGES_PAGE) }),
+  }),
+  /** The node removes as many of these as its disk needs, the longest unused first. */
+  "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({
+    timeoutMs: 120_000,
+    decode: nothing,
+  }),
+  /** The logs of the removed tasks of a service, by its name. */
+  "kept-logs": kind<{ readonly service: string }, { readonly logs: readonly KeptLog[] }>({
+    timeoutMs: 5_000,
+    decode: value => ({ logs: decodeKeptLogs(value) }),
+  }),
+  /** A page of such a log in base64; empty after its end. */
+  "kept-log": kind<
+    { readonly service: string; readonly taskId: string; readonly offset: number },
+    { readonly data: string }
+  >({
+    timeoutMs: 10_000,
+    decode: value => ({ data: textOf(fieldsOf(value)["data"], 2 * KEPT_PAGE_BYTES) }),
   }),
   "edge-requests": kind<
     Omit<EdgeRequestsQuestion, "kind">,

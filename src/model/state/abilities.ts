@@ -17,6 +17,8 @@ const ABILITY_FLAGS = [
   "compose",
   // Its edge knows proxies in front, redirects, passwords, allow-lists, maintenance and wildcards.
   "siteRules",
+  // Keeps the logs of removed tasks.
+  "keepsLogs",
   // Backs up volumes to the bucket, and restores them.
   "backsUp",
 ] as const;

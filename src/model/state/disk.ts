@@ -1,3 +1,5 @@
+import { MB } from "../../base/units.ts";
+
 /** The file system of a node that has the least room, of those that Docker and swarmd use. */
 export interface Disk {
   /** Without the blocks that are reserved for root, as in `df`. */
@@ -10,6 +12,11 @@ export interface Disk {
 
 /** From this share on, a disk is under pressure. */
 export const PRESSURE_PERCENT = 85;
+/** A node under pressure removes images until this share is used. */
+export const RELIEF_PERCENT = 80;
+
+/** For the `json-file` log of a container that has no other limit. */
+export const DEFAULT_LOG_LIMIT_BYTES = 30 * MB;
 
 function percent(free: number, total: number): number {
   return total > 0 ? 100 * (1 - free / total) : 0;

@@ -555,6 +555,8 @@ export interface Cluster extends RowMeta {
     readonly settled: boolean;
     readonly startedAtMs: number;
   };
+  /** For the logs of new containers. 0: none. Absent: `DEFAULT_LOG_LIMIT_BYTES`. */
+  readonly logLimitBytes?: number;
   /** Whether all overlay networks are encrypted, the ingress network too. */
   readonly encryptsAll?: boolean;
   /** The labels of other tools that the cluster understands (foreign-labels.ts). Absent: none. */

@@ -16,7 +16,7 @@ export interface Candidate {
    * The larger of the reserved shares of CPU and memory, 0 to 1; above 1 if too much is reserved.
    */
   reserved: number;
-  /** When the node is a last resort: the time of the last failure there; otherwise 0. */
+  /** When the node is a last resort: the time of the last failure there, or 1 for a full disk. Else 0. */
   readonly failedAtMs: number;
   /** Soft rules of affinity that the node does not meet. */
   unmet: number;

@@ -1,4 +1,5 @@
 import type { Affinity } from "./affinity.ts";
+import { isUnderPressure } from "../../model/state/disk.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import type { Demand } from "./demand.ts";
 import type { LastResorts } from "./failures.ts";
@@ -191,7 +192,7 @@ export class Survey {
       tasks: 0,
       reserved: 0,
       unmet: 0,
-      failedAtMs: lastResorts.get(node.id) ?? 0,
+      failedAtMs: lastResorts.get(node.id) ?? Number(isUnderPressure(node.description?.disk)),
       at: -1,
       info,
       leaf: this.#tree.leaf(demand.preferences.map(read => read(node))),

@@ -32,6 +32,7 @@ import type { TaskWork } from "./task-work.ts";
 export const CLUSTER_LABEL = "swarmd.cluster.id";
 /** The label that names the task. */
 export const TASK_LABEL = "com.docker.swarm.task.id";
+export const SERVICE_NAME_LABEL = "com.docker.swarm.service.name";
 /** The label with the container's own name. */
 export const TASK_NAME_LABEL = "com.docker.swarm.task.name";
 
@@ -154,7 +155,7 @@ function labels({ assigned, node }: TaskWork, container: ContainerSpec): Labels 
     [TASK_NAME_LABEL]: taskName(assigned.task),
     "com.docker.swarm.node.id": node.nodeId,
     "com.docker.swarm.service.id": task.serviceId,
-    "com.docker.swarm.service.name": task.serviceName,
+    [SERVICE_NAME_LABEL]: task.serviceName,
     [CLUSTER_LABEL]: node.clusterId,
   };
 }

@@ -2,7 +2,12 @@ import { keyValue } from "../../base/text.ts";
 import { BIG_NS_PER_MS, NANO_CPUS_PER_CPU } from "../../base/units.ts";
 import type { GenericResourceSpec, PortConfig } from "../../model/api/service-spec.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
-import { CLUSTER_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../core/container-config.ts";
+import {
+  CLUSTER_LABEL,
+  SERVICE_NAME_LABEL,
+  TASK_LABEL,
+  TASK_NAME_LABEL,
+} from "../core/container-config.ts";
 import {
   ABSENT_CONTAINER,
   type ContainerHealth,
@@ -11,6 +16,7 @@ import {
   type FoundContainer,
 } from "../core/container-view.ts";
 import { parseTimestampNs } from "../core/log-frames.ts";
+import type { EndedTask } from "../logs/kept-logs.ts";
 
 /** The fields of the Engine's answers that swarmd reads. */
 export interface InspectAnswer {
@@ -79,6 +85,18 @@ function healthOf({ State, Config }: InspectAnswer): ContainerHealth {
   const health = HEALTH.get(Status) ?? "none";
   const hasFailed = FailingStreak >= (Config.Healthcheck?.Retries || HEALTH_RETRIES);
   return health === "unhealthy" && (State.Status === "paused" || !hasFailed) ? "unsure" : health;
+}
+
+/** Exit codes after SIGTERM and after SIGKILL, which usually come from a stop. */
+const STOPPED = [0, 143, 137];
+
+/** Reads it from the container, because the task itself may be long gone. */
+export function endedTask({ Config, State }: InspectAnswer, taskId: string): EndedTask {
+  const service = Config.Labels?.[SERVICE_NAME_LABEL] ?? "";
+  const [, slot = 0] = /\.(\d+)\.\w+$/.exec(Config.Labels?.[TASK_NAME_LABEL] ?? "") ?? [];
+  const hasFailed =
+    !STOPPED.includes(State.ExitCode) || State.OOMKilled || State.Health?.Status === "unhealthy";
+  return { taskId, service, slot: Number(slot), hasFailed };
 }
 
 export function containerView(answer: InspectAnswer): ContainerView {
@@ -164,10 +182,22 @@ export interface InfoAnswer {
   readonly Runtimes?: Readonly<Record<string, unknown>> | null;
   readonly GenericResources?: readonly GenericResourceSpec[] | null;
   readonly LiveRestoreEnabled?: boolean;
+  readonly LoggingDriver?: string;
+  readonly DockerRootDir?: string;
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
   /** Such as "name=seccomp,profile=default". */
   readonly SecurityOptions?: readonly string[] | null;
   /** Absent on Engines with default settings. */
   readonly DefaultAddressPools?: readonly { readonly Base: string }[] | null;
+}
+
+/** The Engine does not say where containerd keeps its images, so this is containerd's default. */
+const CONTAINERD_ROOT = "/var/lib/containerd";
+
+/** Where the Engine keeps images, containers and volumes. */
+export function dataPathsOf({ DockerRootDir, DriverStatus }: InfoAnswer): readonly string[] {
+  const usesContainerd = DriverStatus?.some(([, value]) => value?.startsWith("io.containerd."));
+  return [...(DockerRootDir ? [DockerRootDir] : []), ...(usesContainerd ? [CONTAINERD_ROOT] : [])];
 }
 
 /** Options of the Engine with which containers cannot use all files that the host's root can. */

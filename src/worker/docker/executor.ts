@@ -13,6 +13,7 @@ import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { taskName } from "../../model/service/task-context.ts";
+import { DEFAULT_LOG_LIMIT_BYTES } from "../../model/state/disk.ts";
 import type { NodeDescription, Task } from "../../model/state/rows.ts";
 import {
   CLUSTER_LABEL,
@@ -39,12 +40,15 @@ import type {
   ExecutorEvent,
   LogReadOptions,
 } from "../executor.ts";
+import type { KeptLogs, ReadTail } from "../logs/kept-logs.ts";
 import type { PreparedNetworks, TaskNetworks } from "../networks.ts";
 import type { ProjectFiles } from "../project-files/project-files.ts";
 import {
   belongsTo,
   containerView,
+  dataPathsOf,
   type EventAnswer,
+  endedTask,
   epochMs,
   foundContainer,
   type InspectAnswer,
@@ -59,6 +63,7 @@ import { EngineInfo } from "./engine-info.ts";
 import { networksInUse } from "./host-networks.ts";
 import { HostRequirements } from "./host-requirements.ts";
 import { ImagePuller, type ImagePullerDeps } from "./image-puller.ts";
+import { LogLimits } from "./log-limits.ts";
 import { sharesNetwork } from "./shared-network.ts";
 import type { TaskFileStore } from "./task-files.ts";
 import { VolumeDrivers } from "./volume-drivers.ts";
@@ -105,6 +110,9 @@ export interface DockerExecutorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly takeImage: ImagePullerDeps["takeImage"];
+  readonly pulled?: ImagePullerDeps["pulled"];
+  /** Absent: logs end with their containers. */
+  readonly keptLogs?: Pick<KeptLogs, "keep">;
   /** Sends the node's description to the managers. Absent: there are none. */
   readonly describeNow?: () => Promise<void>;
 }
@@ -127,6 +135,9 @@ export class DockerExecutor implements Executor {
   readonly #requirements: HostRequirements;
   readonly #clock: Clock;
   readonly #images: ImagePuller;
+  readonly #logLimits: LogLimits;
+  readonly #keptLogs: DockerExecutorDeps["keptLogs"];
+  #dataPaths: readonly string[] = [];
   readonly #volumeDrivers = new VolumeDrivers();
   /** New containers that this process has made completely, with files and networks. */
   readonly #complete = new Set<string>();
@@ -145,10 +156,18 @@ export class DockerExecutor implements Executor {
     this.#requirements = new HostRequirements(deps.describeNow ?? (() => Promise.resolve()));
     this.#clock = deps.clock;
     this.#images = new ImagePuller(deps);
+    this.#logLimits = new LogLimits(deps.engine);
+    this.#keptLogs = deps.keptLogs;
+  }
+
+  /** Where the Engine keeps its data. Empty until it has been described. */
+  get dataPaths(): readonly string[] {
+    return this.#dataPaths;
   }
 
   async describe(signal: AbortSignal): Promise<NodeDescription> {
     const info = await this.#info.read(signal);
+    this.#dataPaths = dataPathsOf(info);
     this.#sharesFiles = !separatesFiles(info);
     this.#requirements.setRuntimes(Object.keys(info.Runtimes ?? {}));
     const drivers = await this.#volumeDrivers.read(info, () =>
@@ -244,12 +263,12 @@ export class DockerExecutor implements Executor {
   }
 
   async create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
-    const { task } = work.assigned;
+    const { task, logLimitBytes = DEFAULT_LOG_LIMIT_BYTES } = work.assigned;
     await this.#checkFeatures(work, signal);
     await this.#requirements.check(requirementsOf(work));
     const prepared = await this.#prepare(work, signal);
     const mounts = await this.#writeFiles(work, prepared, signal);
-    const asked = containerConfig(work, mounts, prepared);
+    const asked = await this.#logLimits.apply(containerConfig(work, mounts, prepared), logLimitBytes);
     const name = taskName(work.assigned.task);
     try {
       const volumeNotes = await this.#volumeNotes(asked, task, signal);
@@ -387,7 +406,19 @@ export class DockerExecutor implements Executor {
     // removal is repeated.
     await this.#files.remove(taskId);
     this.#complete.delete(containerId);
-    if (containerId !== "") await this.#remove(containerId, signal);
+    if (containerId === "") return;
+    await this.#keepLog(containerId, taskId, signal);
+    await this.#remove(containerId, signal);
+  }
+
+  async #keepLog(containerId: string, taskId: string, signal: AbortSignal): Promise<void> {
+    const answer = this.#keptLogs && (await this.#inspect(containerId, signal));
+    if (!answer || answer.State.Status === "created") return;
+    const source = { containerId, tty: answer.Config.Tty };
+    const all = { stdout: true, stderr: true, follow: false, sinceMs: 0 };
+    const read: ReadTail = (tail, inner) =>
+      readContainerLogs(this.#engine, source, { ...all, tail }, inner);
+    await this.#keptLogs?.keep(endedTask(answer, taskId), read, signal);
   }
 
   removeFiles(isWanted: (taskId: string) => boolean): Promise<void> {
@@ -421,6 +452,7 @@ export class DockerExecutor implements Executor {
 
   async #engineRun(signal: AbortSignal): Promise<EngineRun> {
     const info = await this.#info.read(signal);
+    this.#logLimits.engineStarted(info.LoggingDriver ?? "");
     // The Engine does not say when it started, but it creates its default network anew then.
     const bridge: NetworkAnswer | null = await orNull(
       this.#engine.docker(signal).getNetwork("bridge").inspect(),

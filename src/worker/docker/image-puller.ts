@@ -6,6 +6,7 @@ import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { pullImage } from "../../engine/pull-image.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { isPinned, pullQuery, registryOf } from "./image-ref.ts";
+import type { PulledImages } from "./pulled-images.ts";
 
 /** If the image is on this node, wait this long for the registry. */
 export const REGISTRY_PATIENCE_MS = 10_000;
@@ -20,10 +21,13 @@ export interface ImagePullerDeps {
   readonly logger: Logger;
   /** Gets an image that no registry has. */
   readonly takeImage: (image: string, signal: AbortSignal) => Promise<void>;
+  /** Absent: nobody remembers what was pulled. */
+  readonly pulled?: Pick<PulledImages, "record"> | undefined;
 }
 
-/** The field of `GET /images/NAME/json` that is read. */
+/** The fields of `GET /images/NAME/json` that are read. */
 interface ImageAnswer {
+  readonly Id: string;
   readonly Architecture?: string;
 }
 
@@ -69,7 +73,10 @@ export class ImagePuller {
     const own = new AbortController().signal;
     if (isClusterImage(image)) return this.#take(image, own);
     try {
-      await this.#refresh(image, registryAuth, own);
+      const known = await this.#find(image, own);
+      await this.#refresh(image, known, registryAuth, own);
+      const now = this.#deps.pulled && (await this.#find(image, own));
+      if (now) await this.#deps.pulled?.record(image, now.Id, now.Id !== known?.Id);
     } catch (error) {
       // An Engine that is down is reported elsewhere.
       if (!isSwarmError(error, "unavailable")) this.#warn(image, errorMessage(error));
@@ -86,8 +93,12 @@ export class ImagePuller {
     logger.warn("no image from the registry", { image, error });
   }
 
-  async #refresh(image: string, registryAuth: string, own: AbortSignal): Promise<void> {
-    const known = await this.#find(image, own);
+  async #refresh(
+    image: string,
+    known: ImageAnswer | null,
+    registryAuth: string,
+    own: AbortSignal,
+  ): Promise<void> {
     const { clock, engine } = this.#deps;
     if (known === null) return pullImage(engine, pullQuery(image), registryAuth, own);
     if (isPinned(image) && known.Architecture === (await engine.architecture(own))) return;

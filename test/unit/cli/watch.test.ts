@@ -109,10 +109,10 @@ t.test("top shows tables of the cluster", async t => {
   const used = { cpus: 0.25, memoryBytes: GIB / 2 };
   const usage = { hosts: new Map([["w1", used]]), tasks: new Map([["t1", used]]) };
   t.same(table(hostTable(one, usage), 80, null), [
-    "HOST  ROLE    STATE  TASKS  CPU    RESERVED  MEMORY  RESERVED",
-    "m1    leader  ready  0      -/4    0         -/8G    0G",
-    "w1    worker  ready  1      0.3/4  0.5       0.5/8G  1G",
-    "w2    worker  down   0      -/4    0         -/8G    0G",
+    "HOST  ROLE    STATE  TASKS  CPU    RESERVED  MEMORY  RESERVED  DISK FREE  INODES",
+    "m1    leader  ready  0      -/4    0         -/8G    0G        -          -",
+    "w1    worker  ready  1      0.3/4  0.5       0.5/8G  1G        -          -",
+    "w2    worker  down   0      -/4    0         -/8G    0G        -          -",
   ]);
   t.same(table(serviceTable(one, NOW, usage), 80, null), [
     "SERVICE  MODE        REPLICAS  CPU   MEMORY  IMAGE  STATUS",

@@ -1,0 +1,41 @@
+import { statfs } from "node:fs/promises";
+import { errnoOf } from "../base/errors.ts";
+import {
+  type Disk,
+  inodePercent,
+  isUnderPressure,
+  spacePercent,
+  usedPercent,
+} from "../model/state/disk.ts";
+
+/** Each report is a write of the cluster's state, so smaller changes are not reported. */
+const STEP_PERCENT = 1;
+/** An Engine may name paths that this process cannot see. */
+const UNSEEN = ["ENOENT", "EACCES"];
+
+/** The fullest of the file systems with these paths. Null if none can be seen. */
+export async function fullestDisk(paths: readonly string[]): Promise<Disk | null> {
+  const disks = (await Promise.all(paths.map(readDisk))).filter(disk => disk !== null);
+  return disks.sort((a, b) => usedPercent(b) - usedPercent(a))[0] ?? null;
+}
+
+async function readDisk(path: string): Promise<Disk | null> {
+  try {
+    const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(path);
+    const totalBytes = (blocks - bfree + bavail) * bsize;
+    return { totalBytes, freeBytes: bavail * bsize, totalInodes: files, freeInodes: ffree };
+  } catch (error) {
+    if (UNSEEN.includes(errnoOf(error))) return null;
+    throw error;
+  }
+}
+
+/** The figures to report: the last ones, unless the disk has changed enough. */
+export function steadied(reported: Disk | null, now: Disk | null): Disk | null {
+  if (reported === null || now === null) return now ?? reported;
+  const isNear = [spacePercent, inodePercent].every(
+    percent => Math.abs(percent(now) - percent(reported)) < STEP_PERCENT,
+  );
+  // Pressure begins at once, and ends a step later, so a disk at the limit causes no stream of reports.
+  return isNear && (isUnderPressure(reported) || !isUnderPressure(now)) ? reported : now;
+}

@@ -1,0 +1,207 @@
+import { spawn } from "node:child_process";
+import t, { type Test } from "tap";
+import type { News } from "../../src/notify/core/news.ts";
+import { findBusybox } from "../lab/images.ts";
+import type { Lab } from "../lab/lab.ts";
+import { clientAddr } from "../lab/plan.ts";
+import { importProgram, programsUnavailable } from "../lab/programs.ts";
+import {
+  labUnavailable,
+  leaderOf,
+  must,
+  startLab,
+  swarmd,
+  until,
+  untilRunning,
+} from "../support/e2e.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+
+/** Tests that a cluster keeps its disks from filling, keeps logs, and says when it needs somebody. */
+
+const NETWORK = "10.77.0.0/24";
+const UPDATES = 20;
+/** The images of all updates need more than the disk has free. */
+const [DISK_MB, FREE_MB, IMAGE_MB] = [250, 85, 4];
+/** A full disk is measured, must last, and then waits for the leader's next look. */
+const MESSAGE_TIMEOUT_MS = 180_000;
+
+const SMALL_DISK = `
+mkdir "$1.small"
+mount -t tmpfs -o size=${DISK_MB}m tmpfs "$1.small"
+cp -a "$1/." "$1.small"
+mount --bind "$1.small" "$1"
+fallocate -l $(($(df -m --output=avail "$1" | tail -n 1) - ${FREE_MB}))M "$1/other-data"
+`;
+
+/** Pushes images that share no layer, and removes them here. */
+const PUSH = `
+cd "$(mktemp -d)" && cp "$2" sleep
+for version in $(seq 0 ${UPDATES}); do
+  head -c ${IMAGE_MB}M /dev/urandom >data
+  tar -c . | docker -H "$3" import -c 'CMD ["/sleep", "99999"]' - "$1:$version"
+  docker -H "$3" push -q "$1:$version"
+done
+rm -r "$PWD"
+`;
+
+const RECEIVER = `
+require("http").createServer(async (request, response) => {
+  console.log(request.url, await require("stream/consumers").text(request));
+  response.end();
+}).listen(8099, process.argv[1], () => console.log("/listening"));
+`;
+
+/** Starts a webhook outside the cluster. Returns the requests that it has got, as `PATH BODY`. */
+async function startReceiver(t: Test, lab: Lab): Promise<() => readonly string[]> {
+  const [program = "", ...args] = lab.clientCommand([
+    process.execPath,
+    "-e",
+    RECEIVER,
+    clientAddr(NETWORK),
+  ]);
+  const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
+  t.teardown(() => child.kill());
+  let output = "";
+  child.stdout.setEncoding("utf8").on("data", (text: string) => {
+    output += text;
+  });
+  await until("the receiver", () => output.includes("/listening"));
+  return () => output.split("\n").slice(0, -1);
+}
+
+t.setTimeout(NO_TIMEOUT);
+
+t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }, async t => {
+  const engineArgs = ["--insecure-registry", NETWORK];
+  const lab = await startLab(t, "attention", {
+    managers: 3,
+    workers: 1,
+    network: NETWORK,
+    engineArgs,
+  });
+  const leader = await leaderOf(lab);
+  const manager = lab.host(leader.name === "m2" ? "m3" : "m2");
+  const w1 = lab.host("w1");
+  const requests = await startReceiver(t, lab);
+  const heard = (): readonly string[] =>
+    requests()
+      .filter(line => line.startsWith("/hook "))
+      .map(line => JSON.parse(line.slice("/hook ".length)) as News)
+      .flatMap(({ begun, ended }) => [
+        ...begun.map(one => one.text),
+        ...ended.map(one => `over: ${one.text}`),
+      ]);
+  const untilHeard = (text: string) =>
+    until(text, () => heard().includes(text), MESSAGE_TIMEOUT_MS);
+  const create = (name: string, host: string, ...rest: string[]): Promise<string> => {
+    const flags = ["--constraint", `node.hostname==${host}`, "--stop-grace-period", "0s"];
+    return must(manager, "service", "create", "-d", "--name", name, ...flags, ...rest);
+  };
+
+  const url = `http://${clientAddr(NETWORK)}:8099`;
+  await must(manager, "notify", "add", "ops", `${url}/hook`, "--heartbeat", `${url}/beat`);
+  await must(manager, "notify", "test", "ops");
+  t.match(requests().join("\n"), /^\/beat/m);
+  t.equal(await must(manager, "status"), "No problems.\n");
+  await must(manager, "update", "--task-history-limit", "2", "--log-limit", "3m");
+  const counting = "n=$(($(cat /d/n || echo 0) + 1)); echo $n >/d/n; echo failure $n; exit 1";
+  const looping = ["--restart-delay", "1s", "--mount", "source=runs,target=/d"];
+  await create("loop", manager.name, ...looping, "busybox", "sh", "-c", counting);
+
+  await t.test("a log without pause and 20 new images do not fill a small disk", async t => {
+    await importProgram("registry", [manager], ["registry"]);
+    await manager.docker(["run", "-d", "--network", "host", "registry"]);
+    await w1.stopEngine();
+    await w1.exec(["sh", "-ec", SMALL_DISK, "sh", w1.paths.docker]);
+    await w1.startEngine();
+    const image = `${manager.addr}:5000/app`;
+    const pushing = [
+      "sh",
+      "-ec",
+      PUSH,
+      "sh",
+      image,
+      await findBusybox(),
+      `unix://${manager.dockerSocketPath}`,
+    ];
+    await manager.exec(pushing, { timeoutMs: MESSAGE_TIMEOUT_MS });
+    await w1.docker(["volume", "create", "unused"]);
+    const images = async (): Promise<string> =>
+      w1.docker(["images", "--format", "{{.Repository}}:{{.Tag}}"]);
+    const own = (await images()).trim().split("\n");
+
+    // Long lines and short pauses write much with little processor time.
+    const chatter =
+      'line=$(printf "%10000s" x); while :; do yes "$line" | head -n 50; usleep 100000; done';
+    await create("chatty", "w1", "busybox", "sh", "-c", chatter);
+    await create("app", "w1", `${image}:0`);
+    const freeMb = async (): Promise<number> =>
+      Number((await w1.exec(["df", "-m", "--output=avail", w1.paths.docker])).match(/\d+/)?.[0]);
+    let leastMb = Number.POSITIVE_INFINITY;
+    for (let version = 1; version <= UPDATES; version += 1) {
+      await untilRunning(manager, "app", 1);
+      await must(manager, "service", "update", "-d", "--image", `${image}:${version}`, "app");
+      const label = "label=com.docker.swarm.service.name=app";
+      await until(`version ${version} runs`, async () =>
+        (
+          await w1.docker(["ps", "--filter", label, "--no-trunc", "--format", "{{.Image}}"])
+        ).includes(`:${version}@`),
+      );
+      leastMb = Math.min(leastMb, await freeMb());
+      if (version === 2)
+        await w1.docker([
+          "tag",
+          (await w1.docker(["images", "-q", image])).split("\n")[0] ?? "",
+          "mine:1",
+        ]);
+    }
+    t.ok(leastMb >= IMAGE_MB, `at least ${leastMb} MB stayed free`);
+    const left = (await images()).trim().split("\n");
+    t.same(
+      [...own, "mine:1"].filter(name => !left.includes(name)),
+      [],
+      "images of users stay",
+    );
+    t.ok(left.length - own.length < UPDATES, "pulled images were removed");
+    t.match(await w1.docker(["volume", "ls", "-q"]), "unused");
+    const logs = `du -cm ${w1.paths.docker}/containers/*/*.log* | tail -n 1`;
+    t.ok(Number.parseInt(await w1.exec(["sh", "-c", logs]), 10) <= 4, "the log has a limit");
+    t.notMatch(await must(manager, "service", "inspect", "chatty"), "max-size");
+    await must(manager, "service", "rm", "chatty", "app");
+    await until("w1 runs nothing", async () => (await w1.docker(["ps", "-aq"])) === "");
+    await w1.exec(["sh", "-c", `cat /dev/zero >${w1.paths.docker}/more-data || :`]);
+  });
+
+  await t.test("logs outlive a crash loop and their service", async t => {
+    await untilHeard("loop keeps failing");
+    t.match(await swarmd(manager, ["status"]), {
+      code: 1,
+      stdout: /loop keeps failing\n.*\n.*swarmd logs loop/,
+    });
+    const first = /\| failure 1\n/;
+    t.notMatch(await must(manager, "service", "logs", "loop"), first);
+    t.match(await must(manager, "logs", "loop"), first);
+    t.equal(await must(manager, "logs", "--until", "1h", "loop"), "");
+    await must(manager, "service", "rm", "loop");
+    const [stamp = ""] = (await must(manager, "logs", "-t", "loop")).split(" ");
+    t.match(await must(manager, "logs", "--raw", "--until", stamp, "loop"), /^failure 1\n$/);
+    t.equal((await must(manager, "logs", "--raw", "--tail", "2", "chatty")).length, 2 * 10_001);
+    t.match(await swarmd(manager, ["logs", "never"]), {
+      code: 1,
+      stderr: /no such task or service/,
+    });
+  });
+
+  await t.test("a new leader neither repeats nor forgets", async t => {
+    await leader.poweroff();
+    const expected = [
+      `Host ${leader.name} is down`,
+      "The disk of w1 is almost full",
+      "loop keeps failing",
+      "over: loop keeps failing",
+    ];
+    await until("all messages", () => heard().length >= expected.length, MESSAGE_TIMEOUT_MS);
+    t.same([...heard()].sort(), expected);
+    t.match(await must(manager, "node", "ls"), /w1 .* 0\.0G \(\d+%\) +\d+%$/m);
+  });
+});

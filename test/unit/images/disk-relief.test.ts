@@ -1,0 +1,51 @@
+import t from "tap";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { RELIEF_EVERY_MS, relieveDisks } from "../../../src/images/disk-relief.ts";
+import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
+import type { Change } from "../../../src/model/state/change.ts";
+import { aSpec } from "../../support/control-calls.ts";
+import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
+import { aWorld, settle } from "../../support/scheduler-world.ts";
+import { elapse } from "../../support/virtual-run.ts";
+
+function nodeWith(id: string, freeBytes: number): Change {
+  const node = aNode({ id });
+  const disk = { totalBytes: 100, freeBytes, totalInodes: 0, freeInodes: 0 };
+  const description = node.description && { ...node.description, disk };
+  return { op: "create", table: "nodes", row: { ...node, description } };
+}
+
+t.test("a node under pressure may remove what no service or rollback needs", async t => {
+  const { store, clock } = aWorld();
+  const running = (Image: string) => aSpec("web", { TaskTemplate: { ContainerSpec: { Image } } });
+  const service = aService({ id: "s", spec: running("app:3"), previousSpec: running("app:2") });
+  store.put(nodeWith("full", 10), nodeWith("fine", 20), ...createService(service));
+  const orders: unknown[] = [];
+  const carrier: QuestionCarrier = {
+    ask: async (nodeId, question) => {
+      if (question.kind === "remove-images") orders.push([nodeId, question.unneeded]);
+      return { images: ["app:1", "app:2", "app:3"] };
+    },
+  };
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  void relieveDisks({ store, clock, carrier, logger: silentLogger }, stop.signal);
+  await elapse(clock, RELIEF_EVERY_MS - 1);
+  t.same(orders, [["full", ["app:1"]]]);
+  await elapse(clock, 1);
+  t.equal(orders.length, 2, "it is asked again");
+});
+
+t.test("a node under pressure is the scheduler's last choice", async t => {
+  const world = aWorld();
+  const place = (slot: number): string | undefined => {
+    const row = aTask({ id: `t${slot}`, serviceId: "s", slot, status: aStatus("pending") });
+    world.store.put({ op: "create", table: "tasks", row });
+    settle(world);
+    return world.store.view.table("tasks").get(row.id)?.nodeId;
+  };
+  world.store.put(nodeWith("a", 10), ...createService(aService({ id: "s", spec: aSpec("web") })));
+  t.equal(place(1), "a");
+  world.store.put(nodeWith("b", 50));
+  t.same([2, 3, 4].map(place), ["b", "b", "b"]);
+});
