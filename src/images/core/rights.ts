@@ -64,7 +64,8 @@ export function namedImages(view: StateView): ReadonlySet<string> {
     ...[spec, previousSpec ?? spec],
     ...view.specsOfService(id).map(version => version.spec),
   ]);
-  return new Set(specs.flatMap(spec => imagesOf(readService(spec))));
+  const released = view.table("releases").unordered().flatMap(release => release.services);
+  return new Set([...specs, ...released].flatMap(spec => imagesOf(readService(spec))));
 }
 
 /** The images of the cluster by their names on nodes (`nameOnNode`). */

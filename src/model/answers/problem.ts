@@ -27,6 +27,7 @@ export type ProblemKind =
   | "tasks"
   | "crash-loop"
   | "update"
+  | "release"
   | "run"
   | "data"
   | "site"

@@ -241,6 +241,18 @@ t.test("sites, certificates and keys", async t => {
   t.same(cluster.lines(), []);
 });
 
+t.test("only the newest release of a stack counts", async t => {
+  const cluster = new Cluster().add();
+  const release = (number: number, state: "failed" | "deployed"): readonly string[] => {
+    const lists = { services: [], watched: [], changes: [], failure: { service: "web", reason: "why", jobs: [] } };
+    const row = { id: `r${number}`, stack: "shop", number, origin: "compose up", by: "", state, ...lists } as const;
+    cluster.store.put({ op: "create", table: "releases", row });
+    return cluster.lines();
+  };
+  t.same(release(1, "failed"), ["urgent: Release 1 of shop failed: web: why"]);
+  t.same(release(2, "deployed"), []);
+});
+
 t.test("backups", async t => {
   const times = { pauseLimitMs: 0, last: null, failure: null, dueMs: 0, lateAtMs: 0, check: null };
   const flags = { isBusy: false, isChecking: false, isLost: false };

@@ -5,6 +5,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { backupProblems } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerStanding } from "./hosts.ts";
+import { releaseProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
 
 /** What the replicated state does not contain. */
@@ -26,6 +27,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   return [
     ...hostProblems(view, managers, ofServices),
     ...ofServices,
+    ...releaseProblems(view),
     ...siteProblems(sites, ofServices),
     ...backupProblems(backups),
     ...expiryProblems(view, certificates, nowMs),
