@@ -108,7 +108,7 @@ t.test("a crash loop", async t => {
   t.match(new Cluster().addFailed().add({ fastFailures: 7 }).lines(), [/keeps failing/]);
   const spread = new Cluster().addFailed().addFailed({ slot: 2 }).addFailed({ slot: 3 }).add();
   t.match(spread.lines(), [/^note/], "three replicas that fail once are none");
-  const spec = aSpec("web", { Labels: { "swarmd.run": "true" } });
+  const spec = aSpec("web", { Labels: { "swarmd.run": "started" } });
   t.same(
     new Cluster({ spec }).addFailed().after(5).lines(),
     [],
@@ -244,8 +244,21 @@ t.test("sites, certificates and keys", async t => {
 t.test("only the newest release of a stack counts", async t => {
   const cluster = new Cluster().add();
   const release = (number: number, state: "failed" | "deployed"): readonly string[] => {
-    const lists = { services: [], watched: [], changes: [], failure: { service: "web", reason: "why", jobs: [] } };
-    const row = { id: `r${number}`, stack: "shop", number, origin: "compose up", by: "", state, ...lists } as const;
+    const lists = {
+      services: [],
+      watched: [],
+      changes: [],
+      failure: { service: "web", reason: "why", jobs: [] },
+    };
+    const row = {
+      id: `r${number}`,
+      stack: "shop",
+      number,
+      origin: "compose up",
+      by: "",
+      state,
+      ...lists,
+    } as const;
     cluster.store.put({ op: "create", table: "releases", row });
     return cluster.lines();
   };

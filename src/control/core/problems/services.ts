@@ -8,14 +8,12 @@ import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
 import { type Finding, lastFailure, taskFinding } from "./tasks.ts";
 
-/** Marks a one-off job, whose user sees its result. */
-const RUN_LABEL = "swarmd.run";
-
 export function serviceProblems(view: StateView, nowMs: number): readonly Problem[] {
   const problems: Problem[] = [];
   for (const service of visibleServices(view)) {
-    const { name: owner, labels } = readService(service.spec);
-    if (RUN_LABEL in labels) continue;
+    const { name: owner, oneOff } = readService(service.spec);
+    // Its user sees the result.
+    if (oneOff !== null) continue;
     const add = (topic: string, found: Finding | null, link = `#/services/${service.id}`): void => {
       if (found !== null) problems.push({ ...found, key: `${topic}/${service.id}`, link, owner });
     };
