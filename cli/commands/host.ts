@@ -3,6 +3,7 @@ import { once } from "node:events";
 import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { ExitCode } from "../errors.ts";
+import { type RebootFlags, rebootHosts } from "../hosts/reboot.ts";
 import { type RemovalFlags, removeHost } from "../hosts/removal.ts";
 import { hostOf } from "../hosts/routes.ts";
 import { timeoutFlag } from "../service/progress.ts";
@@ -30,6 +31,14 @@ export function addHostCommands(program: Command, context: CliContext): void {
     .argument("[command...]")
     .passThroughOptions()
     .action((ref: string, command: readonly string[]) => ssh(context, ref, command));
+  host
+    .command("reboot")
+    .description("Reboot hosts one at a time, after their tasks are replaced")
+    .argument("[node...]")
+    .option("--all", "all hosts, or the rest of an interrupted reboot")
+    .option("--if-needed", "only hosts whose updates need a reboot")
+    .addOption(timeoutFlag().default("15m"))
+    .action((refs: string[], flags: RebootFlags) => rebootHosts(context, refs, flags));
   host
     .command("rm")
     .description("Move all tasks away, and remove the host from the cluster")

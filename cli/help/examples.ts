@@ -3,6 +3,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   daemon: "swarmd daemon --data-dir /var/lib/swarmd",
   up: "swarmd up root@203.0.113.7 root@203.0.113.8 root@203.0.113.9",
   "host ssh": "swarmd host ssh w1 uptime",
+  "host reboot": "swarmd host reboot --all --if-needed",
   "host rm": "swarmd host rm w1",
   init: "swarmd init --advertise-addr eth0",
   join: "swarmd join --token SWMTKN-1-… 10.0.0.1:2377",

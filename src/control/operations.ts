@@ -11,6 +11,7 @@ import { EDGE_MAINTENANCE_OPERATIONS } from "./ops/edge-maintenance.ts";
 import { EDGE_REQUEST_OPERATIONS } from "./ops/edge-requests.ts";
 import { EDGE_SETTINGS_OPERATIONS } from "./ops/edge-settings.ts";
 import { FOREIGN_LABEL_OPERATIONS } from "./ops/foreign-labels.ts";
+import { HAND_OVER_OPERATIONS } from "./ops/hand-over.ts";
 import { IMAGE_OPERATIONS } from "./ops/images.ts";
 import { KEPT_LOG_OPERATIONS } from "./ops/kept-logs.ts";
 import { LEASE_OPERATIONS } from "./ops/leases.ts";
@@ -48,6 +49,7 @@ const DECLARED = {
   ...EDGE_SETTINGS_OPERATIONS,
   ...FOREIGN_LABEL_OPERATIONS,
   ...IMAGE_OPERATIONS,
+  ...HAND_OVER_OPERATIONS,
   ...KEPT_LOG_OPERATIONS,
   ...LEASE_OPERATIONS,
   ...MESH_OPERATIONS,

@@ -144,6 +144,68 @@ t.test(
     };
 
     await t.test(
+      "all servers reboot, and a service with two replicas answers meanwhile",
+      async t => {
+        await swarmd("scale", "shop=2");
+        const volume = ["--mount", "source=cart,target=/data"];
+        await swarmd("service", "create", "--name", "cart", ...volume, "swarmd/web:1");
+        await swarmd("exec", "cart.1", "touch", "/data/item");
+        t.match(await swarmd("host", "reboot", "--all", "--if-needed"), {
+          code: 0,
+          stdout: /^No host needs/,
+        });
+        const leader = /(\S+) +Ready +Active +Leader/.exec(
+          (await swarmd("node", "ls")).stdout,
+        )?.[1];
+        let output = "";
+        const [name = "", ...args] = lab.laptopCommand([program, "host", "reboot", "--all"]);
+        const child = spawn(name, args, {
+          env: plainEnv({ HOME: "/root" }),
+          stdio: ["ignore", "pipe", "inherit"],
+        });
+        child.stdout.on("data", (chunk: Buffer) => {
+          output += chunk.toString();
+        });
+        const booted: string[] = [];
+        const statuses: string[] = [];
+        await eventually(
+          async () => {
+            booted.push(...(await lab.bootAgain()));
+            // As a load balancer would, the client leaves out the host whose turn it is.
+            const last = output.trim().split("\n").at(-1) ?? "";
+            const target = lab.hosts.find(host => !last.startsWith(`${host.name}:`));
+            const curl = ["curl", "-s", "-m", "10", "-o", "/dev/null", "-w", "%{http_code}\\n"];
+            const urls = ["-H", "Connection: close", `http://${target?.addr}:${PORT}/?[1-5]`];
+            statuses.push(
+              ...((await lab.onLaptop([...curl, ...urls])).stdout.match(/^\d{3}$/gm) ?? ["none"]),
+            );
+            return child.exitCode !== null;
+          },
+          { what: "the end of the reboots", timeoutMs: TIMEOUT_MS, everyMs: 200 },
+        );
+        t.equal(child.exitCode, 0, output);
+        t.same([...booted].sort(), names);
+        t.equal(booted.at(-1), leader);
+        t.same(
+          statuses.filter(status => status !== "200"),
+          [],
+          `${statuses.length} requests`,
+        );
+        t.match(
+          await swarmd("exec", "cart.1", "ls", "/data/item"),
+          { code: 0 },
+          "it has waited for its data",
+        );
+        t.notMatch(
+          (await swarmd("node", "inspect", ...names)).stdout,
+          /swarmd\.reboot|"(drain|pause)"/,
+        );
+        await swarmd("service", "rm", "cart");
+        for (const host of lab.hosts) await host.sh(`${entry}; docker volume rm -f cart || :`);
+      },
+    );
+
+    await t.test(
       "a new laptop learns all managers, and opens their ports for colleagues",
       async t => {
         await lab.onLaptop(["rm", "-r", ".docker"]);

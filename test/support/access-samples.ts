@@ -244,6 +244,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "GET /swarmd/v1/kept-logs/{service}/{nodeId}/{taskId}": p => ({
     params: [`${p}_gone`, SELF_ID, "t"],
   }),
+  "GET /swarmd/v1/nodes/{ref}/hand-over": () => ({ params: [SELF_ID] }),
   "POST /swarmd/v1/privileged": () => ({ json: { Allowed: true } }),
   "GET /events": () => ({ query: "since=0&until=1" }),
   "GET /distribution/{name...}/json": () => ({ params: ["reg.io/app"] }),

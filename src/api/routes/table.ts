@@ -7,6 +7,7 @@ import { DATA_PATH_ROUTES } from "./data-path.ts";
 import { DISK_ROUTES } from "./disks.ts";
 import { EDGE_ROUTES } from "./edge.ts";
 import { EVENT_ROUTES } from "./events.ts";
+import { HAND_OVER_ROUTES } from "./hand-over.ts";
 import { IMAGE_ROUTES } from "./images.ts";
 import { KEPT_LOG_ROUTES } from "./kept-logs.ts";
 import { LEASE_ROUTES } from "./leases.ts";
@@ -35,6 +36,7 @@ export const API_ROUTES = [
   ...SYSTEM_ROUTES,
   ...SWARM_ROUTES,
   ...NODE_ROUTES,
+  ...HAND_OVER_ROUTES,
   ...SERVICE_ROUTES,
   ...STACK_ROUTES,
   ...PLAN_ROUTES,

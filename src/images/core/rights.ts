@@ -64,7 +64,10 @@ export function namedImages(view: StateView): ReadonlySet<string> {
     ...[spec, previousSpec ?? spec],
     ...view.specsOfService(id).map(version => version.spec),
   ]);
-  const released = view.table("releases").unordered().flatMap(release => release.services);
+  const released = view
+    .table("releases")
+    .unordered()
+    .flatMap(release => release.services);
   return new Set([...specs, ...released].flatMap(spec => imagesOf(readService(spec))));
 }
 

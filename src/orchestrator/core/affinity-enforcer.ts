@@ -16,6 +16,7 @@ import {
   type PlanNote,
   type Planner,
 } from "../../model/state/planner.ts";
+import { isRebooting } from "../../model/state/reboot.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -24,12 +25,14 @@ import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge } from "./draft.ts";
 import { isUnplaced } from "./free-places.ts";
 import { nodeOf } from "./nodes.ts";
+import { leavesForReboot } from "./reboot.ts";
 import { ServiceIndex } from "./service-index.ts";
 import { samePlace } from "./service-planner.ts";
 
 /**
  * The scheduler places no task against a hard rule, but a label may be added later, and the other service
- * may go elsewhere. This planner marks such tasks, and `relocation.ts` replaces them. Keys are service ids.
+ * may go elsewhere. This planner marks such tasks, and `relocation.ts` replaces them. It also marks the tasks
+ * of a host that is about to reboot. Keys are service ids.
  */
 export class AffinityEnforcer implements Planner {
   readonly name = "affinity-enforcer";
@@ -39,6 +42,10 @@ export class AffinityEnforcer implements Planner {
   readonly caches = [this.#labelled];
 
   keysOf(event: RowEvent, view: StateView): Iterable<string> {
+    return [...keysOfReboot(event, view), ...this.#keysOfRules(event, view)];
+  }
+
+  #keysOfRules(event: RowEvent, view: StateView): Iterable<string> {
     if (event.table === "services") {
       const { before, after } = event;
       if (before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete) return [];
@@ -69,19 +76,30 @@ export class AffinityEnforcer implements Planner {
     const misplaced = misplacedTasks(view, service);
     const changes: Change[] = [];
     const notes: PlanNote[] = [];
-    for (const { id, relocation, desiredState } of view.tasksOfService(key)) {
+    for (const task of view.tasksOfService(key)) {
+      const { id, relocation, desiredState } = task;
       const bond = misplaced.get(id);
-      if (bond !== undefined && !relocation) {
+      const mustLeave = bond !== undefined || leavesForReboot(view, task);
+      if (mustLeave && !relocation) {
         const fields = { relocation: { nodeId: "", sinceMs: nowMs } };
         changes.push({ op: "patch", table: "tasks", id, fields });
-        const where = bond.kind === "near" ? "near" : "apart from";
-        notes.push({ kind: "task", id, text: `moves to run ${where} ${bondText(bond)}` });
-      } else if (bond === undefined && relocation?.nodeId === "" && isWanted(desiredState)) {
+        const where = bond?.kind === "near" ? "near" : "apart from";
+        const why = bond ? `to run ${where} ${bondText(bond)}` : "because its host reboots";
+        notes.push({ kind: "task", id, text: `moves ${why}` });
+      } else if (!mustLeave && relocation?.nodeId === "" && isWanted(desiredState)) {
         changes.push({ op: "patch", table: "tasks", id, fields: { relocation: null } });
       }
     }
     return { changes, wakeAtMs: null, notes };
   }
+}
+
+function keysOfReboot(event: RowEvent, view: StateView): readonly string[] {
+  if (event.table === "tasks" && event.after !== null && event.after.serviceId !== "") {
+    return isRebooting(nodeOf(view, event.after.nodeId)) ? [event.after.serviceId] : [];
+  }
+  if (event.table !== "nodes" || isRebooting(event.before) === isRebooting(event.after)) return [];
+  return view.tasksOfNode(event.id).flatMap(({ serviceId }) => serviceId || []);
 }
 
 /** The service and those that a rule connects it with. None if there is no rule. */

@@ -1,5 +1,5 @@
-import type { Affinity } from "./affinity.ts";
 import { isUnderPressure } from "../../model/state/disk.ts";
+import type { Affinity } from "./affinity.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import type { Demand } from "./demand.ts";
 import type { LastResorts } from "./failures.ts";

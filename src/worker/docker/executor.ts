@@ -268,7 +268,10 @@ export class DockerExecutor implements Executor {
     await this.#requirements.check(requirementsOf(work));
     const prepared = await this.#prepare(work, signal);
     const mounts = await this.#writeFiles(work, prepared, signal);
-    const asked = await this.#logLimits.apply(containerConfig(work, mounts, prepared), logLimitBytes);
+    const asked = await this.#logLimits.apply(
+      containerConfig(work, mounts, prepared),
+      logLimitBytes,
+    );
     const name = taskName(work.assigned.task);
     try {
       const volumeNotes = await this.#volumeNotes(asked, task, signal);

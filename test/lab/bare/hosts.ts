@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
@@ -25,7 +26,7 @@ export class BareHost {
   readonly privateAddr: string;
   /** The folder of the host's disk. */
   readonly dir: string;
-  readonly #pid: number;
+  #pid: number;
 
   constructor(plan: HostPlan, provider: Provider, dir: string, pid: number) {
     this.name = plan.name;
@@ -52,6 +53,15 @@ export class BareHost {
   async destroy(): Promise<void> {
     await this.sh("ip address flush scope global");
     process.kill(this.#pid, "SIGKILL");
+  }
+
+  /** Whether its systemd has ended, as after a shutdown. */
+  isOff(): boolean {
+    return !existsSync(`/proc/${this.#pid}/ns/pid`);
+  }
+
+  bootedAs(pid: number): void {
+    this.#pid = pid;
   }
 
   /** Runs a script of the shell. */
@@ -96,7 +106,6 @@ export class BareHosts {
   async boot(): Promise<BareHost> {
     const plan = planHost(`m${FIRST_INDEX + this.#count}`, PUBLIC_NETWORK);
     this.#count += 1;
-    const content = await prepareBareRoot();
     const disk = join(this.dir, plan.name);
     const ssh = join(disk, "changes/root/.ssh");
     await mkdir(join(disk, "changes"), { recursive: true, mode: 0o755 });
@@ -104,20 +113,27 @@ export class BareHosts {
     await copyFile(join(this.home, ".ssh/id_ed25519.pub"), join(ssh, "authorized_keys"));
     await attachHost(this.dir, plan, false);
     await addressHost(this.dir, this.#provider, plan);
-    const scope = hostScope(this.dir, plan.name);
-    const inNetwork = ["nsenter", `--net=/run/netns/${scope}`];
-    const printed = await must(
-      plan.name,
-      [...inNetwork, "sh", "-c", BOOT, "sh", plan.name, scope, disk, content],
-      { env: plainEnv({ INIT }) },
-    );
-    const host = new BareHost(plan, this.#provider, disk, Number(printed));
+    const host = new BareHost(plan, this.#provider, disk, await this.#startInit(plan.name));
     this.#hosts.push(host);
     await eventually(async () => (await host.try(["systemctl", "is-active", "ssh"])).code === 0, {
       what: `${plan.name} is up: ${await readFile(join(disk, "boot.log"), "utf8")}`,
       timeoutMs: BOOT_TIMEOUT_MS,
     });
     return host;
+  }
+
+  /** Boots the hosts that have shut down, as their firmware would after a reboot. Returns their names. */
+  async bootAgain(): Promise<readonly string[]> {
+    const off = this.hosts.filter(host => host.isOff());
+    for (const host of off) host.bootedAs(await this.#startInit(host.name));
+    return off.map(({ name }) => name);
+  }
+
+  async #startInit(name: string): Promise<number> {
+    const scope = hostScope(this.dir, name);
+    const args = [name, scope, join(this.dir, name), await prepareBareRoot()];
+    const command = ["nsenter", `--net=/run/netns/${scope}`, "sh", "-c", BOOT, "sh", ...args];
+    return Number(await must(name, command, { env: plainEnv({ INIT }) }));
   }
 
   /** The words to start a command on the laptop with. */

@@ -1,0 +1,178 @@
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../src/model/state/reboot.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { updateNode } from "../node/update.ts";
+import { patiently } from "../patience.ts";
+import { endOfWait } from "../service/progress.ts";
+import type { ApiInfo, ApiNode, ApiService } from "../types.ts";
+import { type Turn, turnOf, turnText } from "./core/reboot.ts";
+import { nameOf } from "./membership.ts";
+import type { RemoteHost } from "./remote-host.ts";
+import { withHost } from "./routes.ts";
+
+const POLL_MS = 1_000;
+
+/** A system container shares the kernel's id with its host, so the start of its first process counts too. */
+const BOOT = `echo "$(cat /proc/sys/kernel/random/boot_id)/$(sed 's/.*) //' /proc/1/stat | cut -d ' ' -f 20)"`;
+/** Debian and Ubuntu create the file. Fedora and its relatives have the program. */
+const IS_NEEDED = `if [ -e /run/reboot-required ] || { command -v needs-restarting && ! needs-restarting -r; } >/dev/null
+then echo needed; fi`;
+/** The delay lets ssh return first. */
+const REBOOT =
+  "systemd-run --quiet --on-active=1 --timer-property=AccuracySec=100ms systemctl reboot";
+
+/** Throws if the host is this machine. */
+export async function examineHost(
+  host: RemoteHost,
+): Promise<{ readonly boot: string; readonly isNeeded: boolean }> {
+  const [boot = "", needed] = (await host.run(`${BOOT}\n${IS_NEEDED}`)).split("\n");
+  const { stdout: own } = await promisify(execFile)("sh", ["-c", BOOT]);
+  if (boot === own.trim()) {
+    throw new CliError(
+      `this command runs on ${host.name}, and would not survive its reboot: run it elsewhere`,
+    );
+  }
+  return { boot, isNeeded: needed === "needed" };
+}
+
+/** Reboots one host, or completes its interrupted reboot. `context` asks another manager. */
+export async function rebootHost(
+  context: CliContext,
+  node: ApiNode,
+  timeout: string,
+): Promise<void> {
+  const name = nameOf(node);
+  const tell = (step: string): void => context.out(`${name}: ${step}\n`);
+  const until = (missing: () => Promise<string>): Promise<void> =>
+    waitFor(context, timeout, missing);
+  const earlier = turnOf({ labels: node.Spec.Labels ?? {} });
+  const { boot } = await withHost(context, node, examineHost);
+  const turn = earlier ?? { availability: node.Spec.Availability, boot };
+  // What did not work before is no fault of the reboot.
+  const broken = earlier === null ? await shortServices(context) : [];
+  if (boot === turn.boot) {
+    tell("replacing its tasks");
+    await vacate(context, node, turn, timeout);
+    tell("rebooting");
+    await withHost(context, node, host => host.run(REBOOT));
+  }
+  await until(() => whyNotBack(context, node, turn));
+  await endTurn(context, node, turn, [REBOOT_LABEL, REBOOT_DUE_LABEL]);
+  await until(async () => {
+    const short = (await shortServices(context)).filter(service => !broken.includes(service));
+    return short.length === 0 ? "" : `${short.join(", ")} must have all tasks: see swarmd status`;
+  });
+  tell("ready");
+}
+
+/** Replacements start while the node is paused. The drain then stops the tasks that wait for it. */
+async function vacate(
+  context: CliContext,
+  node: ApiNode,
+  turn: Turn,
+  timeout: string,
+): Promise<void> {
+  const client = context.client();
+  const handOver = () =>
+    patiently(context, () =>
+      client.own("GET /swarmd/v1/nodes/{ref}/hand-over", { params: { ref: node.ID } }),
+    );
+  const become = (Availability: string): Promise<unknown> =>
+    updateNode(client, node.ID, spec => {
+      const Labels = { ...spec.Labels, [REBOOT_LABEL]: turnText(turn) };
+      return { ...spec, Availability, Labels };
+    });
+  // A leader of an earlier release refuses this before anything is changed.
+  await handOver();
+  try {
+    const replicas = await replicasOn(context, node);
+    if (node.Spec.Availability !== "drain") await become("pause");
+    await waitFor(context, timeout, async () => {
+      const { waiting, fault } = await handOver();
+      if (fault !== "") throw new CliError(`${nameOf(node)} is not rebooted, because ${fault}`);
+      return waiting.length === 0 ? "" : `${waiting.join(", ")} must run on another node`;
+    });
+    await become("drain");
+    const quiet = { ...context, out: () => undefined };
+    if (!(await untilEmpty(quiet, node, replicas, timeout))) throw interrupted();
+  } catch (error) {
+    await endTurn(context, node, turn, [REBOOT_LABEL]);
+    throw error;
+  }
+}
+
+async function endTurn(
+  context: CliContext,
+  { ID }: ApiNode,
+  { availability }: Turn,
+  labels: readonly string[],
+): Promise<void> {
+  await patiently(context, () =>
+    updateNode(context.client(), ID, spec => {
+      const kept = Object.entries(spec.Labels ?? {}).filter(([key]) => !labels.includes(key));
+      return { ...spec, Availability: availability, Labels: Object.fromEntries(kept) };
+    }),
+  );
+}
+
+/** Empty when the host has rebooted and does its part in the cluster. */
+async function whyNotBack(context: CliContext, node: ApiNode, turn: Turn): Promise<string> {
+  const name = nameOf(node);
+  const state = await withHost(context, node, async host => {
+    if ((await examineHost(host)).boot === turn.boot) return "it has not rebooted";
+    return (await (await host.client()).get<ApiInfo>("/info")).Swarm.LocalNodeState;
+  }).catch((error: unknown) => {
+    // While it reboots, ssh and then its daemon fail in many ways.
+    if (error instanceof Error) return error.message;
+    throw error;
+  });
+  if (state === "locked") {
+    throw new CliError(
+      `${name} is locked: run \`swarmd unlock\` there, then run this command again`,
+    );
+  }
+  if (state !== "active") return `${name} must come back: ${state}`;
+  const { Status, ManagerStatus } = await patiently(context, () =>
+    context.client().get<ApiNode>(`/nodes/${node.ID}`),
+  );
+  const isUp = Status.State === "ready" && ManagerStatus?.Reachability !== "unreachable";
+  return isUp ? "" : `${name} must be ready`;
+}
+
+/** The names of the services that lack tasks, without jobs. */
+async function shortServices(context: CliContext): Promise<readonly string[]> {
+  const services = await patiently(context, () =>
+    context.client().get<ApiService[]>("/services", { status: true }),
+  );
+  return services
+    .filter(
+      ({ JobStatus, ServiceStatus: tasks }) =>
+        !JobStatus && tasks && tasks.RunningTasks < tasks.DesiredTasks,
+    )
+    .map(({ Spec, ID }) => Spec.Name ?? ID);
+}
+
+function interrupted(): CliError {
+  return new CliError("interrupted: run the command again to continue");
+}
+
+/** Waits until `missing` returns nothing. */
+async function waitFor(
+  context: CliContext,
+  timeout: string,
+  missing: () => Promise<string>,
+): Promise<void> {
+  const untilMs = endOfWait(context, timeout);
+  for (let reason = await missing(); reason !== ""; reason = await missing()) {
+    if (context.nowMs() >= untilMs) {
+      throw new CliError(
+        `timed out after ${timeout}: ${reason}. Run the command again to continue`,
+      );
+    }
+    await context.sleep(POLL_MS);
+    if (context.signal.aborted) throw interrupted();
+  }
+}

@@ -1,0 +1,113 @@
+import { REBOOT_DUE_LABEL } from "../../src/model/state/reboot.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
+import { updateNode } from "../node/update.ts";
+import { patiently } from "../patience.ts";
+import type { ApiNode } from "../types.ts";
+import {
+  nextToReboot,
+  quorumRefusal,
+  type RebootNode,
+  rebootRefusal,
+  turnOf,
+} from "./core/reboot.ts";
+import { nameOf } from "./membership.ts";
+import { examineHost, rebootHost } from "./reboot-host.ts";
+import { withHost } from "./routes.ts";
+
+export interface RebootFlags {
+  readonly all?: boolean;
+  readonly ifNeeded?: boolean;
+  readonly timeout: string;
+}
+
+type Host = RebootNode & { readonly node: ApiNode };
+
+/** `swarmd host reboot`. */
+export async function rebootHosts(
+  outer: CliContext,
+  refs: readonly string[],
+  flags: RebootFlags,
+): Promise<void> {
+  if ((flags.all === true) === refs.length > 0) {
+    throw new CliError("name the nodes to reboot, or use --all", EXIT_USAGE);
+  }
+  // Each host is connected several times, and sudo's password is asked for once.
+  let password: Promise<string> | undefined;
+  const context: CliContext = { ...outer, secret: prompt => (password ??= outer.secret(prompt)) };
+  let hosts = await listHosts(context);
+  const left = new Set((await chooseHosts(context, hosts, refs, flags)).map(({ id }) => id));
+  if (left.size === 0) return context.out("No host needs a reboot.\n");
+  for (const id of left) {
+    await updateNode(context.client(), id, spec => ({
+      ...spec,
+      Labels: { ...spec.Labels, [REBOOT_DUE_LABEL]: "true" },
+    }));
+  }
+  for (;;) {
+    const next = nextToReboot(hosts.filter(({ id }) => left.has(id)));
+    if (next === undefined) return;
+    refuse(rebootRefusal(next, hosts));
+    hosts = await withOtherManager(context, next, hosts, async asked => {
+      await rebootHost(asked, next.node, flags.timeout);
+      return listHosts(asked);
+    });
+    left.delete(next.id);
+  }
+}
+
+function refuse(reason: string | null): void {
+  if (reason !== null) throw new CliError(reason);
+}
+
+async function listHosts(context: CliContext): Promise<readonly Host[]> {
+  const nodes = await patiently(context, () => context.client().get<ApiNode[]>("/nodes"));
+  return nodes.map(node => {
+    const { ID: id, Spec, Status, ManagerStatus } = node;
+    const isUp = Status.State === "ready" && ManagerStatus?.Reachability !== "unreachable";
+    const role = ManagerStatus?.Leader === true ? "leader" : Spec.Role;
+    return { id, name: nameOf(node), labels: Spec.Labels ?? {}, role, isUp, node };
+  });
+}
+
+/** Finds all reasons against a reboot that can be known before anything is changed. */
+async function chooseHosts(
+  context: CliContext,
+  hosts: readonly Host[],
+  refs: readonly string[],
+  flags: RebootFlags,
+): Promise<readonly Host[]> {
+  const named = await Promise.all(
+    refs.map(ref => context.client().get<ApiNode>(`/nodes/${encodeURIComponent(ref)}`)),
+  );
+  const due = hosts.filter(({ labels }) => REBOOT_DUE_LABEL in labels);
+  const isResumed = flags.all === true && due.length > 0;
+  if (isResumed) context.warn(`Continuing with ${due.map(({ name }) => name).join(", ")}.`);
+  const wanted = hosts.filter(({ id }) => flags.all === true || named.some(({ ID }) => ID === id));
+  const chosen: Host[] = [];
+  for (const host of isResumed ? due : wanted) {
+    if (turnOf(host) === null) {
+      if (!host.isUp) refuse(`${host.name} is down: start it, remove it, or name the other nodes`);
+      const { isNeeded } = await withHost(context, host.node, examineHost);
+      if (flags.ifNeeded === true && !isNeeded && !isResumed) continue;
+    }
+    refuse(quorumRefusal(host, hosts));
+    chosen.push(host);
+  }
+  return chosen;
+}
+
+/** The user's own connection may lead to the manager that reboots. */
+function withOtherManager<T>(
+  context: CliContext,
+  { id }: Host,
+  hosts: readonly Host[],
+  work: (asked: CliContext) => Promise<T>,
+): Promise<T> {
+  const other = hosts.find(one => one.id !== id && one.role !== "worker" && one.isUp);
+  if (other === undefined) throw new CliError("no other manager works: see swarmd node ls");
+  return withHost(context, other.node, async host => {
+    const client = await host.client();
+    return work({ ...context, client: () => client });
+  });
+}

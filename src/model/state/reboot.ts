@@ -1,0 +1,14 @@
+import type { Node } from "./rows.ts";
+
+/**
+ * `swarmd host reboot` keeps its progress in labels of the nodes, so that it can be run again
+ * (docs/hosts.md). This one marks the node whose turn it is.
+ */
+export const REBOOT_LABEL = "swarmd.reboot";
+/** Marks the nodes that still wait for their turn. */
+export const REBOOT_DUE_LABEL = "swarmd.reboot.due";
+
+/** Whether the node is away for a reboot. A user who makes it active ends that. */
+export function isRebooting(node: Pick<Node, "spec"> | null | undefined): boolean {
+  return node?.spec.Labels?.[REBOOT_LABEL] !== undefined && node.spec.Availability !== "active";
+}

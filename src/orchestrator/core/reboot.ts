@@ -1,0 +1,18 @@
+import { reasonToStay } from "../../model/service/relocation.ts";
+import { isRebooting } from "../../model/state/reboot.ts";
+import type { Task } from "../../model/state/rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { managerWithout, RELOCATION_FEATURE } from "../../model/validation/state-features.ts";
+import { nodeOf } from "./nodes.ts";
+
+/** Whether a task on another node takes the place of this one before its host reboots. */
+export function leavesForReboot(view: StateView, task: Task): boolean {
+  if (!isRebooting(nodeOf(view, task.nodeId))) return false;
+  const service = view.table("services").get(task.serviceId);
+  if (service === undefined || !isWanted(task.desiredState) || task.status.state !== "running")
+    return false;
+  return (
+    reasonToStay(view, service.spec) === null && managerWithout(view, RELOCATION_FEATURE) === null
+  );
+}

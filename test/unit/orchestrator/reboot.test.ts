@@ -1,0 +1,118 @@
+import t from "tap";
+import { nextToReboot, type RebootNode, rebootRefusal } from "../../../cli/hosts/core/reboot.ts";
+import { handOverOf } from "../../../src/control/core/hand-over.ts";
+import { REBOOT_LABEL } from "../../../src/model/state/reboot.ts";
+import type { Availability } from "../../../src/model/state/rows.ts";
+import { PoolCluster } from "../../support/pool-cluster.ts";
+import { aStatus } from "../../support/rows.ts";
+
+const TURN = { [REBOOT_LABEL]: "active 1" };
+
+/** Sets the spec of a node as `swarmd host reboot` does. */
+function become({ sim }: PoolCluster, id: string, Availability: Availability): void {
+  const spec = {
+    Role: "worker",
+    Availability,
+    Labels: Availability === "active" ? {} : TURN,
+  } as const;
+  sim.store.put({ op: "patch", table: "nodes", id, fields: { spec } });
+}
+
+t.test(
+  "replacements run before the tasks of a host stop, and tasks with data wait for it",
+  async t => {
+    for (let seed = 1; seed <= 5; seed += 1) {
+      const pool = new PoolCluster(seed, 2);
+      const { view } = pool.sim.store;
+      pool.put("web", { replicas: 2 });
+      pool.put("db", { volume: "data" });
+      pool.rest();
+      const [home = ""] = pool.nodesOf("db");
+      for (const id of ["n1", "n2"]) {
+        become(pool, id, "pause");
+        t.notSame(handOverOf(view, id).waiting, []);
+        let least = 2;
+        pool.rest(() => {
+          least = Math.min(least, pool.nodesOf("web").length);
+        });
+        t.equal(least, 2, `seed ${seed}: no replica is missing`);
+        t.notOk(pool.nodesOf("web").includes(id));
+        t.same(handOverOf(view, id), { waiting: [], fault: "" });
+        become(pool, id, "drain");
+        pool.rest();
+        t.same(pool.nodesOf("db"), id === home ? [] : [home]);
+        become(pool, id, "active");
+        pool.rest();
+        t.same(pool.nodesOf("db"), [home]);
+      }
+    }
+  },
+);
+
+t.test("a replica without room elsewhere is not waited for", async t => {
+  const pool = new PoolCluster(1, 2);
+  pool.put("big", { replicas: 2, cpus: 3 });
+  pool.rest();
+  become(pool, "n1", "pause");
+  pool.rest();
+  t.same(handOverOf(pool.sim.store.view, "n1"), { waiting: [], fault: "" });
+  become(pool, "n1", "active");
+  pool.rest();
+  t.same([...pool.nodesOf("big")].sort(), ["n1", "n2"]);
+  const pending = pool.sim.store.view
+    .tasksOfService("big")
+    .filter(
+      ({ status, desiredState }) => status.state === "pending" && desiredState !== "shutdown",
+    );
+  t.same(pending, [], "its replacement is given up");
+});
+
+t.test("a replacement that fails stops the reboot, and the old task stays", async t => {
+  const pool = new PoolCluster(1, 2);
+  const { store } = pool.sim;
+  pool.put("web", { replicas: 2 });
+  pool.rest();
+  become(pool, "n1", "pause");
+  pool.sim.settle();
+  const heir = store.view.tasksOfNode("n2").find(({ status }) => status.state !== "running");
+  store.put({
+    op: "taskStatus",
+    id: heir?.id ?? "",
+    status: aStatus("rejected", { err: "no image" }),
+  });
+  pool.sim.settle();
+  t.match(handOverOf(store.view, "n1").fault, /a replacement failed: .*no image/);
+  become(pool, "n1", "active");
+  pool.rest();
+  t.equal(pool.nodesOf("web").length, 2);
+});
+
+t.test("the order of hosts, and the quorum", async t => {
+  const host = (
+    name: string,
+    role: RebootNode["role"],
+    fields: Partial<RebootNode> = {},
+  ): RebootNode => ({
+    id: name,
+    name,
+    role,
+    labels: {},
+    isUp: true,
+    ...fields,
+  });
+  const [m1, m2, m3, w1] = [
+    host("m1", "leader"),
+    host("m2", "manager"),
+    host("m3", "manager"),
+    host("w1", "worker"),
+  ] as const;
+  t.equal(nextToReboot([m1, m2, w1]), w1);
+  t.equal(nextToReboot([m1, m2]), m2);
+  const interrupted = { ...m1, labels: TURN };
+  t.equal(nextToReboot([w1, interrupted]), interrupted);
+  t.match(rebootRefusal(w1, [interrupted, w1]), /reboot of m1 is not complete/);
+  t.equal(rebootRefusal(m1, [m1, m2, m3]), null);
+  t.equal(rebootRefusal(w1, [m1, w1]), null);
+  t.match(rebootRefusal(m1, [m1, m2]), /lose its quorum.*needs 3 managers/);
+  t.match(rebootRefusal(m1, [m1, m2, { ...m3, isUp: false }]), /Start m3 first/);
+});
