@@ -34,6 +34,10 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchCluster(process.argv.slice(3));
     },
   },
+  problems: {
+    what: "one process: the processor time of the leader's look for problems",
+    load: () => import("./problems.ts"),
+  },
   rest: {
     what: "5 hosts and 1 000 simulated ones at rest: CPU, wake-ups, programs ([--peer]: Docker's)",
     load: async () => {

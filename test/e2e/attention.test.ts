@@ -33,7 +33,7 @@ mount --bind "$1.small" "$1"
 fallocate -l $(($(df -m --output=avail "$1" | tail -n 1) - ${FREE_MB}))M "$1/other-data"
 `;
 
-/** Pushes images that share no layer, and removes them here. */
+/** Pushes images that share no layer. */
 const PUSH = `
 cd "$(mktemp -d)" && cp "$2" sleep
 for version in $(seq 0 ${UPDATES}); do
@@ -135,25 +135,20 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
       'line=$(printf "%10000s" x); while :; do yes "$line" | head -n 50; usleep 100000; done';
     await create("chatty", "w1", "busybox", "sh", "-c", chatter);
     await create("app", "w1", `${image}:0`);
+    await untilRunning(manager, "app", 1);
     const freeMb = async (): Promise<number> =>
       Number((await w1.exec(["df", "-m", "--output=avail", w1.paths.docker])).match(/\d+/)?.[0]);
     let leastMb = Number.POSITIVE_INFINITY;
     for (let version = 1; version <= UPDATES; version += 1) {
-      await untilRunning(manager, "app", 1);
-      await must(manager, "service", "update", "-d", "--image", `${image}:${version}`, "app");
-      const label = "label=com.docker.swarm.service.name=app";
+      // The Engine lists an image with a digest differently.
+      const format = version % 2 === 0 ? "{{index .RepoTags 0}}" : "{{index .RepoDigests 0}}";
+      const name = (await manager.docker(["inspect", "-f", format, `${image}:${version}`])).trim();
+      await must(manager, "service", "update", "-d", "--image", name, "app");
       await until(`version ${version} runs`, async () =>
-        (
-          await w1.docker(["ps", "--filter", label, "--no-trunc", "--format", "{{.Image}}"])
-        ).includes(`:${version}@`),
+        (await w1.docker(["ps", "--no-trunc", "--format", "{{.Image}}"])).includes(name),
       );
       leastMb = Math.min(leastMb, await freeMb());
-      if (version === 2)
-        await w1.docker([
-          "tag",
-          (await w1.docker(["images", "-q", image])).split("\n")[0] ?? "",
-          "mine:1",
-        ]);
+      if (version === 2) await w1.docker(["tag", name, "mine:1"]);
     }
     t.ok(leastMb >= IMAGE_MB, `at least ${leastMb} MB stayed free`);
     const left = (await images()).trim().split("\n");

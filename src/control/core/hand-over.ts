@@ -1,4 +1,3 @@
-import type { Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -6,6 +5,7 @@ import { leavesForReboot } from "../../orchestrator/core/reboot.ts";
 import { hasOpenUpdate } from "../../orchestrator/core/relocation.ts";
 import { endedByItself } from "../../orchestrator/core/restart-delay.ts";
 import { problemOf } from "../../orchestrator/core/task-words.ts";
+import { isStuck } from "./status.ts";
 
 /** How far the tasks of a node are replaced before its reboot. */
 export interface HandOver {
@@ -36,11 +36,7 @@ export function handOverOf(view: StateView, nodeId: string): HandOver {
       return { waiting, fault: `the update of ${task.serviceName} is in progress or paused` };
     }
     // Without room elsewhere, the service has to do without the replica for a while.
-    if (!others.some(hasNoRoom)) waiting.push(`${task.serviceName}.${task.slot}`);
+    if (!others.some(isStuck)) waiting.push(`${task.serviceName}.${task.slot}`);
   }
   return { waiting, fault: "" };
-}
-
-function hasNoRoom({ desiredState, status }: Task): boolean {
-  return isWanted(desiredState) && status.state === "pending" && status.err !== "";
 }

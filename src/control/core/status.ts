@@ -1,12 +1,18 @@
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import { fixedReplicas, type ServiceStatus, TaskCounts } from "../../model/service/task-counts.ts";
-import type { Service } from "../../model/state/rows.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
 import { isSilent } from "../../model/state/serving.ts";
+import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 
 export function isJob(service: Service): boolean {
   return readService(service.spec).isJob || isScheduled(service);
+}
+
+/** Whether the scheduler has found no node for the task. */
+export function isStuck({ desiredState, status }: Task): boolean {
+  return isWanted(desiredState) && status.state === "pending" && status.err !== "";
 }
 
 /**

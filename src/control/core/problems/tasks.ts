@@ -7,7 +7,7 @@ import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
-import { isJob, serviceStatus } from "../status.ts";
+import { isJob, isStuck, serviceStatus } from "../status.ts";
 
 /** What a problem of a service has besides its key, link and owner. */
 export type Finding = Omit<Problem, "key" | "link" | "owner">;
@@ -74,17 +74,17 @@ function crashLoop(
 
 function shortage(view: StateView, service: Service, nowMs: number): Finding | null {
   const tasks = view.tasksOfService(service.id);
-  const lacking = tasks.filter(task => isLacking(view, task));
   const name = service.spec.Name;
   const command = `swarmd ps ${name}`;
   if (isJob(service)) {
-    const stuck = lacking.filter(({ status }) => status.state === "pending" && status.err !== "");
+    const stuck = tasks.filter(isStuck);
     if (stuck.length === 0) return null;
     const text = `${plural(stuck.length, "task")} of ${name} without a host`;
     return { kind: "tasks", level: "note", text, detail: stuck[0]?.status.err ?? "", command };
   }
   const { running, desired } = serviceStatus(view, service);
   if (running >= desired) return null;
+  const lacking = tasks.filter(task => isLacking(view, task));
   const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
   const detail = service.startWait?.reason || reason || lastFailure(tasks);
   const isLasting = nowMs - shortSinceMs(service, tasks, lacking) >= SHORT_MS;
