@@ -16,9 +16,11 @@ import { withHost } from "./routes.ts";
 const POLL_MS = 1_000;
 
 /** A system container shares the kernel's id with its host, so the start of its first process counts too. */
-const BOOT = `echo "$(cat /proc/sys/kernel/random/boot_id)/$(sed 's/.*) //' /proc/1/stat | cut -d ' ' -f 20)"`;
+const BOOT = `started=$(sed 's/.*) //' /proc/1/stat | cut -d ' ' -f 20)
+echo "$(cat /proc/sys/kernel/random/boot_id)/$started"`;
 /** Debian and Ubuntu create the file. Fedora and its relatives have the program. */
-const IS_NEEDED = `if [ -e /run/reboot-required ] || { command -v needs-restarting && ! needs-restarting -r; } >/dev/null
+const IS_NEEDED = `if [ -e /run/reboot-required ] ||
+  { command -v needs-restarting && ! needs-restarting -r; } >/dev/null
 then echo needed; fi`;
 /** The delay lets ssh return first. */
 const REBOOT =
