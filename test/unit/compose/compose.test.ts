@@ -166,7 +166,13 @@ t.test("networks are created before secrets, configs and services", async t => {
     `services: {a: {image: a, secrets: [s], configs: [c]}}\n${objects}`,
   );
   const made = swarm.requests.filter(({ method }) => method === "POST").map(({ path }) => path);
-  t.same(made, ["/networks/create", "/secrets/create", "/configs/create", "/services/create"]);
+  t.same(made, [
+    "/networks/create",
+    "/secrets/create",
+    "/configs/create",
+    "/services/create",
+    "/swarmd/v1/stacks/st/releases",
+  ]);
 });
 
 t.test("YAML is read as by docker, and errors have a line number", async t => {

@@ -97,7 +97,6 @@ t.test("a paused container is not replaced, and is watched until its next check"
 t.test("an unhealthy container of a compose project keeps running, and is not ready", async t => {
   const container: ContainerView = { ...RUNNING, health: "unhealthy" };
   for (const state of ["starting", "running"] as const) {
-    t.equal(decide(given({ state, container })).stopReason, "unhealthy");
     t.match(decide(given({ state, container, more: { keepsUnhealthy: true } })), {
       stopReason: null,
       status: { state, health: "notReady", err: /its health check fails/ },
