@@ -4,7 +4,7 @@ import type { Node, Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import { labelReader } from "./constraint.ts";
 import { type AffinityRule, affinityRulesOf } from "./options/affinity.ts";
-import { readService } from "./read-service.ts";
+import { mainNameOf } from "./options/companion.ts";
 import { findDependency, fullNames } from "./start-order.ts";
 
 export type NamedService = Pick<Service, "id" | "spec">;
@@ -33,9 +33,10 @@ export function ownBonds(
 ): readonly Bond[] {
   const byName = (name: string): NamedService | undefined =>
     name === written?.spec.Name ? written : view.serviceByName(name);
-  return readService(spec).affinity.map(({ kind, name, unit, isSoft }) => {
+  // The scheduler asks this for every service, so the rest of the specs is not read.
+  return affinityRulesOf(spec.Labels ?? {}).map(({ kind, name, unit, isSoft }) => {
     const named = findDependency(byName, spec, name);
-    const main = named === undefined ? null : readService(named.spec).main;
+    const main = named === undefined ? null : mainNameOf(named.spec.Labels ?? {});
     const other = main === null ? named : byName(main);
     return { kind, name: other?.spec.Name ?? name, unit, isSoft, other, isReverse: false };
   });
