@@ -3,6 +3,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
+import { offerRebalance } from "../service/rebalance.ts";
 import type { ApiNode } from "../types.ts";
 import {
   nextToReboot,
@@ -50,6 +51,8 @@ export async function rebootHosts(
     refuse(rebootRefusal(next, hosts));
     hosts = await withOtherManager(context, next, hosts, async asked => {
       await rebootHost(asked, next.node, flags.timeout);
+      // The last host has come back without its tasks.
+      if (left.size === 1) await offerRebalance(asked, asked.client(), "move");
       return listHosts(asked);
     });
     left.delete(next.id);
