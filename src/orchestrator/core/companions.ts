@@ -90,8 +90,7 @@ function planPairs(draft: ServiceDraft, main: Service | undefined): void {
 
 /**
  * A companion has the mode and replicas of its main service, because clients read the number of tasks
- * from the
- * spec. A plan may change the row of a service only once, so this is combined with an earlier
+ * from the spec. A plan may change the row of a service only once, so this is combined with an earlier
  * change.
  */
 function withModeOf(
