@@ -1,6 +1,9 @@
 import { allOf } from "../../src/base/async.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { filtersQuery } from "../client.ts";
+import { IMAGE_LABEL } from "../compose/core/names.ts";
 import { type ExecFlags, execInTask } from "../container/exec.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -21,10 +24,16 @@ interface Row {
   readonly hosts: readonly string[];
 }
 
+/** An image that came from the user's Docker has another name in the cluster than in the file. */
+function shownImage({ Labels, TaskTemplate = {} }: ServiceSpec): string {
+  const image = imageOf(TaskTemplate);
+  return isProjectImage(image) ? (Labels?.[IMAGE_LABEL] ?? image) : image;
+}
+
 const COLUMNS: readonly Column<Row>[] = [
   { name: "Service", title: "SERVICE", of: row => row.name },
   { name: "Name", of: row => row.service.Spec.Name ?? "" },
-  { name: "Image", title: "IMAGE", of: row => imageOf(row.service.Spec.TaskTemplate ?? {}) },
+  { name: "Image", title: "IMAGE", of: row => shownImage(row.service.Spec) },
   { name: "Hosts", title: "HOSTS", of: row => row.hosts.join(",") },
   {
     name: "Ports",

@@ -88,7 +88,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.equal(await page(), "Shop, version 1\n");
     t.match(await page("cgi-bin/settings"), /EUR/);
     t.equal(await sql("INSERT INTO orders (item) VALUES ('tea')"), "INSERT 0 1\n");
-    t.match(await compose("ps"), /^migrate .* completed$/m);
+    t.match(await compose("ps"), /^migrate +postgres:15 .* completed$/m);
     t.match(await compose("logs", "migrate"), /CREATE TABLE/);
     const before = await census(hosts);
     t.match(await compose("up"), /No changes/);
@@ -109,6 +109,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
   await t.test("a bad version returns the whole stack, and its migration stays", async t => {
     const dockerfile = await readFile(join(cwd, "Dockerfile"), "utf8");
     await write("Dockerfile", `${dockerfile}CMD echo cannot read the settings; exit 3\n`);
+    await write("app/index.html", "Shop, version 3\n");
     await write("migrations/002-price.sql", "ALTER TABLE orders ADD IF NOT EXISTS price int;\n");
     const load = await requestsDuring(lab, urls, async () => {
       const { code, stderr } = await inShop(["compose", "up"]);
@@ -118,8 +119,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
       t.match(stderr, /shop is back at release 2/);
     });
     t.equal(load.failed, 0, load.errors.join(", "));
-    const images = (await compose("ps", "--format", "{{.Image}}", "web", "worker")).split("\n");
-    t.equal(images[0], images[1]);
+    t.equal(await compose("exec", "worker", "cat", "/srv/index.html"), "Shop, version 2\n");
     t.equal(await sql("SELECT item, price FROM orders"), "tea|\n");
     await write("Dockerfile", dockerfile);
   });
@@ -146,7 +146,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     await write("staging.env", "PORT=8081\nPOSTGRES_PASSWORD=other\n");
     const staging = ["-p", "shop_staging", "--env-file", "staging.env"];
     await compose(...staging, "up");
-    t.equal(await page("", 8081), "Shop, version 2\n");
+    t.equal(await page("", 8081), "Shop, version 3\n");
     t.equal(await sql("SELECT count(*) FROM orders", ...staging), "0\n");
     await compose(...staging, "down", "-v");
     t.notMatch(await must(m1, "volume", "ls"), /staging/);
@@ -180,6 +180,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     const changed = { motd: "changed\n", "skel/a": "b\n", token: "two\n" };
     for (const [path, text] of Object.entries(changed)) await write(path, text);
     await compose(...notes, "up");
+    await compose(...notes, "exec", "-u", "1000", "notes", "tar", "cf", "/dev/null", "/skel");
     const shown = await inNotes("cat /notes/first /etc/motd /skel/a /run/secrets/token");
     t.equal(shown, "kept\nhello\nwritten\nb\ntwo\n");
   });

@@ -39,6 +39,7 @@ import { OWN_PREFIX, scanVolume, type VolumeScan } from "./volume-scan.ts";
 /** It is in the volume, so that moves and backups carry it. */
 export const MANIFEST = `${OWN_PREFIX}json`;
 const TEMPORARY = `${OWN_PREFIX}tmp`;
+const MANIFEST_MODE = 0o644;
 const MANIFEST_MAX_BYTES = 32 * MIB;
 /** The name of a single file in its volume. */
 export const SINGLE_FILE = "file";
@@ -74,8 +75,8 @@ export function fillVolume(dir: string, files: Unpacked): Promise<void> {
       const isNew = manifest === NO_MANIFEST && !fill.plan.during.isWritten;
       if (isNew && !files.isFile)
         await setOwnership(root.handle, { ...files.owner, mode: files.mode });
-      await saveManifest(root, fill.plan.during);
-      if (await carryOut(fill)) await saveManifest(root, fill.plan.after);
+      await saveManifest(fill, fill.plan.during);
+      if (await carryOut(fill)) await saveManifest(fill, fill.plan.after);
     }
   });
 }
@@ -89,9 +90,13 @@ async function manifestOf(root: Directory, { isFile }: Unpacked): Promise<FillMa
   return found === null ? NO_MANIFEST : readManifest(found);
 }
 
-async function saveManifest(root: Directory, manifest: FillManifest): Promise<void> {
+/** Programs that copy their whole directory must be able to read it. */
+async function saveManifest({ root, files }: Fill, manifest: FillManifest): Promise<void> {
   await removeTemporary(root);
-  await createFile(root.at(TEMPORARY), [Buffer.from(manifestText(manifest))], null);
+  await createFile(root.at(TEMPORARY), [Buffer.from(manifestText(manifest))], {
+    ...files.owner,
+    mode: MANIFEST_MODE,
+  });
   await rename(root.at(TEMPORARY), root.at(MANIFEST));
   await root.handle.sync();
 }

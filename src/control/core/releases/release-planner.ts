@@ -117,10 +117,10 @@ function stepsOf(view: StateView, { watched }: Release): readonly Service[] {
 }
 
 function startedJobs(view: StateView, release: Release): readonly string[] {
-  const hasStarted = ({ id, specVersion }: Service): boolean =>
+  const hasStarted = ({ id }: Service): boolean =>
     view
       .tasksOfService(id)
-      .some(task => task.specVersion === specVersion && task.status.containerId !== "");
+      .some(task => task.createdAtMs >= release.createdAtMs && task.status.containerId !== "");
   return stepsOf(view, release)
     .filter(hasStarted)
     .map(({ spec }) => nameOf(spec));
