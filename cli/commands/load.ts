@@ -20,6 +20,7 @@ const MODULES: readonly CommandModule[] = [
     names: ["exec", "cp", "forward", "stats"],
     load: async () => (await import("./container.ts")).addContainerCommands,
   },
+  { names: ["run"], load: async () => (await import("./run.ts")).addRunCommand },
   { names: ["events", "top"], load: async () => (await import("./watch.ts")).addWatchCommands },
   { names: ["status"], load: async () => (await import("./status.ts")).addStatusCommand },
   { names: ["ui"], load: async () => (await import("../ui/command.ts")).addUiCommand },

@@ -16,13 +16,15 @@ export interface OneOffJob {
   /** The service, whose container waits. */
   readonly name: string;
   readonly tty: boolean;
+  /** Whether the container gets this program's standard input. */
+  readonly interactive: boolean;
   readonly start: () => Promise<unknown>;
 }
 
 /** Connects this terminal with a one-off job, starts and removes it. Ends with its exit code. */
 export async function attachToJob(
   context: CliContext,
-  { name, tty, start }: OneOffJob,
+  { name, tty, interactive, start }: OneOffJob,
 ): Promise<void> {
   const client = context.client();
   const reach = async (state: "ready" | "running"): Promise<ApiTask> => {
@@ -37,14 +39,14 @@ export async function attachToJob(
     const { ContainerStatus } = (await reach("ready")).Status;
     const container = `/containers/${ContainerStatus?.ContainerID}`;
     await runSession(context, client, {
-      path: `${container}/attach?stream=1&stdin=1&stdout=1&stderr=1`,
+      path: `${container}/attach?stream=1&stdin=${Number(interactive)}&stdout=1&stderr=1`,
       resizePath: `${container}/resize`,
       start: async () => {
         await start();
         await reach("running");
       },
       tty,
-      interactive: true,
+      interactive,
     });
     const { Status } = await untilTask(context, name, "complete");
     if (Status.State === "complete") return;

@@ -26,6 +26,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "node promote": "swarmd node promote w1 w2",
   "node demote": "swarmd node demote w2",
   "node rm": "swarmd node rm w1",
+  run: "swarmd run -it --network back --constraint node.labels.zone==a alpine sh",
   "service rebalance": "swarmd service rebalance --dry-run web",
   "service create": "swarmd service create --name web --replicas 2 -p 8080:80 nginx:1.29",
   "service update": "swarmd service update --image nginx:1.30 --update-order start-first web",

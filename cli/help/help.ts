@@ -6,7 +6,20 @@ import { EXAMPLES } from "./examples.ts";
 const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])[] = [
   [
     "What runs:",
-    ["status", "ps", "logs", "scale", "exec", "cp", "forward", "stats", "top", "events", "ui"],
+    [
+      "status",
+      "ps",
+      "logs",
+      "scale",
+      "run",
+      "exec",
+      "cp",
+      "forward",
+      "stats",
+      "top",
+      "events",
+      "ui",
+    ],
   ],
   [
     "What should run:",

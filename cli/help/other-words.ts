@@ -16,7 +16,6 @@ const SCHEDULE = "`swarmd service create --label swarmd.cron='0 3 * * *' IMAGE`"
  * that are most like them often do something else.
  */
 export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
-  ["run", CREATE],
   ["create", CREATE],
   ["compose build", "`swarmd compose up --dry-run`, which builds and changes nothing"],
   ["compose pull", "`swarmd compose up --pull always`"],

@@ -1,3 +1,5 @@
+import { posix } from "node:path";
+import { CLUSTER_SOCKET_NAME } from "../../src/model/node/container-requests.ts";
 import type { ApiClient } from "../client.ts";
 import { type DockerContext, findContext, writeContext } from "../docker-contexts.ts";
 import { parseSshHost, sshUrl } from "../ssh/address.ts";
@@ -38,7 +40,23 @@ export async function writeManagers(
   }
   const added = await Promise.all([...missing.values()].map(hostOf));
   const [host, ...others] = [...kept, ...added.map(sshUrl)];
-  if (host !== undefined) await writeContext({ name, host, others, clusterId });
+  if (host === undefined) return;
+  await writeContext({ name, host, others, clusterId });
+  await writeAllHosts(allHostsContext(name), host);
+}
+
+/** The name of the context in which `docker ps` shows the tasks of all hosts. */
+export function allHostsContext(name: string): string {
+  return `${name}-all`;
+}
+
+/** It is for `docker` alone: without the cluster's id, swarmd does not take it for a second cluster. */
+async function writeAllHosts(name: string, managerUrl: string): Promise<void> {
+  const known = findContext(name);
+  if (known !== null && !known.host.includes(`/${CLUSTER_SOCKET_NAME}`)) return;
+  const manager = parseSshHost(managerUrl);
+  const socket = posix.join(posix.dirname(manager.socket), CLUSTER_SOCKET_NAME);
+  await writeContext({ name, host: sshUrl({ ...manager, socket }), others: [], clusterId: "" });
 }
 
 async function placeOfUrl(url: string): Promise<string> {

@@ -28,7 +28,7 @@ import { encryptIfPublic } from "./encryption.ts";
 import { type Fleet, someHost } from "./fleet.ts";
 import { joinAll } from "./joining.ts";
 import { labelNode } from "./labels.ts";
-import { writeManagers } from "./managers-context.ts";
+import { allHostsContext, writeManagers } from "./managers-context.ts";
 import type { PackageSource } from "./packages.ts";
 import type { RemoteHost } from "./remote-host.ts";
 import { findRestored, foundFromBucket, withClient } from "./restore.ts";
@@ -92,6 +92,7 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     if (cluster === null) await encryptIfPublic(context, joined.manager);
     const isBlocked = await checkNetwork(context, joined.manager);
     context.out(`\nThe cluster is the Docker context '${options.contextName}': swarmd node ls\n`);
+    context.out(`The tasks of all hosts: docker -c ${allHostsContext(options.contextName)} ps\n`);
     if (wish.apiAddr !== null) context.out(ACCESS_HINT);
     if (restore !== null) await restoreAll(withClient(context, joined.manager));
     if (isBlocked) throw new CliError("the network between the hosts has problems");

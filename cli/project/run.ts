@@ -2,13 +2,14 @@ import { randomBytes } from "node:crypto";
 import { splitShell } from "../../src/base/shell-words.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { inPhase } from "../../src/model/service/one-off.ts";
 import { dictOf } from "../compose/core/dict.ts";
 import { serviceOf } from "../compose/core/model.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { variable } from "../variables.ts";
-import { inPhase, oneOffOf } from "./core/one-off.ts";
+import { oneOffOf } from "./core/one-off.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
 import { prepare, withAuth } from "./prepare.ts";
 import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./services.ts";
@@ -71,6 +72,7 @@ export async function run(
   await attachToJob(context, {
     name: jobName,
     tty,
+    interactive: true,
     start: () => deploy([inPhase(job, "started")]),
   });
 }

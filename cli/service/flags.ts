@@ -109,8 +109,7 @@ function commonOptions(): readonly Option[] {
   ];
 }
 
-/** Flags of `service create`. */
-export function addCreateFlags(command: Command): Command {
+function createOptions(): readonly Option[] {
   const lists: readonly FlagRow[] = [
     ...LISTS.filter(([name]) => name !== "cap"),
     ["env-file", "file", "read in a file of environment variables"],
@@ -122,10 +121,29 @@ export function addCreateFlags(command: Command): Command {
     ["name", "name", "service name"],
     ["mode", "mode", "replicated, global, replicated-job or global-job"],
   ];
-  return addGrouped(command, [
+  return [
     ...own.map(row => optionOf(row, false)),
     ...commonOptions(),
     ...lists.map(row => optionOf(row, true)),
+  ];
+}
+
+/** Flags of `service create`. */
+export function addCreateFlags(command: Command): Command {
+  return addGrouped(command, createOptions());
+}
+
+/** Flags that mean nothing for a container that runs once. */
+const NOT_FOR_ONE_OFF =
+  /^--(mode|replicas|max-concurrent|update-|rollback-|restart-|endpoint-mode|publish|detach|quiet)/;
+
+/** Flags of `run`. */
+export function addRunFlags(command: Command): Command {
+  return addGrouped(command, [
+    new Option("-d, --detach", "print the name of the job and exit"),
+    new Option("-i, --interactive", "send standard input to the container"),
+    new Option("--rm", "no effect: the container is always removed"),
+    ...createOptions().filter(({ long = "" }) => !NOT_FOR_ONE_OFF.test(long)),
   ]);
 }
 

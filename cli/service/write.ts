@@ -1,3 +1,4 @@
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { againIfOutdated, eachOf } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
 import { registryAuth } from "../compose/registry-auth.ts";
@@ -50,11 +51,11 @@ type RequestHeaders = Readonly<Record<string, string>>;
 /** With `--with-registry-auth`, the nodes get the user's credentials for the service's image. */
 async function credentialsFor(
   context: CliContext,
-  draft: Draft,
+  spec: ServiceSpec,
   flags: Flags,
 ): Promise<RequestHeaders> {
   if (!isSet(flags, "with-registry-auth")) return {};
-  const image = containerOf(draft).Image ?? "";
+  const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";
   const deps = { environment: process.env, warn: (line: string) => context.warn(line) };
   return { "X-Registry-Auth": await registryAuth(image, deps) };
 }
@@ -67,28 +68,33 @@ function waitOf(flags: Flags): WaitOptions | null {
   throw new CliError("--timeout has no effect with --detach: remove one of them", EXIT_USAGE);
 }
 
+/** Creates the service, and prints the daemon's warnings. */
+export async function sendNew(
+  context: CliContext,
+  spec: ServiceSpec,
+  flags: Flags,
+): Promise<Written> {
+  const headers = await credentialsFor(context, spec, flags);
+  const request = { body: spec, headers, query: OWN_IMAGE };
+  const answer = await context.client().call<Written>("POST", "/services/create", request);
+  printWarnings(context, answer);
+  return answer;
+}
+
 export async function create(
   context: CliContext,
   image: string,
   args: readonly string[],
   flags: Flags,
 ): Promise<void> {
-  const client = context.client();
   const wait = waitOf(flags);
-  const draft = await newService(context, image, args, flags);
-  const headers = await credentialsFor(context, draft, flags);
-  const answer = await client.call<Written>("POST", "/services/create", {
-    body: draft,
-    headers,
-    query: OWN_IMAGE,
-  });
-  printWarnings(context, answer);
+  const answer = await sendNew(context, await newService(context, image, args, flags), flags);
   context.out(`${answer.ID ?? ""}\n`);
   if (wait !== null && answer.ID !== undefined) await waitForServices(context, [answer.ID], wait);
 }
 
 /** Reads, edits and writes a service. `edit` returns the headers of the request. */
-function change(
+export function change(
   client: ApiClient,
   ref: string,
   edit: (draft: Draft) => Promise<RequestHeaders> | RequestHeaders,

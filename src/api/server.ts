@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { TaskGroup } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
-import { SwarmError } from "../base/errors.ts";
+import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
@@ -33,6 +33,7 @@ import { Router } from "./http/router.ts";
 import { isSameFile, listenOnPassed, listenOnSocket } from "./http/socket.ts";
 import type { AuditStore, LocalNode } from "./ports.ts";
 import { checkRequest } from "./routes/access-rules.ts";
+import { ALL_HOSTS_ROUTES } from "./routes/all-hosts.ts";
 import { API_ROUTES } from "./routes/table.ts";
 
 /** Connections to the Engine that are kept for the next request. */
@@ -49,6 +50,8 @@ export interface ApiServerOptions {
   readonly socketPath: string;
   /** Sockets that systemd holds, and their paths. If `socketPath` is none of them, both answer. */
   readonly passedSockets?: readonly { readonly fd: number; readonly path: string }[];
+  /** The socket on which lists show the tasks of all hosts. Absent: there is none. */
+  readonly clusterSocketPath?: string;
   readonly engineSocketPath: string;
   /** HOST:PORT for people on other machines; absent or empty for none. */
   readonly apiAddr?: string;
@@ -78,6 +81,9 @@ export class ApiServer {
   readonly #remote: RemoteContainers;
   readonly #notes: RequestNotes;
   readonly #router = new Router<Handler>(API_ROUTES);
+  readonly #allHostsRouter = new Router<Handler>(ALL_HOSTS_ROUTES);
+  /** Connections of the cluster socket. */
+  readonly #forAllHosts = new WeakSet<Duplex>();
   readonly #agent: http.Agent;
   /** Parses HTTP. It does not listen: the listeners pass their connections to it. */
   readonly #server: http.Server;
@@ -160,11 +166,26 @@ export class ApiServer {
       await listenOnPassed(this.#newListener(), fd);
       this.#deps.logger.info("api listens", { socket: path, heldBy: "systemd" });
     }
+    await this.#openClusterSocket();
     if (apiAddr === "") return;
     const serve = (socket: net.Socket): void => this.#accept(socket);
     const port = new PeoplePort(parseHostPort(apiAddr), { ...this.#deps, serve });
     this.#port = port;
     this.#tasks.start("people", signal => port.run(signal));
+  }
+
+  /** The daemon can do its work without this socket, so a failure does not end it. */
+  async #openClusterSocket(): Promise<void> {
+    const { clusterSocketPath: socket, socketPath } = this.#options;
+    if (socket === undefined || socket === socketPath) return;
+    const listener = this.#newListener();
+    listener.prependListener("connection", client => this.#forAllHosts.add(client));
+    await listenOnSocket(listener, socket).catch((error: unknown) => {
+      this.#deps.logger.warn("cannot open the cluster socket", {
+        socket,
+        error: errorMessage(error),
+      });
+    });
   }
 
   #newListener(): net.Server {
@@ -233,7 +254,11 @@ export class ApiServer {
     if (await this.#remote.answer(request, response, caller, signal)) return;
     const { pathname, query } = splitUrl(request.url ?? "/");
     const { version, path } = splitVersion(pathname, identity.apiVersion);
-    const match = this.#router.match(request.method ?? "", path);
+    const { method = "", socket } = request;
+    const ofAllHosts = this.#forAllHosts.has(socket)
+      ? this.#allHostsRouter.match(method, path)
+      : null;
+    const match = ofAllHosts ?? this.#router.match(method, path);
     if (match === null) return proxy.forward(request, response);
     response.setHeader("Api-Version", formatApiVersion(identity.apiVersion));
     response.setHeader("Docker-Experimental", identity.experimental);

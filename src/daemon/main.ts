@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { mkdir } from "node:fs/promises";
 import { Agent } from "node:http";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { OwnApiCredentials } from "../api/access/credentials.ts";
 import { AuditLog } from "../api/audit/audit-log.ts";
@@ -14,6 +14,7 @@ import { SwarmEventRelay } from "../control/event-relay.ts";
 import { EngineClient } from "../engine/engine-client.ts";
 import { parseHttpAddress } from "../metrics/core/address.ts";
 import { MetricsServer } from "../metrics/server.ts";
+import { CLUSTER_SOCKET_NAME } from "../model/node/container-requests.ts";
 import { HostProbe } from "../overlay/host-probe.ts";
 import { HostCommands } from "../system/host-commands.ts";
 import { isHostStopping } from "../system/host-stopping.ts";
@@ -180,6 +181,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
     const api = new ApiServer(
       {
         socketPath: config.socket,
+        clusterSocketPath: join(runDir, CLUSTER_SOCKET_NAME),
         passedSockets: sockets.take(),
         engineSocketPath: config.engineSocket,
         apiAddr: config.apiAddr,

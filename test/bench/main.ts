@@ -88,6 +88,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
     what: "a browser: the page with 1 000 tasks, and what ten open pages cost a manager",
     load: () => import("./page.ts"),
   },
+  pool: {
+    what: "two hosts: 2 to 8 replicas by load, a rebalancing, and back, with requests all the time",
+    load: async () => {
+      const { benchPool } = await import("./pool.ts");
+      process.exitCode = await benchPool(process.argv.slice(3));
+    },
+  },
   raft: {
     what: "three members on disk: commits, reads, failover ([--peer etcd]: etcd's too)",
     load: async () => {

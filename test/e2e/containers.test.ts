@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
+import { dirname, join } from "node:path";
 import t from "tap";
 import type { LabHost } from "../lab/lab.ts";
 import { run } from "../lab/run.ts";
@@ -9,6 +10,7 @@ import {
   leaderOf,
   must,
   startLab,
+  swarmd,
   until,
   untilRunning,
 } from "../support/e2e.ts";
@@ -89,6 +91,52 @@ t.test("containers on a worker, reached from a manager", { skip }, async t => {
     t.equal(stdout.match(/ v1 /g)?.length, REQUESTS, forward.output);
   });
 
+  const allHosts = ["docker", "-H", `unix://${join(dirname(asked.socketPath), "cluster.sock")}`];
+  const listed = async (...flags: string[]): Promise<string[]> => {
+    const format = '{{.Label "swarmd.node"}} {{.Names}} {{.State}}';
+    const output = await asked.exec([...allHosts, "ps", "--format", format, ...flags]);
+    return output.split("\n").flatMap(line => line.replace(/\.\w{25}/, "") || []);
+  };
+
+  await t.test("the cluster socket shows the tasks of all hosts", async t => {
+    const here = ["--constraint", `node.hostname==${asked.name}`];
+    await must(asked, "service", "create", "-d", "--name", "app", ...here, "swarmd/app:1");
+    await untilRunning(asked, "app", 1);
+    await worker.exec(["docker", "create", "--name", "standalone", "swarmd/app:1"]);
+    const [app, web] = [`${asked.name} app.1 running`, "w1 web.1 running"];
+    t.same(await listed("--all"), [app, web]);
+    for (const filter of ["name=web", "node=w1", "label=com.docker.swarm.service.name=web"]) {
+      t.same(await listed("--filter", filter), [web], filter);
+    }
+    t.same(await listed("--filter", "status=exited"), []);
+    t.same(await listed("--latest"), [app]);
+    const webId = (await asked.exec([...allHosts, "ps", "-q", "--filter", "name=web"])).trim();
+    t.same(await listed("--filter", `since=${webId}`), [app]);
+    t.match(
+      (await asked.tryExec([...allHosts, "ps", "-f", "colour=red"])).stderr,
+      /invalid filter/i,
+    );
+    const stats = [...allHosts, "stats", "--no-stream", "--format", "{{.Name}} {{.PIDs}}"];
+    t.match(await asked.exec(stats), /^web\.1\.\w+ [1-9]/m);
+    t.equal((await asked.exec([...allHosts, "info", "-f", "{{.ContainersRunning}}"])).trim(), "2");
+    t.match((await asked.tryExec([...allHosts, "run", "busybox"])).stderr, /use `swarmd run`/);
+    const first = await asked.exec(["docker", "-H", `unix://${asked.socketPath}`, "ps"]);
+    t.notMatch(first, /web\.1/, "the first socket shows its own host");
+  });
+
+  await t.test("a container runs once on another node", async t => {
+    const script = "tr a-z A-Z; exit 7";
+    const piped = await swarmd(asked, ["run", "-i", ...onWorker, "busybox", "sh", "-c", script], {
+      input: "hello\n",
+    });
+    t.match(piped, { code: 7, stdout: /^HELLO\n$/ });
+    const shell = new Terminal(asked, `swarmd run -t ${onWorker.join(" ")} busybox tty`);
+    t.teardown(() => shell.kill());
+    t.equal(await shell.exitCode(), 0);
+    t.match(shell.output, "/dev/pts/");
+    t.notMatch(await must(asked, "service", "ls"), "run-");
+  });
+
   await t.test("a shell survives the leader, and ends with its node", async t => {
     const shell = new Terminal(asked, "swarmd exec -it web.1 sh");
     t.teardown(() => shell.kill());
@@ -102,5 +150,6 @@ t.test("containers on a worker, reached from a manager", { skip }, async t => {
     await worker.poweroff();
     t.not(await shell.exitCode(), 0);
     t.match(shell.output, /lost the connection to the container: .*cannot reach node w1/);
+    t.same(await listed("--filter", "name=web"), ["w1 w1 unknown"], "a silent host is named");
   });
 });

@@ -140,7 +140,9 @@ t.test(
       throw new Error("no hosts");
     const contextHosts = async (): Promise<string[]> => {
       const { stdout } = await lab.onLaptop(["sh", "-c", "cat .docker/contexts/meta/*/meta.json"]);
-      return [...stdout.matchAll(/"ssh:\/\/root@([\d.]+)\//g)].map(([, addr = ""]) => addr).sort();
+      return [...stdout.matchAll(/"ssh:\/\/root@([\d.]+)\/[^"]*swarmd\.sock/g)]
+        .map(([, addr = ""]) => addr)
+        .sort();
     };
 
     await t.test(

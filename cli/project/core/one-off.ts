@@ -1,8 +1,7 @@
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
-import { COMPOSE_LABEL } from "../../../src/model/service/options/compose.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { containerOption } from "../../../src/model/service/options/container-options.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
-import { type OneOff, RUN_LABEL } from "../../../src/model/service/options/one-off.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { composeError } from "../../compose/core/errors.ts";
@@ -53,22 +52,14 @@ export function oneOffOf(spec: ServiceSpec, run: RunSettings): ServiceSpec {
     Labels: {
       ...Object.fromEntries(Object.entries(labels).filter(([key]) => isKept(key))),
       ...(data !== "prefer" && { [DATA_LABEL]: data }),
-      [COMPOSE_LABEL]: "true",
     },
-    Mode: { ReplicatedJob: {} },
     TaskTemplate: {
       ...spec.TaskTemplate,
       ContainerSpec,
       Networks: networks.map(({ Target }) => ({ Target })),
-      RestartPolicy: { Condition: "none" },
     },
-    EndpointSpec: { Mode: "dnsrr" },
   };
-  return inPhase(job, isAttached ? "waiting" : "started");
-}
-
-export function inPhase(job: ServiceSpec, phase: OneOff): ServiceSpec {
-  return { ...job, Labels: { ...job.Labels, [RUN_LABEL]: phase } };
+  return asOneOff(job, isAttached);
 }
 
 function variableName(variable: string): string {

@@ -66,12 +66,18 @@ function withoutEngine(error: unknown, { localNodeState }: LocalNodeInfo): Json 
 }
 
 async function info(exchange: Exchange): Promise<void> {
+  const found = await infoOf(exchange);
+  if (found !== null) exchange.reply(200, found);
+}
+
+/** Null if the Engine's error has been passed on. */
+export async function infoOf(exchange: Exchange): Promise<Json | null> {
   const { lifecycle, portProblem } = exchange.deps;
   const local = lifecycle.state();
   const engineInfo = await engineObject(exchange, "/info").catch((error: unknown) =>
     withoutEngine(error, local),
   );
-  if (engineInfo === null) return;
+  if (engineInfo === null) return null;
   const control = exchange.controlOrNull();
   let cluster: OperationResult<"system.info"> | null = null;
   let { error } = local;
@@ -91,7 +97,7 @@ async function info(exchange: Exchange): Promise<void> {
     ...(problem === "" ? [] : [`WARNING: remote users cannot connect: ${problem}`]),
   ];
   const all = warnings.length > 0 ? { Warnings: warnings } : {};
-  exchange.reply(200, { ...engineInfo, ...all, Swarm: swarm });
+  return { ...engineInfo, ...all, Swarm: swarm };
 }
 
 async function version(exchange: Exchange): Promise<void> {

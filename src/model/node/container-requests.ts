@@ -26,6 +26,10 @@ const REQUESTS: Readonly<Record<string, Role>> = {
   "POST exec start": "deploy",
   "POST exec resize": "deploy",
 };
+/** A manager may also list containers. The node leaves out all that are not of tasks. */
+export const CONTAINER_LIST_PATH = "/containers/json";
+/** The name of the socket for the tasks of all hosts. It is beside the daemon's first socket. */
+export const CLUSTER_SOCKET_NAME = "cluster.sock";
 const PATH = /^\/(containers|exec)\/([^/]+)\/(.+)$/;
 
 /** The container or command of a request; null if the request may not leave this host. */

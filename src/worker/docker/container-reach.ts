@@ -3,7 +3,8 @@ import type { Duplex } from "node:stream";
 import { type ErrorCode, errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
-import { reachableRequest } from "../../model/node/container-requests.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
+import { CONTAINER_LIST_PATH, reachableRequest } from "../../model/node/container-requests.ts";
 import type { TunnelTarget } from "../../model/node/tunnel.ts";
 import type { TunnelEnd } from "../../tunnel/dialer.ts";
 import { httpRefusal } from "../../tunnel/http-refusal.ts";
@@ -70,6 +71,27 @@ export class ContainerReach {
 
   /** The request in the form for this node's Engine. Throws if it is not allowed. */
   async #admit(head: RequestHead, signal: AbortSignal): Promise<RequestHead> {
+    const isList = head.method === "GET" && head.path === CONTAINER_LIST_PATH;
+    if (!isList) await this.#checkContainer(head, signal);
+    const query = isList ? this.#ofTasksOnly(head.query) : head.query;
+    const headers = head.headers.filter(line => !CONNECTION.test(line));
+    const upgrade = headers.some(line => UPGRADE.test(line)) ? "Upgrade, " : "";
+    const version = await this.#spoken(head.version, signal);
+    return { ...head, version, query, headers: [...headers, `Connection: ${upgrade}close`] };
+  }
+
+  /** A container must have all labels of a filter. */
+  #ofTasksOnly(query: string): string {
+    const params = new URLSearchParams(query);
+    const filters = fieldsOf(JSON.parse(params.get("filters") ?? "{}"));
+    const asked = Array.isArray(filters["label"]) ? filters["label"] : [];
+    const label = [...asked, `${CLUSTER_LABEL}=${this.#clusterId}`];
+    params.set("filters", JSON.stringify({ ...filters, label }));
+    return `?${params}`;
+  }
+
+  /** Throws unless the request is one of those allowed, about the container of a task. */
+  async #checkContainer(head: RequestHead, signal: AbortSignal): Promise<void> {
     const asked = reachableRequest(head.method, head.path);
     if (asked === null) {
       const text = `${head.method} ${head.path} is only available on the container's own node`;
@@ -77,10 +99,6 @@ export class ContainerReach {
     }
     const id = asked.kind === "exec" ? await this.#containerOfExec(asked.ref, signal) : asked.ref;
     await this.#taskContainer(id, signal);
-    const headers = head.headers.filter(line => !CONNECTION.test(line));
-    const upgrade = headers.some(line => UPGRADE.test(line)) ? "Upgrade, " : "";
-    const version = await this.#spoken(head.version, signal);
-    return { ...head, version, headers: [...headers, `Connection: ${upgrade}close`] };
   }
 
   /** The API version of this Engine that is nearest to the client's. */

@@ -17,7 +17,7 @@ t.test("words of docker, compose and kubectl lead to swarmd's command", async t 
   const told = (line: string): string | null => otherWord(all, line.split(" "));
   t.match(told("plan -c compose.yaml shop"), /no `plan -c`.*`swarmd compose up --dry-run`/);
   t.match(told("plan shop -c compose.yaml"), null, "commander names the unknown command");
-  t.match(told("-H unix:///s run -d nginx"), /no `run`\. Use `swarmd service create IMAGE`/);
+  t.match(told("-H unix:///s create nginx"), /no `create`\. Use `swarmd service create IMAGE`/);
   t.match(told("ps -a"), /no `ps -a`/);
   t.match(told("service create --name db -v data:/var/lib/db postgres"), /Use `--mount source=/);
   t.match(told("service update --memory=1G db"), /Use `--limit-memory`/);

@@ -18,7 +18,7 @@ export const ONE_OFF: ServiceOption<OneOff | null> = {
       ...oneOf("waiting", "started"),
       effect:
         "The job's container starts when the value is started. The job is removed an hour after " +
-        "it has ended or begun to wait. Set by swarmd compose run.",
+        "it has ended or begun to wait. Set by swarmd run and swarmd compose run.",
     },
   ],
   read: ({ [RUN_LABEL]: value }) => (value === "waiting" || value === "started" ? value : null),

@@ -1,0 +1,35 @@
+import { randomBytes } from "node:crypto";
+import { asOneOff, inPhase } from "../../src/model/service/one-off.ts";
+import { attachToJob } from "../container/one-off.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
+import { containerOf } from "./fields.ts";
+import { type Flags, isSet, textOf } from "./flags.ts";
+import { change, newService, sendNew } from "./write.ts";
+
+const SUFFIX_BYTES = 4;
+
+/** `swarmd run`: one container, on the node that the scheduler chooses. */
+export async function run(
+  context: CliContext,
+  image: string,
+  args: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  const isAttached = !isSet(flags, "detach");
+  const [tty, interactive] = [isSet(flags, "tty"), isAttached && isSet(flags, "interactive")];
+  if (tty && interactive && context.streams.stdin.isTTY !== true) {
+    throw new CliError("the input device is not a TTY", EXIT_USAGE);
+  }
+  const name = textOf(flags, "name") ?? `run-${randomBytes(SUFFIX_BYTES).toString("hex")}`;
+  const draft = await newService(context, image, args, flags);
+  containerOf(draft).OpenStdin = interactive;
+  await sendNew(context, asOneOff({ ...draft, Name: name }, isAttached), flags);
+  if (!isAttached) return context.out(`${name}\n`);
+  const start = (): Promise<unknown> =>
+    change(context.client(), name, job => {
+      job.Labels = { ...inPhase({ ...job }, "started").Labels };
+      return {};
+    });
+  await attachToJob(context, { name, tty, interactive, start });
+}

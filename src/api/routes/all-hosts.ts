@@ -1,0 +1,148 @@
+import { SwarmError } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
+import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import { containersOfHosts, type HostContainers } from "../engine/host-containers.ts";
+import type { Exchange } from "../exchange.ts";
+import { boolParam, countParam, filtersParam } from "../http/query.ts";
+import type { ApiRoute } from "../route.ts";
+import { infoOf } from "./system.ts";
+
+/**
+ * Requests that the cluster socket answers for the tasks of all hosts. It answers others as the first
+ * socket does. Only local users have it, so these routes need no rules of access.
+ */
+
+type Json = Readonly<Record<string, unknown>>;
+
+/** Says on which host a container is. Clients no longer show names with a slash. */
+const HOST_LABEL = "swarmd.node";
+const NANO = 1e9;
+
+async function allNodes(exchange: Exchange): Promise<readonly Node[]> {
+  const views = await exchange.run("node.list", { filters: {} });
+  return views.map(({ node }) => node).sort((a, b) => hostnameOf(a).localeCompare(hostnameOf(b)));
+}
+
+function createdOf(container: Json): number {
+  return Number(container["Created"]);
+}
+
+function withHost({ node, containers }: HostContainers): readonly Json[] {
+  return containers.map(container => ({
+    ...container,
+    Labels: { ...fieldsOf(container["Labels"]), [HOST_LABEL]: hostnameOf(node) },
+  }));
+}
+
+/** Docker's client shows no warnings with a list, so a host that does not answer gets a row. */
+function silentRow({ node, problem }: HostContainers): Json {
+  return {
+    Id: node.id,
+    Names: [`/${hostnameOf(node)}`],
+    Image: "unknown",
+    Command: "",
+    Created: Math.floor(node.createdAtMs / MS_PER_S),
+    State: "unknown",
+    Status: `No answer from this node: ${problem}`,
+    Ports: [],
+    Labels: { [HOST_LABEL]: hostnameOf(node) },
+  };
+}
+
+/** `before` and `since` name a container, which only one Engine knows. Returns the times of creation. */
+async function timesOf(
+  exchange: Exchange,
+  nodes: readonly Node[],
+  refs: readonly string[] = [],
+): Promise<readonly number[]> {
+  if (refs.length === 0) return [];
+  const hosts = await containersOfHosts(exchange, nodes, { all: "1" });
+  const all = hosts.flatMap(({ containers }) => containers);
+  return refs.map(ref => {
+    const found = all.find(({ Id, Names }) => {
+      return String(Id).startsWith(ref) || (Array.isArray(Names) && Names.includes(`/${ref}`));
+    });
+    if (found === undefined) throw new SwarmError("not_found", `No such container: ${ref}`);
+    return createdOf(found);
+  });
+}
+
+async function list(exchange: Exchange): Promise<void> {
+  const { query } = exchange;
+  const { node: named, before, since, "is-task": isTask, ...filters } = filtersParam(query);
+  if (isTask !== undefined && !isTask.includes("true")) return exchange.reply(200, []);
+  const limit = query.get("limit") === "-1" ? 0 : countParam(0)(query, "limit");
+  const nodes = await allNodes(exchange);
+  const beforeS = Math.min(...(await timesOf(exchange, nodes, before)));
+  const sinceS = Math.max(...(await timesOf(exchange, nodes, since)));
+  const isAsked = (node: Node): boolean =>
+    named?.some(name => name === node.id || name === hostnameOf(node)) ?? true;
+  const hosts = await containersOfHosts(exchange, nodes.filter(isAsked), {
+    all: String(limit > 0 || boolParam(query, "all")),
+    size: String(boolParam(query, "size")),
+    filters: JSON.stringify(filters),
+  });
+  const newestFirst = hosts
+    .flatMap(withHost)
+    .filter(container => createdOf(container) < beforeS && createdOf(container) > sinceS)
+    .sort((a, b) => createdOf(b) - createdOf(a));
+  const silent = hosts.filter(({ problem }) => problem !== "").map(silentRow);
+  exchange.reply(200, [...newestFirst.slice(0, limit || undefined), ...silent]);
+}
+
+async function info(exchange: Exchange): Promise<void> {
+  const nodes = await allNodes(exchange);
+  const own = await infoOf(exchange);
+  if (own === null) return;
+  const hosts = await containersOfHosts(exchange, nodes, { all: "1" });
+  const answering = hosts.filter(({ problem }) => problem === "");
+  const all = answering.flatMap(({ containers }) => containers);
+  const count = (state: string): number => all.filter(({ State }) => State === state).length;
+  const total = (field: "nanoCpus" | "memoryBytes"): number =>
+    answering.reduce((sum, { node }) => sum + (node.description?.resources[field] ?? 0), 0);
+  const silent = hosts
+    .filter(({ problem }) => problem !== "")
+    .map(({ node, problem }) => `WARNING: no answer from node ${hostnameOf(node)}: ${problem}`);
+  exchange.reply(200, {
+    ...own,
+    Containers: all.length,
+    ContainersRunning: count("running"),
+    ContainersPaused: count("paused"),
+    ContainersStopped: all.length - count("running") - count("paused"),
+    NCPU: Math.round(total("nanoCpus") / NANO),
+    MemTotal: total("memoryBytes"),
+    Warnings: [...(Array.isArray(own["Warnings"]) ? own["Warnings"] : []), ...silent],
+  });
+}
+
+function refusing(advice: string): () => Promise<never> {
+  return async () => {
+    throw new SwarmError(
+      "permission_denied",
+      `this socket shows the tasks of all hosts: ${advice}`,
+    );
+  };
+}
+
+const refuseChange = refusing(
+  "change them with `docker service`, and standalone containers through their host's own socket",
+);
+
+export const ALL_HOSTS_ROUTES: readonly ApiRoute[] = [
+  { method: "GET", pattern: "/containers/json", access: "admin", handler: list },
+  { method: "GET", pattern: "/info", access: "admin", handler: info },
+  {
+    method: "POST",
+    pattern: "/containers/create",
+    access: "admin",
+    handler: refusing("use `swarmd run` to run a container on any of them"),
+  },
+  { method: "DELETE", pattern: "/containers/{ref}", access: "admin", handler: refuseChange },
+  ...["start", "stop", "restart", "kill", "pause", "unpause", "rename", "update"].map(
+    (action): ApiRoute => {
+      const pattern = `/containers/{ref}/${action}`;
+      return { method: "POST", pattern, access: "admin", handler: refuseChange };
+    },
+  ),
+];
