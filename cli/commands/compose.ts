@@ -62,7 +62,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     );
   accepted(group.command("down"), "--remove-orphans")
     .description("Remove the services, networks, secrets and configs of the project")
-    .option("-v, --volumes", "also remove its volumes, with all their data")
+    .option("-v, --volumes", "also remove its named and anonymous volumes, with all their data")
     .addOption(timeoutFlag())
     .action(async (flags: DownFlags) => (await load()).down(context, project(), flags));
   addFormatFlags(group.command("ps").description("List the services of the project"))

@@ -1,3 +1,4 @@
+import { isAnonymousVolume } from "./core/names.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
@@ -15,8 +16,9 @@ export interface DownFlags {
 }
 
 /**
- * The volumes that the file declares, and those that swarmd has named for its services. The name alone
- * does not tell: `shop_staging_db` may belong to the project `shop_staging`.
+ * The volumes that the file declares, and the anonymous ones of its services. As with docker compose, the
+ * data of the project's directories stays. The name alone does not tell: `shop_staging_db` may belong to
+ * the project `shop_staging`.
  */
 function ownerTest(
   project: Project,
@@ -36,7 +38,7 @@ function ownerTest(
   return ({ name, service }) =>
     isExternal.has(name)
       ? isExternal.get(name) === false
-      : name.startsWith(scoped(stack, "")) && services.has(service);
+      : isAnonymousVolume(name) && services.has(service);
 }
 
 /** `swarmd compose down`. */
@@ -53,13 +55,11 @@ export async function down(
   if ((await removeAll(context, stack)) === 0) context.warn(`Nothing found in stack: ${stack}`);
   await untilGone(context, stack, options.timeout);
   const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
-  if (project === null) {
-    const kept = all.filter(({ service }) => specs.some(({ Name }) => Name === service));
-    const names = kept.map(({ name, hostname }) => `${name} on ${hostname}`);
-    if (names.length > 0) context.out(`Keeping volumes: ${names.join(", ")}\n`);
-    return;
-  }
-  const own = all.filter(ownerTest(project, specs));
+  const own = project === null ? [] : all.filter(ownerTest(project, specs));
+  const kept = all
+    .filter(one => !own.includes(one) && specs.some(({ Name }) => Name === one.service))
+    .map(({ name, hostname }) => `${name} on ${hostname}`);
+  if (kept.length > 0) context.out(`Keeping volumes: ${kept.join(", ")}\n`);
   const volumes = new Map(own.map(volume => [`${volume.hostname}/${volume.name}`, volume]));
   await eachOf(context, [...volumes.keys()], async place => {
     const { nodeId: node = "", name = "" } = volumes.get(place) ?? {};

@@ -109,9 +109,10 @@ async function printAddresses(context: CliContext, stack: string): Promise<void>
   const { sites = [] } = hasSites ? await client.own("GET /swarmd/v1/edge") : {};
   const lines = services.flatMap(({ ID, Spec, Endpoint }) => {
     const own = sites.filter(({ serviceId }) => serviceId === ID);
-    const urls = own.map(
-      ({ host, path, problem }) => `https://${host}${path}${problem && ` (${problem})`}`,
-    );
+    const urls = own.map(({ host, path, problem, isInMaintenance }) => {
+      const note = problem || (isInMaintenance ? "in maintenance" : "");
+      return `https://${host}${path}${note && ` (${note})`}`;
+    });
     const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
     return places.map(place => `  ${unscoped(stack, Spec.Name ?? "")}: ${place}\n`);
   });

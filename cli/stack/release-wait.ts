@@ -1,5 +1,10 @@
 import { text } from "node:stream/consumers";
-import type { ReleaseView, ServiceStanding } from "../../src/model/answers/stack-views.ts";
+import { errorMessage } from "../../src/base/errors.ts";
+import type {
+  ReleaseView,
+  ServiceStanding,
+  StackStatus,
+} from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { ApiError } from "../client.ts";
 import { frames } from "../container/frames.ts";
@@ -10,6 +15,7 @@ import { endOfWait } from "../service/progress.ts";
 import type { ApiTask } from "../types.ts";
 
 const POLL_MS = 200;
+const SILENCE_MS = 60_000;
 const LOG_LINES = 10;
 const LOG_TIMEOUT_MS = 3_000;
 
@@ -37,10 +43,7 @@ export async function waitForRelease(
   };
   let isTold = false;
   while (!context.interrupt.aborted) {
-    const input = { params: { name: stack }, query: { release: number } };
-    const status = await patiently(context, () =>
-      context.client().own("GET /swarmd/v1/stacks/{name}", input),
-    );
+    const status = await statusOf(context, stack, number);
     const release = number === 0 ? null : status.release;
     if (status.services.length === 0) throw new CliError(`stack ${stack} was removed`);
     if (release?.failure !== undefined && !isTold) await tellFailure(context, stack, release);
@@ -68,6 +71,21 @@ export async function waitForRelease(
   }
   context.warn(continues(stack));
   throw new ExitCode(1);
+}
+
+/** systemd accepts connections for a daemon that is down, so a request can go without any answer. */
+async function statusOf(context: CliContext, name: string, release: number): Promise<StackStatus> {
+  const signal = AbortSignal.timeout(SILENCE_MS);
+  const input = { params: { name }, query: { release }, signal };
+  try {
+    return await patiently(context, () =>
+      context.client().own("GET /swarmd/v1/stacks/{name}", input),
+    );
+  } catch (error) {
+    if (context.signal.aborted) throw error;
+    const reason = signal.aborted ? "the manager does not answer" : errorMessage(error);
+    throw new CliError(`${reason}\n${continues(name)}`);
+  }
 }
 
 function continues(stack: string): string {

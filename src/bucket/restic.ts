@@ -64,7 +64,8 @@ export class Restic {
     return this.snapshots().catch((error: unknown) => {
       this.#signal.throwIfAborted();
       throw failure(
-        `${errorMessage(error)}. It cannot be created: ${this.#failureOf(end).message}`,
+        "cannot open the bucket: check its address, the credentials and the recovery file\n" +
+          `${errorMessage(error)}\nIt cannot be created: ${this.#failureOf(end).message}`,
       );
     });
   }

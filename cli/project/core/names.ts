@@ -20,6 +20,11 @@ export function uniqueName(text: string, max = SLUG_MAX): string {
   return `${slug(text, max) || "root"}-${hash}`;
 }
 
+/** Such a name ends with a hash and a slot. That of a project's path ends with the hash. */
+export function isAnonymousVolume(name: string): boolean {
+  return /-[0-9a-f]{6}-\d{1,5}$/.test(name);
+}
+
 /** The name itself if the cluster accepts it for a service or network of the project, else a valid one. */
 export function innerName(project: string, name: string): string {
   if (isDnsName(name) && isDnsName(scoped(project, name))) return name;

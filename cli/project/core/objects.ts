@@ -1,4 +1,5 @@
 import { isDnsName } from "../../../src/model/api/validate-names.ts";
+import { USERS_LABEL } from "../../../src/model/service/options/host-guard.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { CONFIG_BYTES_END, SECRET_BYTES_END } from "../../../src/model/validation/objects.ts";
 import type { ApiObject } from "../../compose/core/api-object.ts";
@@ -34,7 +35,14 @@ export interface PlacedObjects {
 
 function usedObjects(file: ComposeFile, section: Section): Readonly<Record<string, Dict>> {
   const references = servicesOf(file).flatMap(([, service]) => service[section] ?? []);
-  const used = new Set(references.map(({ source }) => source));
+  // The reverse proxy reads the users of a site, so no service needs to mount them.
+  const ofSites = servicesOf(file).map(
+    ([, { labels, deploy }]) => deploy?.labels?.[USERS_LABEL] ?? labels?.[USERS_LABEL],
+  );
+  const used = new Set([
+    ...references.map(({ source }) => source),
+    ...(section === "secrets" ? ofSites : []),
+  ]);
   return Object.fromEntries(Object.entries(file[section]).filter(([key]) => used.has(key)));
 }
 

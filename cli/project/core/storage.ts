@@ -97,6 +97,12 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
     // This ends a circle, which only the names of containers can form.
     done.set(name, []);
     const service = serviceOf(dictOf(file.services[name]));
+    const odd = service.volumes?.find(({ target = "" }) => !target.startsWith("/"));
+    if (odd?.target?.includes(":")) {
+      throw composeError(
+        `service ${name}: ${quoted(odd.target)} is a path of Windows: give the volume a longer name`,
+      );
+    }
     const own = [...(service.volumes ?? []), ...nestedMounts(service, planned)].map(mount => {
       const path = mount.type === "bind" ? paths.get(mount.source ?? "") : undefined;
       return path === undefined ? mount : pathMount(path, mount, deps);

@@ -145,7 +145,10 @@ async function requestBackup(
   const listed = status(ctx).backups.filter(one => name === "" || one.name === name);
   const names = listed.filter(({ schedule }) => schedule !== OFF).map(one => one.name);
   if (listed.length === 0) {
-    refuse(`no service keeps a volume ${name}: give its service the label ${DATA_LABEL}=keep`);
+    refuse(
+      `no service keeps a volume ${name}: give its service the label ${DATA_LABEL}=keep, ` +
+        "or find its name with swarmd bucket status",
+    );
   }
   if (names.length === 0)
     refuse(`the labels ${BACKUP_LABEL} of its service exclude volume ${name}`);

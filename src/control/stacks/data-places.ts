@@ -1,3 +1,5 @@
+import { backupOf } from "../../model/volumes/backups.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { isLimited, roleOn } from "../../model/access/projects.ts";
 import type { StackRequest } from "../../model/answers/stack-request.ts";
@@ -62,4 +64,11 @@ export async function findVolumes(
     return unknown[0]?.host ?? "";
   };
   return Object.fromEntries(names.map(name => [name, hostFor(name)]));
+}
+
+/** After `compose down -v`, a volume starts empty although the bucket has its data. */
+export function backupNotes(view: StateView, hosts: Readonly<Record<string, string>>): readonly string[] {
+  return Object.keys(hosts)
+    .filter(name => hosts[name] === "" && backupOf(view, name)?.last)
+    .map(name => `the bucket has earlier data of ${name}: swarmd volume backup --list ${name}, and volume restore --at`);
 }

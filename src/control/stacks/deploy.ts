@@ -25,7 +25,7 @@ import { authOf, SERVICE_OPERATIONS } from "../ops/services.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { againIfStale, concerning, idsFrom, trialOf } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
-import { findVolumes, refuse } from "./data-places.ts";
+import { backupNotes, findVolumes, refuse } from "./data-places.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
 
@@ -75,7 +75,7 @@ export async function deployProject(
   const { writes, ...plan } = await planRelease(trial, deployment);
   await trial.submit(writes);
   const ofData = servicesOfStack(trial.view, stack).flatMap(one => volumeWarnings(trial.view, one));
-  const facts = { objects, volumes, ...place, takesOver, warnings: [...warnings, ...ofData] };
+  const facts = { objects, volumes, ...place, takesOver, warnings: [...warnings, ...ofData, ...backupNotes(ctx.view, volumes)] };
   if (isPlan) return { ...facts, ...plan };
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);

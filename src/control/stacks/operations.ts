@@ -1,3 +1,4 @@
+import { sameService } from "../../model/service/spec-equality.ts";
 import type {
   ReleaseView,
   StackHistory,
@@ -90,8 +91,9 @@ function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<S
     const changes = changesBetween(stack, before, services);
     const isPossible = services.length > 0 && managerWithout(view, RELEASES_FEATURE) === null;
     if (changes.length === 0 || !isPossible) return { release: 0, changes };
+    const watched = services.filter(spec => !before.some(old => sameService(old, spec))).map(nameOf);
     const history = appendReleases(ctx, stack, [
-      { origin: "stack deploy", by, services, watched: [], changes, state: "deployed" },
+      { origin: "stack deploy", by, services, watched, changes, state: "deploying" },
     ]);
     await ctx.submit(history.changes);
     return { release: history.number, changes };

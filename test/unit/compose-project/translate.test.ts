@@ -400,3 +400,25 @@ t.test("what a cluster cannot do is refused", async t => {
     });
   }
 });
+
+t.test(
+  "a secret that only the label of a site names is sent, and an unused one is not",
+  async t => {
+    const { request } = await translated(
+      t,
+      `name: shop
+services: {web: {image: a, labels: {swarmd.host: a.test, swarmd.host.users: staff}}}
+secrets: {staff: {file: staff}, unused: {file: staff}}`,
+      { staff: "ann:secret\n" },
+    );
+    t.same(
+      request.Secrets?.map(({ Name }) => Name),
+      ["shop_staff"],
+    );
+  },
+);
+
+t.test("a volume whose name looks like a drive is refused", async t => {
+  const text = `services: {web: {image: a, volumes: ["v:/v"]}}\nvolumes: {v: {}}`;
+  await t.rejects(translated(t, text), /"v:\/v" is a path of Windows/);
+});

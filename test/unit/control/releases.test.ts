@@ -1,3 +1,4 @@
+import { releaseProblems } from "../../../src/control/core/problems/releases.ts";
 import t from "tap";
 import { neededImages } from "../../../src/images/core/rights.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -146,6 +147,17 @@ t.test("a rollback restores removed services, and ports that were exchanged", as
   await cluster.rollBack();
   t.same([cluster.pass().runs().length, ports()], [3, [8001, 8002]]);
   t.match(await refused(cluster.rollBack(9)), /^404 stack shop has no release 9/);
+});
+
+t.test("a stack deploy that fails stays, and nothing returns to it", async t => {
+  const cluster = await deployed();
+  const problems = () => releaseProblems(cluster.store.view, cluster.clock.nowMs());
+  await changeOutside(cluster, "worker", "worker:bad");
+  await cluster.call("stack.record", { name: "shop" });
+  t.match(await cluster.pass().history(), [/deployed/, /^2 stack deploy, failed: worker/]);
+  t.match(problems(), [{ level: "urgent" }]);
+  await cluster.up(shop("1", "bad"));
+  t.same(cluster.pass().runs(), FIRST);
 });
 
 t.test("changes of other clients are shown, and a failure returns to them", async t => {

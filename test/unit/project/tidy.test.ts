@@ -157,7 +157,9 @@ const READS_SPECS = /^(src\/model\/(api|service|validation)|cli)\//;
 t.test("only readService reads the spec of a service", async t => {
   const found: string[] = [];
   for (const { path, text } of product.filter(file => !READS_SPECS.test(file.path))) {
-    for (const [part] of text.matchAll(/\bTaskTemplate\b|\bspec\??\.Labels\??\.?\[[^\]]*\]/g)) {
+    for (const [part] of text.matchAll(
+      /\bTaskTemplate\b|(?<!node\??\.)\bspec\??\.Labels\??\.?\[[^\]]*\]/g,
+    )) {
       found.push(`${path}: ${part}`);
     }
   }

@@ -27,7 +27,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   return [
     ...hostProblems(view, managers, ofServices),
     ...ofServices,
-    ...releaseProblems(view),
+    ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),
     ...backupProblems(backups),
     ...expiryProblems(view, certificates, nowMs),

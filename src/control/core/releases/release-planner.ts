@@ -85,6 +85,11 @@ export class ReleasePlanner implements Planner, PlannerCache {
   }
 }
 
+/** Whether the services of a release work by now. One that has failed may do so later. */
+export function isWorking(view: StateView, release: Release, nowMs: number): boolean {
+  return resultsOf(view, release, nowMs).every(({ state }) => state === "ready");
+}
+
 function isRemoved(view: StateView, { stack, services }: Release): boolean {
   const isThere = services.some(
     spec => stackOf(view.serviceByName(nameOf(spec))?.spec.Labels) === stack,
@@ -151,7 +156,7 @@ function planFailure(
     ...EMPTY_PLAN,
     changes: [patch(last, { state: "failed", failure: { ...failure, reason } })],
   });
-  if (target === undefined || last.origin === "rollback") return stays(failure.reason);
+  if (target === undefined || last.origin !== "compose up") return stays(failure.reason);
   if (isJobRunning(view, last)) return EMPTY_PLAN;
   const all = stepsBackTo(view, target, nowMs);
   try {
