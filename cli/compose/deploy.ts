@@ -149,6 +149,7 @@ class Deployment {
       [
         `stack ${stack} was made by swarmd compose, and stack deploy gives the file another meaning:`,
         ...lines,
+        "The data of directories such as ./data would stay behind in their volumes.",
         "Use swarmd compose up, or add --take-over",
       ].join("\n"),
     );

@@ -1,4 +1,3 @@
-import { isAnonymousVolume } from "./core/names.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
@@ -7,6 +6,7 @@ import { dictOf } from "../compose/core/dict.ts";
 import { volumeOf } from "../compose/core/model.ts";
 import type { CliContext } from "../context.ts";
 import { removeAll, untilGone } from "../stack/removal.ts";
+import { isAnonymousVolume } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import { openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
 

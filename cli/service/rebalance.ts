@@ -87,7 +87,7 @@ async function untilMoved(
   const stayed: MoveView[] = [];
   const query = { filters: filtersQuery(services.map(name => `service=${name}`)) };
   while (open.size > 0) {
-    if (context.signal.aborted) return context.out("The tasks go on moving in the background.\n");
+    if (context.signal.aborted) return context.out("The tasks keep moving in the background.\n");
     await context.sleep(POLL_MS);
     const { underway } = await patiently(context, () => planOf(client, services));
     const moving = new Set(underway.map(({ taskId }) => taskId));

@@ -148,7 +148,10 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     await compose(...staging, "up");
     t.equal(await page("", 8081), "Shop, version 3\n");
     t.equal(await sql("SELECT count(*) FROM orders", ...staging), "0\n");
-    t.match(await compose(...staging, "down", "-v"), /Keeping volumes: shop_staging_uploads-\w+ on \w+\n/);
+    t.match(
+      await compose(...staging, "down", "-v"),
+      /Keeping volumes: shop_staging_uploads-\w+ on \w+\n/,
+    );
     t.notMatch(await must(m1, "volume", "ls"), /staging_db/);
     t.match(await inShop(["compose", "-p", "blog", "up"]), {
       code: 1,

@@ -20,7 +20,7 @@ export const POOL_ROUTES = [
     query: { services: textParam() },
     args: ({ query }) => ({ refs: query.services.split(",").filter(ref => ref !== "") }),
     help:
-      "Returns the moves that would spread tasks more evenly, and those that are under way. " +
+      "Returns the moves that would spread tasks more evenly, and those that are in progress. " +
       "`?services=a,b` selects services.",
   }),
   operationRoute({

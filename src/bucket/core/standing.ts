@@ -116,6 +116,8 @@ function problemOf(
   nowMs: number,
 ): string {
   if (isLost && (isAwaited || last !== null)) {
+    if (bucket.isPaused)
+      return "not restored yet. When all hosts have joined, run: swarmd bucket restore";
     return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
   }
   if (check !== null && check.problem !== "") return `the check failed: ${check.problem}`;

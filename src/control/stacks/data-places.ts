@@ -1,9 +1,9 @@
-import { backupOf } from "../../model/volumes/backups.ts";
-import type { StateView } from "../../model/state/view.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { isLimited, roleOn } from "../../model/access/projects.ts";
 import type { StackRequest } from "../../model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { backupOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
@@ -67,8 +67,11 @@ export async function findVolumes(
 }
 
 /** After `compose down -v`, a volume starts empty although the bucket has its data. */
-export function backupNotes(view: StateView, hosts: Readonly<Record<string, string>>): readonly string[] {
+export function backupNotes(
+  view: StateView,
+  hosts: Readonly<Record<string, string>>,
+): readonly string[] {
   return Object.keys(hosts)
     .filter(name => hosts[name] === "" && backupOf(view, name)?.last)
-    .map(name => `the bucket has earlier data of ${name}: swarmd volume backup --list ${name}, and volume restore --at`);
+    .map(name => `the bucket has earlier data of ${name}: swarmd volume backup --list ${name}`);
 }

@@ -75,7 +75,13 @@ export async function deployProject(
   const { writes, ...plan } = await planRelease(trial, deployment);
   await trial.submit(writes);
   const ofData = servicesOfStack(trial.view, stack).flatMap(one => volumeWarnings(trial.view, one));
-  const facts = { objects, volumes, ...place, takesOver, warnings: [...warnings, ...ofData, ...backupNotes(ctx.view, volumes)] };
+  const facts = {
+    objects,
+    volumes,
+    ...place,
+    takesOver,
+    warnings: [...warnings, ...ofData, ...backupNotes(ctx.view, volumes)],
+  };
   if (isPlan) return { ...facts, ...plan };
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);

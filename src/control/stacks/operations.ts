@@ -1,4 +1,3 @@
-import { sameService } from "../../model/service/spec-equality.ts";
 import type {
   ReleaseView,
   StackHistory,
@@ -6,6 +5,7 @@ import type {
   StackStatus,
 } from "../../model/answers/stack-views.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
+import { sameService } from "../../model/service/spec-equality.ts";
 import { RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import type { Asked } from "../access/powers.ts";
@@ -91,7 +91,9 @@ function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<S
     const changes = changesBetween(stack, before, services);
     const isPossible = services.length > 0 && managerWithout(view, RELEASES_FEATURE) === null;
     if (changes.length === 0 || !isPossible) return { release: 0, changes };
-    const watched = services.filter(spec => !before.some(old => sameService(old, spec))).map(nameOf);
+    const watched = services
+      .filter(spec => !before.some(old => sameService(old, spec)))
+      .map(nameOf);
     const history = appendReleases(ctx, stack, [
       { origin: "stack deploy", by, services, watched, changes, state: "deploying" },
     ]);

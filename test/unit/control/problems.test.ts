@@ -262,7 +262,7 @@ t.test("only the newest release of a stack counts", async t => {
     cluster.store.put({ op: "create", table: "releases", row });
     return cluster.lines();
   };
-  t.same(release(1, "failed"), ["urgent: Release 1 of shop failed: web: why"]);
+  t.same(release(1, "rolled back"), ["warning: Release 1 of shop was rolled back: web: why"]);
   t.same(release(2, "deployed"), []);
 });
 

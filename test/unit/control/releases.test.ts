@@ -1,5 +1,5 @@
-import { releaseProblems } from "../../../src/control/core/problems/releases.ts";
 import t from "tap";
+import { releaseProblems } from "../../../src/control/core/problems/releases.ts";
 import { neededImages } from "../../../src/images/core/rights.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { refused } from "../../support/control-calls.ts";

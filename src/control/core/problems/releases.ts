@@ -1,7 +1,7 @@
-import { isWorking } from "../releases/release-planner.ts";
 import { groupBy } from "../../../base/group-by.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { isWorking } from "../releases/release-planner.ts";
 
 /** A failed release is a problem until it works, or its stack gets the next one. */
 export function releaseProblems(view: StateView, nowMs: number): readonly Problem[] {

@@ -77,7 +77,9 @@ function standingOfReplicas(
 ): Standing {
   const { isGlobal, replicas, update } = readService(service.spec);
   const live = tasks.filter(isLive);
-  const serving = live.filter(task => isServing(view, task));
+  const serving = live.filter(
+    task => isServing(view, task) && view.table("nodes").get(task.nodeId)?.status.state === "ready",
+  );
   const exited = tasks.filter(task => hasDoneItsWork(view, task));
   const done = new Set([...serving, ...exited].map(slotOf)).size;
   const wanted = isGlobal ? new Set([...live, ...exited].map(slotOf)).size : replicas;
@@ -97,7 +99,11 @@ function waiting(
   tasks: readonly Task[],
   { text, nowMs }: { readonly text: string; readonly nowMs: number },
 ): Standing {
-  const troubled = tasks.findLast(({ status }) => status.err !== "");
+  const troubled = tasks.findLast(
+    task =>
+      task.status.err !== "" &&
+      (isLive(task) || ["failed", "rejected"].includes(task.status.state)),
+  );
   const late = tasks.find(task => isLive(task) && task.runningSinceMs === 0);
   if (late === undefined) return { state: "waiting", text };
   const shown = troubled === undefined ? text : `${text} (${problemOf(view, troubled)})`;
