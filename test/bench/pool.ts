@@ -22,7 +22,11 @@ const PORT = 8080;
 const WAIT = { timeoutMs: 600_000, everyMs: 1_000 };
 /** A cheap page, and one that keeps a processor busy for some milliseconds. */
 const SERVER = `echo ok >/www/cheap
-printf '#!/bin/sh\\ni=0; while [ $i -lt 5000 ]; do i=$((i+1)); done; echo; echo ok\\n' >/www/cgi-bin/hard
+cat >/www/cgi-bin/hard <<'END'
+#!/bin/sh
+i=0; while [ $i -lt 5000 ]; do i=$((i+1)); done
+printf 'Content-Type: text/plain\\r\\n\\r\\nok\\n'
+END
 chmod +x /www/cgi-bin/hard; exec web`;
 
 export async function benchPool(argv: readonly string[]): Promise<number> {
