@@ -91,6 +91,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     );
   inContainer(accepted(group.command("run <service> [command...]"), "--rm"))
     .description("Run a command in a new container of a service, which is removed afterwards")
+    .option("--build", "build the image, instead of using the deployed one")
     .option("--entrypoint <command>", "replace the entrypoint of the image")
     .option("--no-deps", "do not deploy the services on which it depends")
     .action(async (service: string, command: string[], flags: RunFlags) =>

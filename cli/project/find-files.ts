@@ -1,5 +1,5 @@
 import { dirname, join, resolve } from "node:path";
-import { composeError } from "../compose/core/errors.ts";
+import { SwarmError } from "../../src/base/errors.ts";
 import type { LookUp } from "../compose/core/interpolate.ts";
 import { isFile } from "./project-files.ts";
 
@@ -36,7 +36,8 @@ export function findFiles(
     if (found.length > 0) return [...found, ...firstOf(OVERRIDES, directory, warn)];
     if (directory === dirname(directory)) break;
   }
-  throw composeError(
+  throw new SwarmError(
+    "not_found",
     `no compose file in ${start} or above it. Go to the directory with ${NAMES[0]}, or use -f FILE`,
   );
 }

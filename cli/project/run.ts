@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { isSwarmError } from "../../src/base/errors.ts";
 import { splitShell } from "../../src/base/shell-words.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
@@ -10,6 +11,7 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { variable } from "../variables.ts";
 import { oneOffOf } from "./core/one-off.ts";
+import type { Project } from "./core/project.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
 import { prepare, withAuth } from "./prepare.ts";
 import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./services.ts";
@@ -18,6 +20,7 @@ import { up } from "./up.ts";
 const SUFFIX_BYTES = 4;
 
 export interface RunFlags extends TerminalFlags {
+  readonly build?: boolean;
   readonly detach?: boolean;
   readonly deps: boolean;
   readonly entrypoint?: string;
@@ -32,7 +35,7 @@ interface Model {
   readonly request: StackRequest;
 }
 
-/** `swarmd compose run`. A deployed service is taken as it runs, so that nothing is built for it. */
+/** `swarmd compose run`. */
 export async function run(
   context: CliContext,
   project: ProjectFlags,
@@ -40,14 +43,9 @@ export async function run(
   flags: RunFlags,
 ): Promise<void> {
   const name = await projectName(context, project);
-  const { specs } = await statusOf(context, name);
-  const deployed = specNamed(name, specs, service);
   // Standard output belongs to the command.
   const aside = { ...context, out: (text: string) => context.warn(text.trimEnd()) };
-  const { spec, request } =
-    deployed === undefined
-      ? await fromFile(aside, project, service, { specs, withDependencies: flags.deps })
-      : { spec: deployed, request: {} };
+  const { spec, request } = await modelOf(aside, project, { stack: name, service }, flags);
   const isAttached = flags.detach !== true;
   const tty = isAttached && wantsTerminal(context, flags);
   const job = oneOffOf(spec, {
@@ -60,7 +58,8 @@ export async function run(
     isAttached,
   });
   const { Name: jobName = "" } = job;
-  const OnOneHost = request.OnOneHost?.includes(spec.Name ?? "") ? [jobName] : [];
+  // The job runs on the host that its service has.
+  const OnOneHost = request.OnOneHost?.includes(spec.Name ?? "") ? [spec.Name ?? "", jobName] : [];
   const body = await withAuth(context, { ...request, OnOneHost, Services: [job] });
   const deploy = (Services: readonly ServiceSpec[]): Promise<unknown> =>
     context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
@@ -77,21 +76,29 @@ export async function run(
   });
 }
 
-/** For a service that is not deployed, such as a tool with a profile of its own. */
-async function fromFile(
+/** The service as the file describes it now. With `-p` and without a file, as it is deployed. */
+async function modelOf(
   context: CliContext,
   flags: ProjectFlags,
-  service: string,
-  options: { readonly specs: readonly ServiceSpec[]; readonly withDependencies: boolean },
+  { stack, service }: { readonly stack: string; readonly service: string },
+  { build = false, deps }: RunFlags,
 ): Promise<Model> {
-  const project = await openProject(context, flags, [service]);
+  const { specs } = await statusOf(context, stack);
+  const deployed = specNamed(stack, specs, service);
+  let project: Project;
+  try {
+    project = await openProject(context, flags, [service]);
+  } catch (error) {
+    if (deployed === undefined || !isSwarmError(error, "not_found")) throw error;
+    return { spec: deployed, request: {} };
+  }
   const { depends_on: needed = [] } = serviceOf(dictOf(project.file.services[service]));
   const missing = needed
     .map(({ name }) => name)
-    .filter(name => name in project.file.services && !specNamed(project.name, options.specs, name));
-  if (options.withDependencies && missing.length > 0)
-    await up(context, flags, missing, { build: true });
-  const prepared = await prepare(context, project, options.specs, { build: true });
+    .filter(name => name in project.file.services && !specNamed(stack, specs, name));
+  if (deps && missing.length > 0) await up(context, flags, missing, { build: true });
+  const options = { build: build || deployed === undefined };
+  const prepared = await prepare(context, project, specs, options);
   const { request, serviceNames } = await prepared.send();
   const spec = request.Services?.find(({ Name }) => Name === serviceNames.get(service));
   if (spec === undefined) throw new CliError(`no such service: ${service}`);

@@ -135,10 +135,10 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.equal(stdout, "ci deployed\nci deployed\nci rolled back to 2\nci current\n");
   });
 
-  await t.test("run has the service's data, the input and the exit code", async t => {
-    const script = "cat; test -s /srv/uploads/report.txt && exit 7";
+  await t.test("run has the deployed image, the present files, the data and the input", async t => {
+    const script = "cat - /srv/index.html /etc/shop/*; test -s /srv/uploads/report.txt && exit 7";
     const result = await inShop(["compose", "run", "web", "sh", "-c", script], "typed\n");
-    t.match(result, { code: 7, stdout: /^typed\n$/ });
+    t.match(result, { code: 7, stdout: /^typed\nShop, version 1\n.*CHF.*\n$/ });
     t.notMatch(await must(m1, "service", "ls"), /run/);
   });
 

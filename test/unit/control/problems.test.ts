@@ -243,7 +243,7 @@ t.test("sites, certificates and keys", async t => {
 
 t.test("only the newest release of a stack counts", async t => {
   const cluster = new Cluster().add();
-  const release = (number: number, state: "failed" | "deployed"): readonly string[] => {
+  const release = (number: number, state: "rolled back" | "deployed"): readonly string[] => {
     const lists = {
       services: [],
       watched: [],
