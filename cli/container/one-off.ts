@@ -35,6 +35,9 @@ export async function attachToJob(
       throw new CliError(Err || `the task has ended (${State})`, EXIT_NOT_RUN);
     return task;
   };
+  // A cancelled CI job or a closed terminal removes the job, as Ctrl-C does.
+  for (const name of ["SIGTERM", "SIGHUP"])
+    process.once(name, () => process.kill(process.pid, "SIGINT"));
   try {
     const { ContainerStatus } = (await reach("ready")).Status;
     const container = `/containers/${ContainerStatus?.ContainerID}`;

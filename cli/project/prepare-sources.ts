@@ -12,6 +12,7 @@ import { LocalDocker, type LocalImage } from "../local-docker.ts";
 import type { ApiNode } from "../types.ts";
 import { Builds } from "./builds.ts";
 import { architectureOf, byFrequency } from "./core/architectures.ts";
+import { repositoryName, uniqueName } from "./core/names.ts";
 import type {
   Build,
   FileSource,
@@ -160,7 +161,7 @@ class Preparation {
 
   async #build(source: ImageSource, build: Build): Promise<Prepared> {
     const { platform, services } = source;
-    const [name, architecture] = [sentName(source), this.#architecture];
+    const [name, architecture] = [sentName(this.#options.stack, source), this.#architecture];
     const title = unscoped(this.#options.stack, services[0] ?? name);
     const local = await this.#builds.build({ name, title, build, platform, architecture });
     const { isCluster } = await this.#builds.builder();
@@ -178,7 +179,7 @@ class Preparation {
 
   /** What the services run comes first: a local image may be older than a colleague's release. */
   async #earlierBuild(source: ImageSource, { tags }: Build): Promise<Prepared> {
-    const name = sentName(source);
+    const name = sentName(this.#options.stack, source);
     const held = this.#heldOf(source);
     const { ready } = held === null ? { ready: null } : await this.#resolve(held.image);
     if (ready !== null) return this.#described(source, ready, "not built, unchanged");
@@ -243,7 +244,7 @@ class Preparation {
     { env, found }: LocalImage,
     origin: string,
   ): Promise<Prepared> {
-    const name = sentName(source);
+    const name = sentName(this.#options.stack, source);
     const image = `${name}@${contentDigest(found)}`;
     const { ready: there, inUse } = await this.#resolve(image);
     if (there !== null)
@@ -301,8 +302,8 @@ class Preparation {
 }
 
 /** A name in the project, which a `deploy` key may push, and for which no registry is asked. */
-function sentName({ name, services: [first = ""] }: ImageSource): string {
-  return isProjectImage(name) ? name : `${first.toLowerCase()}:${BUILD_TAG}`;
+function sentName(stack: string, { name }: ImageSource): string {
+  return isProjectImage(name) ? name : `${repositoryName(stack, uniqueName(name))}:${BUILD_TAG}`;
 }
 
 function stateOf(image: string, inUse: UsedImage | undefined): string {

@@ -12,7 +12,7 @@ const OWN_WRITES = [`GET /terminal/${REF}`, `POST /stacks/${REF}/(?:plan|deploy|
 
 function openTo(mode: RouteTraits["page"]): readonly string[] {
   return API_ROUTES.filter(({ page }: RouteTraits) => page === mode).map(
-    ({ method, pattern }) => `${method} ${pattern.replaceAll("{ref}", REF)}`,
+    ({ method, pattern }) => `${method} ${pattern.replaceAll(/\{\w+\}/g, REF)}`,
   );
 }
 

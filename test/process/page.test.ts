@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import type { WebSocketRoute } from "playwright-core";
 import t from "tap";
 import { nextScheduleState } from "../../src/model/service/schedule-state.ts";
+import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import { SELF_ID } from "../support/control-rig.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { ask } from "../support/fake-engine.ts";
@@ -156,6 +157,14 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
   t.teardown(() => browser.close());
   const { page, cluster } = browser;
   cluster.engine.json("GET /networks", []);
+  for (const { id } of cluster.rig.store.view.table("nodes").unordered()) {
+    cluster.rig.store.put({
+      op: "patch",
+      table: "nodes",
+      id,
+      fields: { stateFeatures: OWN_FEATURES },
+    });
+  }
   const file = (image: string): string => `services:\n  web:\n    image: ${image}\n`;
   await browser.go("#/services");
   await page.getByRole("button", { name: "Deploy a stack…" }).click();
@@ -186,7 +195,15 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
   const { height = 0 } = (await image.boundingBox()) ?? {};
   t.ok(height > 0 && height < 40, `the new image fits into one line on a phone: ${height} pixels`);
   await page.getByRole("button", { name: "Deploy shop" }).click();
-  await page.getByRole("cell", { name: "web:2" }).waitFor();
+  await page.getByRole("cell", { name: "web:2", exact: true }).waitFor();
+
+  // No task runs here, so the first release has not worked by itself.
+  const [{ id = "" } = {}] = cluster.rig.store.view.table("releases").all();
+  cluster.rig.store.put({ op: "patch", table: "releases", id, fields: { state: "deployed" } });
+  await page.getByRole("button", { name: "Roll back…" }).click();
+  await page.getByRole("listitem").getByText("web: image web:1").waitFor();
+  await page.getByRole("button", { name: "Return to release 1" }).click();
+  await page.getByRole("cell", { name: "web:1", exact: true }).waitFor();
 
   await page.getByRole("button", { name: "Remove…" }).click();
   await page.getByRole("button", { name: "Remove the stack shop" }).click();

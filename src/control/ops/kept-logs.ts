@@ -1,7 +1,7 @@
 import { askNode } from "../../model/node/ask.ts";
 import type { KeptLog } from "../../model/node/kept-logs.ts";
 import type { Asked } from "../access/powers.ts";
-import { askerOf, askNodes, type OperationContext } from "../context.ts";
+import { askerOf, askNodes, type OperationContext, warnOfSilence } from "../context.ts";
 import { hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 
@@ -16,9 +16,10 @@ interface LogOnNode extends KeptLog {
 }
 
 async function listLogs(ctx: OperationContext, { service }: OfService): Promise<LogOnNode[]> {
-  const nodes = [...ctx.view.table("nodes").all()].filter(
-    ({ status, description }) => status.state === "ready" && description?.keepsLogs,
-  );
+  const keepers = [...ctx.view.table("nodes").all()].filter(one => one.description?.keepsLogs);
+  const nodes = keepers.filter(({ status }) => status.state === "ready");
+  const away = keepers.filter(({ status }) => status.state !== "ready");
+  warnOfSilence(ctx, new Map(away.map(({ id }) => [id, "it is down, and may have more logs"])));
   const answers = await askNodes(ctx, nodes, { kind: "kept-logs", service });
   return [...answers]
     .flatMap(([nodeId, { logs }]) =>

@@ -17,7 +17,13 @@ import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { checkOperation } from "../access/rules.ts";
 import type { OperationContext } from "../context.ts";
 import { resolveNetworks } from "../core/references.ts";
-import { appendReleases, foundRelease, nameOf, servicesOfStack } from "../core/releases/history.ts";
+import {
+  appendReleases,
+  foundRelease,
+  nameOf,
+  releasesOf,
+  servicesOfStack,
+} from "../core/releases/history.ts";
 import { standingOf } from "../core/releases/standing.ts";
 import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
 import { lookForRequirements } from "../ops/host-requirements.ts";
@@ -111,7 +117,9 @@ async function planRelease(
 ): Promise<StackOutcome & { readonly writes: readonly Change[] }> {
   const { stack, ids, isRun, live } = deployment;
   const { steps, services } = await stepsOf(ctx, deployment);
-  if (steps.length === 0) return { release: 0, changes: [], writes: [] };
+  // Deploying the old version again acknowledges a rollback, which is a problem until then.
+  const wasRolledBack = releasesOf(live.view, stack).at(-1)?.state === "rolled back";
+  if (steps.length === 0 && !wasRolledBack) return { release: 0, changes: [], writes: [] };
   const writes = await checkedChanges(ctx, steps, { ids });
   const changes = linesOf(stack, steps);
   if (isRun) return { release: 0, changes, writes };

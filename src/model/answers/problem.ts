@@ -32,7 +32,8 @@ export type ProblemKind =
   | "data"
   | "site"
   | "expiry"
-  | "backup";
+  | "backup"
+  | "receiver";
 
 export function needsAttention({ level }: Problem): boolean {
   return level !== "note";

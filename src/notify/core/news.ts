@@ -1,3 +1,4 @@
+import { receiverKey } from "../../control/core/problems/receivers.ts";
 import { problemsFor } from "../../control/core/problems/sight.ts";
 import type { Problem } from "../../model/answers/problem.ts";
 import type { Receiver, ToldProblem } from "../../model/state/receiver-rows.ts";
@@ -29,6 +30,7 @@ export function newsFor(
   const isOwnMessage = ({ cause }: Problem): boolean =>
     cause === undefined || (cause === "down" && project !== "");
   const begun = problemsFor(view, person, lasting)
+    .filter(({ key }) => key !== receiverKey(name))
     .filter(problem => !known.has(problem.key) && isOwnMessage(problem))
     .slice(0, TOLD_MAX - told.length + ended.length);
   return { begun, ended };

@@ -327,9 +327,10 @@ t.test("an image that is not built comes from its registry, or else from this ma
     /image nowhere:1 of web is not available: denied/,
   );
   const local = await up(images("mine:1"));
-  t.match(local, { sent: { "mine:1": { image: BUILT } } });
-  t.ok(local.calls.includes("tag -- id shop_web:swarmd-build"));
-  t.same([...loaded], ["shop_web:swarmd-build"]);
+  const name = "shop_mine-1-df0ecf:swarmd-build";
+  t.match(local, { sent: { "mine:1": { image: `${name}@${contentDigest(FOUND)}` } } });
+  t.ok(local.calls.includes(`tag -- id ${name}`));
+  t.same([...loaded], [name]);
   const other = await aLaptop(t, ["aarch64"]);
   t.match((await other.up(images("mine:1"))).error?.message, /has it only for amd64/);
 });

@@ -241,6 +241,24 @@ t.test("sites, certificates and keys", async t => {
   t.same(cluster.lines(), []);
 });
 
+t.test("a receiver that fails is a problem", async t => {
+  const cluster = new Cluster().add();
+  const row = {
+    id: "ops",
+    url: "",
+    heartbeatUrl: "",
+    format: "json",
+    project: "",
+    told: [],
+    sentAtMs: 0,
+    failure: { sinceMs: 1, message: "status 404" },
+    heartbeatFailure: null,
+    isTestRequested: false,
+  } as const;
+  cluster.store.put({ op: "create", table: "receivers", row });
+  t.same(cluster.lines(), ["warning: Notifications do not reach ops: status 404"]);
+});
+
 t.test("only the newest release of a stack counts", async t => {
   const cluster = new Cluster().add();
   const release = (number: number, state: "rolled back" | "deployed"): readonly string[] => {

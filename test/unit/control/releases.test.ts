@@ -158,6 +158,24 @@ t.test("a stack deploy that fails stays, and nothing returns to it", async t => 
   t.match(problems(), [{ level: "urgent" }]);
   await cluster.up(shop("1", "bad"));
   t.same(cluster.pass().runs(), FIRST);
+  t.match(problems(), [{ level: "warning" }]);
+  t.match(await cluster.up(shop("1")), { changes: { length: 0 } });
+  cluster.pass();
+  t.same(problems(), []);
+});
+
+t.test("a service that follows its load is ready with the replicas that it has", async t => {
+  const cluster = new ProjectCluster();
+  const labels = {
+    "swarmd.scale": "3..4",
+    "swarmd.scale.metric": "http://:9100/load",
+    "swarmd.scale.metric.target": "2",
+  };
+  await cluster.up({ web: { labels } });
+  const status = await cluster
+    .pass()
+    .call("stack.status", { name: "shop", release: 0, withSpecs: false });
+  t.match(status.services, [{ state: "ready", text: "3/3 running" }]);
 });
 
 t.test("changes of other clients are shown, and a failure returns to them", async t => {

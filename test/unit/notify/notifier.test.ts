@@ -208,7 +208,10 @@ t.test("a receiver that hangs or refuses delays no other, and gets the news late
   world.answers.clear();
   t.same([...(await world.pass(700))].sort(), [
     "hangs +Host w1 is down",
-    "limits +Host w1 is down",
+    "limits +Host w1 is down +Notifications do not reach hangs",
+    "limits -Notifications do not reach hangs",
+    "ops -Notifications do not reach hangs",
+    "ops -Notifications do not reach limits",
   ]);
   t.equal(receivers.get("hangs")?.failure, null);
 });

@@ -1,5 +1,6 @@
 import type { ServiceStanding } from "../../../model/answers/stack-views.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { replicasOf } from "../../../model/service/replicas.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isServing } from "../../../model/state/serving.ts";
@@ -75,14 +76,14 @@ function standingOfReplicas(
   tasks: readonly Task[],
   nowMs: number,
 ): Standing {
-  const { isGlobal, replicas, update } = readService(service.spec);
+  const { isGlobal, update } = readService(service.spec);
   const live = tasks.filter(isLive);
   const serving = live.filter(
     task => isServing(view, task) && view.table("nodes").get(task.nodeId)?.status.state === "ready",
   );
   const exited = tasks.filter(task => hasDoneItsWork(view, task));
   const done = new Set([...serving, ...exited].map(slotOf)).size;
-  const wanted = isGlobal ? new Set([...live, ...exited].map(slotOf)).size : replicas;
+  const wanted = isGlobal ? new Set([...live, ...exited].map(slotOf)).size : replicasOf(service);
   const text = exited.length > 0 ? "exited with 0" : `${Math.min(done, wanted)}/${wanted} running`;
   if (done < wanted || isUpdating(service)) return waiting(view, service, tasks, { text, nowMs });
   // The tasks of a new global service may not exist yet.
