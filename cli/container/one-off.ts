@@ -1,12 +1,14 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { isTerminal, taskStateOrder } from "../../src/model/state/task-state.ts";
 import { filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, ExitCode } from "../errors.ts";
 import { patiently } from "../patience.ts";
-import type { ApiTask } from "../types.ts";
+import type { ApiNode, ApiTask } from "../types.ts";
 import { runSession } from "./session.ts";
 
 const POLL_MS = 100;
+const HOST_POLL_MS = 2_000;
 /** Most tasks wait a moment, for example for an answer about their volumes. */
 const QUIET_MS = 2_000;
 /** As with `docker run`: the container could not run. */
@@ -38,10 +40,11 @@ export async function attachToJob(
   // A cancelled CI job or a closed terminal removes the job, as Ctrl-C does.
   for (const name of ["SIGTERM", "SIGHUP"])
     process.once(name, () => process.kill(process.pid, "SIGINT"));
-  try {
-    const { ContainerStatus } = (await reach("ready")).Status;
+  const over = new AbortController();
+  const inner = { ...context, signal: AbortSignal.any([context.signal, over.signal]) };
+  const follow = async ({ Status: { ContainerStatus } }: ApiTask): Promise<void> => {
     const container = `/containers/${ContainerStatus?.ContainerID}`;
-    await runSession(context, client, {
+    await runSession(inner, client, {
       path: `${container}/attach?stream=1&stdin=${Number(interactive)}&stdout=1&stderr=1`,
       resizePath: `${container}/resize`,
       start: async () => {
@@ -55,8 +58,28 @@ export async function attachToJob(
     if (Status.State === "complete") return;
     const code = Status.ContainerStatus?.ExitCode ?? 0;
     throw code > 0 ? new ExitCode(code) : new CliError(Status.Err || "the task was stopped");
+  };
+  try {
+    const task = await reach("ready");
+    await Promise.race([follow(task), watchHost(context, task.NodeID ?? "", over.signal)]);
   } finally {
+    over.abort();
     await orNull(client.call("DELETE", `/services/${encodeURIComponent(name)}`));
+  }
+}
+
+/** Throws when the host is down: a job waits for its node, so its task does not tell. */
+async function watchHost(context: CliContext, id: string, over: AbortSignal): Promise<void> {
+  while (!over.aborted) {
+    await sleep(HOST_POLL_MS);
+    // The container also runs while no manager answers.
+    const node = await context
+      .client()
+      .get<ApiNode>(`/nodes/${id}`)
+      .catch(() => null);
+    if (node?.Status.State !== "down") continue;
+    const host = node.Description?.Hostname ?? id;
+    throw new CliError(`host ${host} is down, and the result is unknown`, EXIT_NOT_RUN);
   }
 }
 

@@ -147,9 +147,16 @@ t.test("containers on a worker, reached from a manager", { skip }, async t => {
     shell.type("echo after-$((20 + 4))");
     await shell.shows("after-24");
     await leader.start();
+    const job = new Terminal(
+      asked,
+      `swarmd run ${onWorker.join(" ")} busybox sh -c 'id; sleep 1d'`,
+    );
+    t.teardown(() => job.kill());
+    await job.shows("uid=0");
     await worker.poweroff();
     t.not(await shell.exitCode(), 0);
     t.match(shell.output, /lost the connection to the container: .*cannot reach node w1/);
     t.same(await listed("--filter", "name=web"), ["w1 w1 unknown"], "a silent host is named");
+    t.not(await job.exitCode(), 0, "a one-off job does not wait for the host");
   });
 });
