@@ -7,6 +7,7 @@ import type { SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { Problem } from "../../../src/model/answers/problem.ts";
 import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
 import { completedText, rolledBackText } from "../../../src/model/state/update-text.ts";
+import { ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { aSpec } from "../../support/control-calls.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -239,6 +240,11 @@ t.test("sites, certificates and keys", async t => {
   ]);
   addKey("b");
   t.same(cluster.lines(), []);
+});
+
+t.test("an Engine that does not answer is a problem of its host", async t => {
+  const cluster = new Cluster().add({ status: aStatus("running", { err: ENGINE_LOST_TEXT }) });
+  t.match(cluster.lines(), [/^urgent: Docker Engine on w1 does not answer/]);
 });
 
 t.test("a receiver that fails is a problem", async t => {

@@ -2,7 +2,9 @@ import { listed } from "../../../base/text.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { inodePercent, isUnderPressure, spacePercent } from "../../../model/state/disk.ts";
 import type { Node } from "../../../model/state/rows.ts";
+import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { waitReason } from "../../../model/state/wait-reasons.ts";
 import { bytes, plural } from "../../../model/text/amounts.ts";
 import { hostOf } from "../lookup.ts";
 
@@ -15,6 +17,7 @@ export interface ManagerStanding {
 
 /** A cluster needs so many managers to survive the loss of one. */
 const SAFE_MANAGERS = 3;
+const ENGINE_LOST = waitReason("engineLost", {});
 
 /** `ofServices` names the services that lack tasks because a host is down. */
 export function hostProblems(
@@ -30,7 +33,7 @@ export function hostProblems(
   for (const node of view.table("nodes").all()) {
     const isAway = away.has(node.id);
     if (node.status.state === "ready" && !isAway) {
-      problems.push(diskProblem(view, node));
+      problems.push(engineProblem(view, node), diskProblem(view, node));
       continue;
     }
     const effects = [
@@ -94,6 +97,25 @@ function absence(view: StateView, { id, spec, status }: Node, effects: readonly 
     text: `Host ${name} is ${state === "unknown" ? "not connected" : state}`,
     detail: [status.message, ...effects].filter(text => text !== "").join("; "),
     command: `swarmd node ps ${name}`,
+    link: `#/hosts/${id}`,
+    owner: "",
+  };
+}
+
+/** The node stays ready, and its tasks keep their last state. */
+function engineProblem(view: StateView, { id }: Node): Problem | null {
+  const isLost = view
+    .tasksOfNode(id)
+    .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));
+  if (!isLost) return null;
+  const name = hostOf(view, id);
+  return {
+    key: `engine/${id}`,
+    kind: "host",
+    level: "urgent",
+    text: `Docker Engine on ${name} does not answer`,
+    detail: "its containers may have stopped, and are not replaced",
+    command: `swarmd host ssh ${name} systemctl status docker`,
     link: `#/hosts/${id}`,
     owner: "",
   };
