@@ -1,12 +1,14 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { affinityWarnings } from "../../model/service/affinity.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { replicasWarnings } from "../../model/service/replicas.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
 import { servicesAfter } from "../../model/service/start-order.ts";
 import type { Service } from "../../model/state/rows.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { validateServiceUpdate } from "../../model/validation/service.ts";
 import { hopelessStatus } from "../../orchestrator/core/outlook.ts";
@@ -89,7 +91,10 @@ async function createService(
       return createServiceChanges(id, spec, ctx);
     }),
   );
-  return { id, ...(await dataWarnings(ctx, id)) };
+  const { warnings: ofData = [] } = await dataWarnings(ctx, id);
+  // The services of a stack arrive in any order.
+  const warnings = [...ofData, ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec))];
+  return { id, ...(warnings.length > 0 && { warnings }) };
 }
 
 interface UpdateServiceArgs extends Versioned {

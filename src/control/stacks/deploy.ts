@@ -3,6 +3,7 @@ import type { IdSource } from "../../base/ids.ts";
 import type { StackRequest } from "../../model/answers/stack-request.ts";
 import type { DeployOutcome, StackOutcome } from "../../model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { affinityWarnings } from "../../model/service/affinity.ts";
 import { restarted, withForceUpdateOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -80,13 +81,16 @@ export async function deployProject(
   const { objects, warnings } = await putObjects(trial, request, ids);
   const { writes, ...plan } = await planRelease(trial, deployment);
   await trial.submit(writes);
-  const ofData = servicesOfStack(trial.view, stack).flatMap(one => volumeWarnings(trial.view, one));
+  const ofServices = servicesOfStack(trial.view, stack).flatMap(one => [
+    ...volumeWarnings(trial.view, one),
+    ...affinityWarnings(trial.view, one.spec),
+  ]);
   const facts = {
     objects,
     volumes,
     ...place,
     takesOver,
-    warnings: [...warnings, ...ofData, ...backupNotes(ctx.view, volumes)],
+    warnings: [...warnings, ...ofServices, ...backupNotes(ctx.view, volumes)],
   };
   if (isPlan) return { ...facts, ...plan };
   await putObjects(ctx, request, ids);

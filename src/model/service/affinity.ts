@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Node, Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import { labelReader } from "./constraint.ts";
-import { type AffinityRule, affinityRulesOf } from "./options/affinity.ts";
+import { type AffinityRule, affinityLabel, affinityRulesOf } from "./options/affinity.ts";
 import { mainNameOf } from "./options/companion.ts";
 import { findDependency, fullNames } from "./start-order.ts";
 
@@ -79,4 +79,14 @@ export function placeReader(unit: string): (node: Node) => string {
 /** "service db", or "service db in the same zone". */
 export function bondText({ name, unit }: Bond): string {
   return unit === "" ? `service ${name}` : `service ${name} in the same ${unit}`;
+}
+
+/** A rule that names no service is probably mistyped. */
+export function affinityWarnings(view: StateView, spec: ServiceSpec): readonly string[] {
+  return affinityRulesOf(spec.Labels ?? {})
+    .filter(({ name }) => fullNames(spec, name).every(full => !view.serviceByName(full)))
+    .map(
+      ({ kind, name }) =>
+        `label ${affinityLabel(kind)} of ${spec.Name}: there is no service ${name}`,
+    );
 }

@@ -178,6 +178,12 @@ t.test("a service that follows its load is ready with the replicas that it has",
   t.match(status.services, [{ state: "ready", text: "3/3 running" }]);
 });
 
+t.test("the plan names a rule for a service that does not exist", async t => {
+  const web = { labels: { "swarmd.apart": "web,db,dbb" } };
+  const { warnings } = await new ProjectCluster().up({ web, db: {} }, { isPlan: true });
+  t.same(warnings, ["label swarmd.apart of shop_web: there is no service dbb"]);
+});
+
 t.test("changes of other clients are shown, and a failure returns to them", async t => {
   const cluster = await deployed();
   await changeOutside(cluster, "worker", "worker:hotfix");
