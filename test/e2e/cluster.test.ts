@@ -185,7 +185,10 @@ t.test("the members of a cluster", { skip }, async t => {
   await t.test("nodes are listed and inspected", async t => {
     const self = await nodeOf(m2, "m2");
     const table = await must(m2, "node", "ls");
-    t.match(table, /^ID +HOSTNAME +STATUS +AVAILABILITY +MANAGER STATUS +ENGINE VERSION$/m);
+    t.match(
+      table,
+      /^ID +HOSTNAME +STATUS +AVAILABILITY +MANAGER STATUS +ENGINE VERSION +DISK FREE /m,
+    );
     t.match(table, new RegExp(`^${self.ID} \\* +m2 +Ready +Active +Reachable +\\d+\\.\\d+`, "m"));
     t.equal((await must(m1, "node", "ls", "-q")).trim().split("\n").length, 5);
     const role = async (name: string): Promise<string[]> =>
