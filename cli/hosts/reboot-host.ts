@@ -53,7 +53,7 @@ export async function rebootHost(
   const earlier = turnOf({ labels: node.Spec.Labels ?? {} });
   const { boot } = await withHost(context, node, examineHost);
   const turn = earlier ?? { availability: node.Spec.Availability, boot };
-  // What did not work before is no fault of the reboot.
+  // What did not work before is not caused by the reboot.
   const broken = earlier === null ? await shortServices(context) : [];
   if (boot === turn.boot) {
     tell("replacing its tasks");

@@ -157,7 +157,7 @@ export function projectPaths(project: Project, look: Look): ProjectPaths {
   const writable = [...uses]
     .filter(([, all]) => all.some(({ mount }) => !mount.read_only))
     .map(([path]) => path);
-  // `.:/app` is no reason to tie all other users of the project's files to a host.
+  // `.:/app` must not tie all other users of the project's files to a host.
   const roots = writable.filter(path => !isWithin(path, project.directory));
   const isData = (path: string): boolean => data.some(one => isWithin(one, path));
   const isWritten = (path: string): boolean =>

@@ -116,7 +116,7 @@ async function targetOf(ctx: OperationContext, args: RestoreArgs, size: DiskAmou
   if (other !== undefined) refuse(`several nodes have volume ${args.name}: name one`);
   if (home !== undefined) return home;
   const candidates = readyNodes(ctx).filter(({ description }) => description?.backsUp);
-  // Without names: data on the target is no obstacle, because it is kept.
+  // Without names: data on the target is not an obstacle, because it is kept.
   const reports = await reportsOf(ctx, candidates, [], 0);
   const node = new MoveTargets(view, "", reports).take(group, size, candidates);
   return typeof node === "string" ? refuse(`no node can take volume ${args.name}: ${node}`) : node;

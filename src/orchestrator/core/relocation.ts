@@ -12,7 +12,7 @@ import { problemOf } from "./task-words.ts";
 
 /**
  * Replaces tasks that are marked to leave their nodes (`Task.relocation`), at the pace of the service's
- * updates. It is no update, because the spec stays and nothing can be rolled back.
+ * updates. It is not an update, because the spec stays and nothing can be rolled back.
  */
 
 /** The planner does not learn of each task that starts, so it looks this often while it waits for one. */

@@ -11,7 +11,7 @@ export function endedByItself(task: Task): boolean {
 }
 
 /**
- * Whether the task has exited with 0, and that is no failure. Compose projects have such steps among their
+ * Whether the task has exited with 0, which is not a failure. Compose projects have such steps among their
  * services. One that starts first takes requests, so it must keep running.
  */
 export function hasDoneItsWork(view: StateView, task: Task): boolean {

@@ -97,7 +97,7 @@ export class DataPlacement {
       if (wanted.lastResorts.has(nodeId) && rejectsTasks(view, task, nodeId)) continue;
       const why = refusalOf(wanted, info);
       if (why === null) return info;
-      // Another service is no reason to start without the data.
+      // Another service must not make it start without the data.
       const isKeptOut = !need.isSpread && refusalOf({ ...wanted, affinity: null }, info) === null;
       if (isKeptOut && this.#runsOn(info, task)) return info;
       const isBusy = isBusyForAMoment(view, info, task) && wanted.demand.meets(info.node);
