@@ -185,11 +185,6 @@ export class ChaosRun {
     );
   }
 
-  /**
-   * A leader never removes or demotes itself. It would step down after applying the change. The
-   * others might not know that the change is committed, and might need the vote of the leader,
-   * whose longer log denies it. Leaders are expected to transfer the leadership first.
-   */
   #changeMembers(node: TestNode): void {
     const context = new Uint8Array();
     if (node.conf.votersOutgoing.length > 0) {
@@ -201,7 +196,6 @@ export class ChaosRun {
       op: this.#pick(["add-voter", "add-voter", "add-learner", "remove"] as const),
       id: this.#pick(this.#nodes).id,
     }));
-    if (changes.some(({ op, id }) => op !== "add-voter" && id === node.id)) return;
     const transition = this.#pick(["auto", "joint-implicit", "joint-explicit"] as const);
     node.core.proposeConfChange({ transition, changes, context });
   }

@@ -3,7 +3,7 @@ import { handleAppend, handleHeartbeat, handleSnapshot } from "./follower.ts";
 import type { Handler, HandlerTable } from "./handler.ts";
 import { becomeLeader } from "./leader.ts";
 import type { RaftState } from "./state.ts";
-import { NO_ID } from "./types.ts";
+import { type Message, NO_ID } from "./types.ts";
 
 /** Another member won the election of this term, so this one becomes its follower. */
 function concede(handle: Handler): Handler {
@@ -13,9 +13,21 @@ function concede(handle: Handler): Handler {
   };
 }
 
+/**
+ * A leader can commit its own removal, if its predecessor has proposed it. If the others miss that commit,
+ * they still need its vote, which its longer log refuses forever. So they learn the commit from the refusal.
+ * Returns whether the members have changed.
+ */
+function learnCommit({ log }: RaftState, { commit, logTerm }: Message): boolean {
+  if (commit <= log.committed || !log.matches({ index: commit, term: logTerm })) return false;
+  log.commitTo(commit);
+  return log.hasUnappliedConfChange();
+}
+
 function countVote(onWon: (state: RaftState) => void): Handler {
-  return (state, { from, reject }) => {
-    const result = state.tracker.recordVote(from, !reject);
+  return (state, message) => {
+    const { from, reject } = message;
+    const result = learnCommit(state, message) ? "lost" : state.tracker.recordVote(from, !reject);
     if (result === "won") onWon(state);
     else if (result === "lost") state.becomeFollower(state.term, NO_ID);
   };

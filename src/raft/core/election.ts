@@ -94,7 +94,10 @@ export function answerVote(state: RaftState, message: Message): void {
     (preVote && term > state.term);
   const reply = preVote ? "pre-vote-resp" : "vote-resp";
   if (!free || !state.log.isUpToDate({ index, term: logTerm })) {
-    state.send(reply, from, { reject: true });
+    // A node that cannot lead has no other way to tell what it has committed (`learnCommit`).
+    const { committed: commit } = state.log;
+    const known = state.promotable ? {} : { commit, logTerm: state.log.term(commit) ?? 0 };
+    state.send(reply, from, { reject: true, ...known });
     return;
   }
   // The answer has the request's term, because this node has not entered the term of a pre-vote.

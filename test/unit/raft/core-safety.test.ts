@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
 import { ChaosRun } from "../../support/raft-chaos.ts";
+import { bytes, TestCluster } from "../../support/raft-cluster.ts";
 
 const RUNS = 25;
 const STEPS = 2500;
@@ -35,4 +36,19 @@ t.test("the log is safe while members change, and makes progress after it", asyn
     { numRuns: RUNS },
   );
   t.ok(committed > RUNS, `the schedules let work happen: ${committed} entries`);
+});
+
+t.test("the last member leads, although it has missed that its leader is removed", async t => {
+  const cluster = new TestCluster(2, { preVote: true, checkQuorum: true });
+  const leader = cluster.elect(1);
+  const changes = [{ op: "remove", id: 1 }] as const;
+  leader.core.proposeConfChange({ transition: "auto", changes, context: new Uint8Array() });
+  while (cluster.process(leader));
+  cluster.partition(from => from === 1);
+  leader.core.propose([bytes("makes the log longer")]);
+  cluster.settle();
+  t.same([leader.conf.voters, cluster.node(2).conf.voters], [[2], [1, 2]]);
+  cluster.heal();
+  cluster.tickUntil("an election", () => cluster.leader?.id === 2);
+  t.same(cluster.node(2).conf.voters, [2]);
 });
