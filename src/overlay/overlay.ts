@@ -141,7 +141,7 @@ export class Overlay implements DataPath {
         deps.logger.warn("an address did not match its lease", { network: networkId, what });
       },
     });
-    this.#naming = new Naming({ ...retrying, table, state });
+    this.#naming = new Naming({ ...retrying, nodeId: options.nodeId, table, state });
     this.#mesh = new Mesh(options, {
       ...deps,
       hosts: () => table.hosts,

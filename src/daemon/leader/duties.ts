@@ -5,6 +5,7 @@ import type { Logger } from "../../base/logger.ts";
 import { Backups } from "../../bucket/backups.ts";
 import type { ErrandRunDeps } from "../../bucket/errand-run.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
+import { nameLeases } from "../../dispatcher/lease-names.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
 import { lookAtName } from "../../edge/acme/look.ts";
 import { relieveDisks } from "../../images/disk-relief.ts";
@@ -87,6 +88,9 @@ export class LeaderDuties {
     group.start("root rotation", inner => rotation.run(inner));
     group.start("mesh rotation", inner => mesh.run(inner));
     group.start("certificates", inner => certificates.run(inner));
+    group.start("names of containers", inner =>
+      nameLeases({ store, clock, logger, carrier: dispatcher }, inner),
+    );
     group.start("disks", inner =>
       relieveDisks({ store, clock, logger, carrier: dispatcher }, inner),
     );

@@ -3,12 +3,14 @@ import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BucketWork } from "../../bucket/host/bucket-work.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { ImageStore } from "../../images/store.ts";
 import type { Answerers, Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
 import { lookAtPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
+import { containerNames } from "../../worker/docker/container-names.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
 import type { PulledImages } from "../../worker/docker/pulled-images.ts";
 import type { KeptLogs } from "../../worker/logs/kept-logs.ts";
@@ -20,6 +22,7 @@ import type { UsageMeter } from "../../worker/usage-meter.ts";
 /** The parts of a node that know the answers. */
 export interface NodeAnswersDeps {
   readonly clock: Clock;
+  readonly engine: DockerEngine;
   readonly executor: Pick<DockerExecutor, "lookFor">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
@@ -44,6 +47,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.keptLogs.answers,
     ...deps.bucket.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
+    "container-names": (question, signal) => containerNames(deps.engine, question, signal),
     "host-paths": lookAtPaths,
     requirements: question => deps.executor.lookFor(question),
     images: (question, signal) => deps.images.answer(question, signal),

@@ -189,6 +189,7 @@ export class WorkerSide {
         outbox,
         answer: nodeAnswers({
           clock,
+          engine: deps.engine,
           volumes: this.#volumes,
           bucket,
           executor,

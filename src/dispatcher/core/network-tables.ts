@@ -386,7 +386,7 @@ function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
   const spec = specOfTask(view, task)?.spec;
   const node = view.table("nodes").get(task.nodeId);
   const hostname = spec === undefined ? "" : knownHostname(task, spec, node);
-  return task.networks.flatMap(({ networkId, addresses, mac }) => {
+  return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
     if (addressesOf(own).length === 0) return [];
     return {
@@ -395,6 +395,7 @@ function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       taskId: task.id,
       serviceId: task.serviceId,
       name,
+      ...(task.serviceId === "" && aliases.length > 0 && { aliases }),
       ...(hostname !== "" && { hostname }),
       nodeId: task.nodeId,
       ...own,

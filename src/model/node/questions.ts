@@ -63,6 +63,10 @@ export const IMAGES_PAGE = 1_000;
 /** More than an Engine has. */
 const IMAGES_MAX = 10_000;
 
+const CONTAINER_NAMES_MAX = 16;
+/** Without dots, so that a node cannot answer for the internet's names on other hosts. */
+const SINGLE_LABEL = /^[\w-]{1,63}$/;
+
 export interface ReachReport {
   readonly reached: boolean;
   /**
@@ -179,6 +183,21 @@ const KINDS = {
   "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({
     timeoutMs: 120_000,
     decode: nothing,
+  }),
+  /** The names of the standalone containers with these addresses. */
+  "container-names": kind<
+    { readonly addrs: readonly string[] },
+    { readonly containers: readonly { readonly addr: string; readonly names: readonly string[] }[] }
+  >({
+    timeoutMs: 3_000,
+    decode: (value, { addrs }) => ({
+      containers: itemsOf(fieldsOf(value)["containers"], addrs.length, one => ({
+        addr: textOf(fieldsOf(one)["addr"]),
+        names: names(fieldsOf(one)["names"], CONTAINER_NAMES_MAX).filter(name =>
+          SINGLE_LABEL.test(name),
+        ),
+      })),
+    }),
   }),
   /** The logs of the removed tasks of a service, by its name. */
   "kept-logs": kind<{ readonly service: string }, { readonly logs: readonly KeptLog[] }>({

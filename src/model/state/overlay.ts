@@ -17,6 +17,15 @@ export const NETWORK_OPTION = "swarmd.network";
 export const NETWORK_ID_LABEL = "swarmd.network.id";
 export const NETWORK_ATTACHABLE_LABEL = "swarmd.network.attachable";
 
+export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
+
+const QUALIFIER_CHARS = 12;
+
+/** The name of a network on an Engine where its own name is not free. */
+export function qualifiedName(name: string, id: string): string {
+  return `${name}-${id.slice(0, QUALIFIER_CHARS)}`;
+}
+
 /** Encrypted networks use their own UDP port, so that no unencrypted packet can reach them. */
 export const ENCRYPTED_PORT = 4790;
 /** The UDP port of WireGuard. Two generations of keys use it and the next one in turn. */
@@ -160,6 +169,8 @@ export interface OverlayEndpoint {
   readonly serviceId: string;
   /** The container's name. */
   readonly name: string;
+  /** Of a standalone container: its name and aliases. In a field of their own, which older nodes ignore. */
+  readonly aliases?: readonly string[];
   /** The host name in the service's spec. Absent if it has none. */
   readonly hostname?: string;
   readonly nodeId: string;

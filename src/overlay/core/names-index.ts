@@ -14,7 +14,15 @@ const TTL_S = 1;
 const TASKS_PREFIX = "tasks.";
 
 /** What a name can mean. The earliest kind wins, in one network and among several. */
-const KINDS = ["own name", "own alias", "name", "alias", "removed", "hostname"] as const;
+const KINDS = [
+  "own name",
+  "own alias",
+  "name",
+  "alias",
+  "removed",
+  "hostname",
+  "standalone",
+] as const;
 
 interface Found {
   readonly kind: (typeof KINDS)[number];
@@ -34,12 +42,14 @@ interface Found {
  */
 export class NetworkNames {
   readonly #table: NetworkTable;
+  readonly #nodeId: string;
   readonly #services = new RowIndex(serviceKeys);
   readonly #endpoints = new RowIndex(endpointKeys);
   /** The answers since the last change, by name and stack. */
   readonly #asked = new Map<string, Found>();
 
-  constructor(table: NetworkTable) {
+  constructor(table: NetworkTable, nodeId = "") {
+    this.#nodeId = nodeId;
     this.#table = table;
     this.update();
   }
@@ -96,6 +106,7 @@ export class NetworkNames {
       ...this.#servicesNamed(serviceIn(name), stack, service => this.#tasksOf(service)),
       ...this.#removed(name),
       ...this.#byHostname(name),
+      ...this.#standalone(name),
     ];
   }
 
@@ -128,6 +139,13 @@ export class NetworkNames {
     return [{ kind: "hostname", addrs: (staying.length > 0 ? staying : all).flatMap(addressesOf) }];
   }
 
+  /** A container of this host wins, and its Engine answers for it. */
+  #standalone(name: string): readonly Found[] {
+    const all = this.#endpoints.get(KEY.standalone + name).filter(({ serving }) => serving);
+    if (all.length === 0 || all.some(({ nodeId }) => nodeId === this.#nodeId)) return [];
+    return [{ kind: "standalone", addrs: all.flatMap(addressesOf) }];
+  }
+
   #tasksOf({ serviceId }: OverlayService): readonly string[] {
     const all = this.#endpoints.get(KEY.service + serviceId);
     const serving = backendsAmong(all);
@@ -140,6 +158,7 @@ const KEY = {
   name: "name:",
   formerName: "former:",
   hostname: "host:",
+  standalone: "standalone:",
   service: "service:",
   address: "address:",
 } as const;
@@ -156,12 +175,13 @@ function serviceKeys(service: OverlayService): readonly string[] {
 }
 
 function endpointKeys(endpoint: OverlayEndpoint): readonly string[] {
-  const { name, hostname = "", serviceId } = endpoint;
+  const { name, hostname = "", serviceId, aliases = [] } = endpoint;
   // The container's own Engine answers for a container without a name here.
   const addrs = name === "" ? [] : addressesOf(endpoint);
   return [
     ...(name === "" ? [] : [KEY.name + name.toLowerCase()]),
     ...(hostname === "" ? [] : [KEY.hostname + hostname.toLowerCase()]),
+    ...namesAs(KEY.standalone, aliases),
     ...(serviceId === "" ? [] : [KEY.service + serviceId]),
     ...addrs.map(addr => KEY.address + addr),
   ];

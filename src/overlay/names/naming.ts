@@ -15,6 +15,7 @@ import { HostResolver } from "./host-resolver.ts";
 const DNS_PORT = 53;
 
 export interface NamingDeps {
+  readonly nodeId: string;
   readonly table: OverlayTable;
   readonly state: LocalState;
   readonly rng: Rng;
@@ -91,7 +92,7 @@ export class Naming {
       if (isOutdated) known.update();
       return known;
     }
-    const names = new NetworkNames(table);
+    const names = new NetworkNames(table, this.#deps.nodeId);
     this.#names.set(table, names);
     return names;
   }

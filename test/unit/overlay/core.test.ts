@@ -554,6 +554,30 @@ t.test("names of a network", async t => {
   );
 });
 
+t.test("standalone containers of other hosts have names, below all others", async t => {
+  const standalone = (
+    id: string,
+    addr: string,
+    nodeId: string,
+    aliases: string[],
+    serving = true,
+  ) => endpoint("net", id, { serviceId: "", name: "", addr, nodeId, aliases, serving });
+  const table = new OverlayTable();
+  const items = [
+    standalone("l1", "10.0.1.5", "n2", ["Tool", "web", "cache"]),
+    standalone("l2", "10.0.1.6", "n1", ["cache"]),
+    standalone("l3", "10.0.1.7", "down", ["tool"], false),
+  ];
+  table.apply([network("net"), service("net", "s1", "10.0.1.2"), ...items], true);
+  const rows = table.network("net");
+  const ask = (name: string, from: string) =>
+    rows && new NetworkNames(rows, from).lookUp(name, "")?.addrs;
+  t.same(ask("tool", "n1"), ["10.0.1.5"]);
+  t.same(ask("web", "n1"), ["10.0.1.2"]);
+  t.equal(ask("cache", "n1"), undefined, "the host's own Engine answers");
+  t.same(ask("cache", "n3"), ["10.0.1.5", "10.0.1.6"]);
+});
+
 t.test("a name means the asker's own stack first, then a service, then an alias", async t => {
   const named = (
     networkId: string,

@@ -1,0 +1,80 @@
+import { deepEqual } from "../base/deep-equal.ts";
+import { groupBy } from "../base/group-by.ts";
+import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import type { Change } from "../model/state/change.ts";
+import { withoutPrefix } from "../model/state/overlay.ts";
+import type { Task } from "../model/state/rows.ts";
+import { type DutyDeps, onChanges } from "../state/on-changes.ts";
+
+/** A lease comes before its container has started. So a node is asked soon, and then ever more rarely. */
+const PAUSE_MS = { least: 200, most: 60_000 } as const;
+
+/**
+ * Runs on the leader. Only its own Engine knows the names of a standalone container, so this asks for them
+ * and stores them in its lease. From there, all nodes of the network learn them.
+ */
+export async function nameLeases(
+  deps: DutyDeps & { readonly carrier: QuestionCarrier },
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, clock, carrier } = deps;
+  /** By node id: when it is asked next, and the pause before that. */
+  const turns = new Map<string, { readonly dueMs: number; readonly pauseMs: number }>();
+  let wake = (): void => undefined;
+  const notice = (task: Task | null): void => {
+    if (task?.serviceId !== "" || addrOf(task) === "") return;
+    turns.set(task.nodeId, { dueMs: clock.monoMs() + PAUSE_MS.least, pauseMs: PAUSE_MS.least });
+    wake();
+  };
+  const step = async (): Promise<number | null> => {
+    const due = [...turns].filter(([, { dueMs }]) => dueMs <= clock.monoMs());
+    const leases = groupBy(
+      due.flatMap(([id]) => store.view.tasksOfNode(id).filter(({ serviceId }) => serviceId === "")),
+      ({ nodeId }) => nodeId,
+    );
+    for (const [id, turn] of due) {
+      const pauseMs = Math.min(turn.pauseMs * 1.5, PAUSE_MS.most);
+      if (leases.has(id)) turns.set(id, { dueMs: clock.monoMs() + pauseMs, pauseMs });
+      else turns.delete(id);
+    }
+    const question = (id: string) =>
+      ({ kind: "container-names", addrs: leases.get(id)?.map(addrOf) ?? [] }) as const;
+    // A node that is silent, or of an earlier release, keeps the names that it has.
+    const { answers } = await askAll(carrier, [...leases.keys()], question, signal);
+    for (const [id, { containers }] of answers) {
+      const changes = (leases.get(id) ?? []).flatMap(lease => {
+        return naming(lease, containers.find(({ addr }) => addr === addrOf(lease))?.names ?? []);
+      });
+      if (changes.length > 0) await store.submit(changes, signal);
+    }
+    const nextMs = Math.min(...[...turns.values()].map(({ dueMs }) => dueMs));
+    return turns.size === 0 ? null : Math.max(0, nextMs - clock.monoMs());
+  };
+  const stop = store.onCommit(({ events }) => {
+    for (const { table, after } of events) if (table === "tasks") notice(after);
+  });
+  for (const task of store.view.table("tasks").unordered()) notice(task);
+  const onWake = (run: () => void): void => {
+    wake = run;
+  };
+  const failure = "cannot store the names of standalone containers";
+  await onChanges({ tables: [], failure, step, onWake }, deps, signal).finally(stop);
+}
+
+function addrOf({ networks }: Task): string {
+  return withoutPrefix(networks[0]?.addresses[0] ?? "");
+}
+
+function naming({ id, networks, version }: Task, aliases: readonly string[]): readonly Change[] {
+  const [attachment] = networks;
+  if (attachment === undefined || deepEqual(attachment.aliases, aliases)) return [];
+  return [
+    {
+      op: "patch",
+      table: "tasks",
+      id,
+      fields: { networks: [{ ...attachment, aliases }] },
+      ifVersion: version,
+    },
+  ];
+}
