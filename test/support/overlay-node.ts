@@ -89,6 +89,7 @@ export async function overlayNode(
         ensure: async ({ id }) => id,
         clear: async () => undefined,
         removeUnused: async id => removed.push(id) > 0,
+        startStranded: async () => [],
         records: async () => records ?? [],
       },
       commands,

@@ -10,6 +10,8 @@ export interface EngineSide {
    * it is gone.
    */
   removeUnused(engineId: string, signal: AbortSignal): Promise<boolean>;
+  /** Starts the standalone containers that the Engine could not restart. Returns their names. */
+  startStranded(signal: AbortSignal): Promise<readonly string[]>;
   /** All that the Engine has. It describes each network and container only once to the plugin. */
   records(signal: AbortSignal): Promise<readonly EngineRecord[]>;
 }

@@ -52,6 +52,7 @@ export interface DataPathAuditorDeps {
 export class DataPathAuditor {
   readonly #deps: DataPathAuditorDeps;
   readonly #unconnected = new Lasting({ leastMs: CONNECT_LIMIT_MS });
+  #hasStartedStranded = false;
 
   constructor(deps: DataPathAuditorDeps) {
     this.#deps = deps;
@@ -88,7 +89,18 @@ export class DataPathAuditor {
       }
     };
     await Promise.all(Array.from({ length: AUDITS_AT_ONCE }, next));
-    if (confirmed()) await this.#check(signal, () => this.#removeLeftovers(signal));
+    if (!confirmed()) return;
+    await this.#check(signal, () => this.#removeLeftovers(signal));
+    if (!this.#hasStartedStranded) await this.#check(signal, () => this.#startStranded(signal));
+  }
+
+  async #startStranded(signal: AbortSignal): Promise<void> {
+    for (const container of await this.#deps.engine.startStranded(signal)) {
+      this.#deps.logger.info("started a container that the Engine could not restart", {
+        container,
+      });
+    }
+    this.#hasStartedStranded = true;
   }
 
   /** Networks whose namespaces may have changed. The link of ingress ends in the host's own. */

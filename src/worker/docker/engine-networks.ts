@@ -10,11 +10,12 @@ import {
   NETWORK_ID_LABEL,
   NETWORK_OPTION,
   type OverlayNetwork,
+  qualifiedName,
 } from "../../model/state/overlay.ts";
 import { familyOf } from "../../model/text/ip.ts";
 import { CLUSTER_LABEL, TASK_LABEL } from "../core/container-config.ts";
 
-const ID_CHARS = 12;
+const RESTARTED = ["always", "unless-stopped"];
 /** An Engine looks for plugins in its own /run/docker/plugins. */
 const NO_PLUGIN = `plugin "${NETWORK_DRIVER}" not found`;
 const BLIND_ENGINE =
@@ -30,6 +31,7 @@ interface NetworkAnswer {
   readonly Id: string;
   readonly Name: string;
   readonly Driver?: string;
+  readonly Scope?: string;
   readonly Internal?: boolean;
   readonly Labels?: Readonly<Record<string, string>> | null | undefined;
 }
@@ -101,6 +103,29 @@ export class EngineNetworks {
     return containers.every(isTask) && (await this.#remove(engineId, signal));
   }
 
+  /**
+   * At a boot, the Engine restarts containers before a manager can give them addresses, and does not try
+   * again. One that a user has stopped has no error.
+   */
+  async startStranded(signal: AbortSignal): Promise<readonly string[]> {
+    const docker = this.#engine.docker(signal);
+    const network = (await this.#list(signal)).map(({ Id }) => Id);
+    const filters = { network, status: ["exited"] };
+    const started: string[] = [];
+    for (const { Id } of network.length === 0
+      ? []
+      : await docker.listContainers({ all: true, filters })) {
+      const container = docker.getContainer(Id);
+      const found = await unlessRefused(container.inspect());
+      if (!found?.State.Error || !RESTARTED.includes(found.HostConfig.RestartPolicy?.Name ?? ""))
+        continue;
+      // A new failure replaces the error that `docker inspect` shows.
+      if (await unlessRefused(container.start().then(() => true)))
+        started.push(found.Name.slice(1));
+    }
+    return started;
+  }
+
   async records(signal: AbortSignal): Promise<readonly EngineRecord[]> {
     const docker = this.#engine.docker(signal);
     const records: EngineRecord[] = [];
@@ -139,13 +164,22 @@ export class EngineNetworks {
     const removed = all.find(({ Name }) => Name === network.name);
     if (removed !== undefined) await this.#remove(removed.Id, signal);
     try {
-      return await this.#create(network, network.name, signal);
+      if (!(await this.#isInSwarm(signal)))
+        return await this.#create(network, network.name, signal);
     } catch (error) {
       if (!isSwarmError(error, "already_exists")) throw error;
     }
-    // The user has a network of this name on the host, so ours gets another one.
-    const name = `${network.name}-${network.id.slice(0, ID_CHARS)}`;
-    return this.#create(network, name, signal);
+    // The user has a network of this name on the host, or the Engine's own swarm may bring one.
+    return this.#create(network, qualifiedName(network.name, network.id), signal);
+  }
+
+  /** Each Engine of a swarm has its ingress network. Listing that is much faster than `docker info`. */
+  async #isInSwarm(signal: AbortSignal): Promise<boolean> {
+    const filters = JSON.stringify({ scope: ["swarm"] });
+    const found: readonly NetworkAnswer[] = await this.#engine
+      .docker(signal)
+      .listNetworks({ filters });
+    return found.some(({ Scope }) => Scope === "swarm");
   }
 
   async #create(network: OverlayNetwork, name: string, signal: AbortSignal): Promise<string> {

@@ -137,3 +137,30 @@ t.test("an Engine that does not see the host's plugins", async t => {
   const refusal = { code, message: /runs rootless.* need an Engine that runs as root/ };
   await t.rejects(networks.ensure(NETWORK, new AbortController().signal), refusal);
 });
+
+t.test("only containers that the Engine failed to restart are started", async t => {
+  const { fake, networks } = await rig(t);
+  const containers = {
+    failed: ["always", "no plugin"],
+    stopped: ["always", ""],
+    once: ["no", "no plugin"],
+  };
+  fake.json(
+    "GET /containers/json",
+    Object.keys(containers).map(Id => ({ Id })),
+  );
+  for (const [id, [Name, error]] of Object.entries(containers)) {
+    const HostConfig = { RestartPolicy: { Name } };
+    fake.json(`GET /containers/${id}/json`, {
+      Name: `/${id}`,
+      State: { Error: error },
+      HostConfig,
+    });
+    fake.on(`POST /containers/${id}/start`, (_request, response) => response.writeHead(204).end());
+  }
+  t.same(await networks.startStranded(new AbortController().signal), ["failed"]);
+  t.same(
+    fake.requests.filter(line => line.startsWith("POST")),
+    ["POST /containers/failed/start"],
+  );
+});
