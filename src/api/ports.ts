@@ -47,6 +47,8 @@ export interface InitRequest {
   readonly autoLockManagers: boolean;
   readonly availability: Availability;
   readonly spec: SwarmSpec;
+  /** The id of the Docker swarm that the cluster takes over, with that id. The Engine may be in it. */
+  readonly fromSwarm?: string;
 }
 
 export interface JoinRequest {
@@ -56,6 +58,8 @@ export interface JoinRequest {
   readonly remoteAddrs: readonly string[];
   readonly joinToken: string;
   readonly availability: Availability;
+  /** As in `InitRequest`. */
+  readonly fromSwarm?: string;
 }
 
 /** The request of `swarmd restore`, without the file. The addresses are unchanged. */

@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import { SwarmError } from "../base/errors.ts";
+import { isId } from "../base/ids.ts";
 import { mergeSwarmSpec } from "../control/core/swarm-spec.ts";
 import { SWARM_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { BOOL, STRING, STRINGS, struct, UINT32 } from "../model/api/shape.ts";
@@ -28,6 +29,7 @@ const ADDRESSES = {
   AdvertiseAddr: STRING,
   DataPathAddr: STRING,
   Availability: STRING,
+  FromSwarm: STRING,
 };
 const INIT_REQUEST_SHAPE = struct("swarm.InitRequest", {
   ...ADDRESSES,
@@ -84,6 +86,13 @@ function availability(body: Json, refuse: (text: string) => SwarmError): Availab
   return known;
 }
 
+function fromSwarm(body: Json): Pick<InitRequest, "fromSwarm"> {
+  const id = text(body, "FromSwarm");
+  if (id !== "" && !isId(id))
+    throw invalid(`invalid FromSwarm "${id}": it must be the id of a swarm`);
+  return id === "" ? {} : { fromSwarm: id };
+}
+
 /** Checks a SwarmInitRequest, with Docker's order and texts, and completes its spec. */
 export function readInitRequest(body: Json): InitRequest {
   const listenAddr = address("ListenAddr", text(body, "ListenAddr"));
@@ -114,6 +123,7 @@ export function readInitRequest(body: Json): InitRequest {
     autoLockManagers: autoLock,
     availability: availability(body, oddlyInternal),
     spec: { ...spec, EncryptionConfig: { AutoLockManagers: autoLock } },
+    ...fromSwarm(body),
   };
 }
 
@@ -146,6 +156,7 @@ export function readJoinRequest(body: Json): JoinRequest {
     remoteAddrs: remoteAddrs.map(addr => withPort(address("remoteAddr", addr))),
     joinToken: text(body, "JoinToken"),
     availability: availability(body, invalid),
+    ...fromSwarm(body),
   };
 }
 

@@ -246,7 +246,7 @@ export class Lifecycle implements NodeLifecycle {
       const addresses = await this.#resolve(request);
       // As Docker does, start a new cluster if there is no state to recover.
       if (request.forceNewCluster) this.#deps.logger.warn("no cluster state found: starting empty");
-      await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
+      await this.#checkEngine(request, signal);
       return this.#allOrNothing(async () => {
         const local = this.#localEngine();
         local.engineInfo.askAhead();
@@ -283,7 +283,7 @@ export class Lifecycle implements NodeLifecycle {
       const managers = request.remoteAddrs.map(addr => formatHostPort(parseHostPort(addr)));
       const local = this.#localEngine();
       local.engineInfo.askAhead();
-      const allowed = refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
+      const allowed = this.#checkEngine(request, signal);
       const host = { advertiseAddr: addresses.advertiseAddr, allowed };
       const identity = await askAdmission(request, host, signal, this.#deps);
       const state: NodeState = { format: 1, ...addresses, raftId: 0, raftJoined: false, managers };
@@ -353,7 +353,7 @@ export class Lifecycle implements NodeLifecycle {
   ): Promise<string> {
     return this.#change("restore", async () => {
       this.#mustBeOut();
-      await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
+      await this.#checkEngine({}, signal);
       const make = await readRestorable(this.#nodeControl(), request, file, signal);
       return this.#allOrNothing(async () => {
         await this.#files.eraseParts();
@@ -438,6 +438,11 @@ export class Lifecycle implements NodeLifecycle {
   #mustBeOpen(): void {
     if (this.#isClosed)
       throw new SwarmError("unavailable", "the daemon is stopping: try again when it runs");
+  }
+
+  async #checkEngine(request: Pick<InitRequest, "fromSwarm">, signal: AbortSignal): Promise<void> {
+    if (request.fromSwarm !== undefined) return;
+    await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
   }
 
   #mustBeOut(): void {

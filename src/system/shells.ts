@@ -176,12 +176,12 @@ export class Shells {
 }
 
 function scriptOf(command: readonly string[], input: string, mark: string): string {
-  const words = command.map(quote).join(" ");
+  const words = command.map(shellWord).join(" ");
   const ended = input === "" || input.endsWith("\n") ? input : `${input}\n`;
   const fed = input === "" ? `${words} </dev/null` : `${words} <<'${mark}'\n${ended}${mark}`;
   return `${fed}\nprintf '\\n%s %s\\n' ${mark} $?; printf '\\n%s %s\\n' ${mark} >&2\n`;
 }
 
-function quote(word: string): string {
+export function shellWord(word: string): string {
   return `'${word.replaceAll("'", "'\\''")}'`;
 }

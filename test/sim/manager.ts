@@ -24,6 +24,7 @@ import type { RaftStorage } from "../../src/raft/storage/raft-storage.ts";
 import { plainSealer } from "../../src/raft/storage/sealer.ts";
 import { ReplicatedStore } from "../../src/state/store.ts";
 import { NO_CLUSTER_BACKUP } from "../support/no-bucket.ts";
+import { NO_ENGINE } from "../support/no-engine.ts";
 import type { SimDisk } from "./disk.ts";
 import type { SimProcess } from "./process.ts";
 import type { Silences } from "./silences.ts";
@@ -102,6 +103,7 @@ export class SimManager {
         onBroken,
         carrier: deps.carrier,
         cluster: NO_CLUSTER_BACKUP,
+        engine: NO_ENGINE,
         managers: () => this.service.status().managers,
         call: () => Promise.reject(new Error("the simulated cluster has no receivers")),
       },

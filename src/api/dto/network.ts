@@ -1,6 +1,6 @@
-import { VNI_OPTION } from "../../control/core/network-plan.ts";
 import type { NetworkPeer, NetworkView } from "../../control/views.ts";
 import { type ApiVersion, atLeast } from "../../model/api/version.ts";
+import { VNI_OPTION } from "../../model/state/overlay.ts";
 import type { Network } from "../../model/state/rows.ts";
 import { cidrText, familyOf, masked, parseCidr } from "../../model/text/ip.ts";
 import { metaDto, optional, timeText } from "./common.ts";

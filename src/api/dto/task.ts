@@ -12,7 +12,11 @@ export function taskDto(view: TaskView): object {
   const { task, spec, siteProblem = "" } = view;
   const err = [taskError(task), siteProblem].filter(text => text !== "").join("; ");
   return {
-    ...metaDto(task),
+    // Clients sort by this time, and a task from swarm mode ran before its row was created.
+    ...metaDto({
+      ...task,
+      createdAtMs: Math.min(task.createdAtMs, task.runningSinceMs || task.createdAtMs),
+    }),
     Labels: {},
     Spec: taskSpecDto(spec ?? {}),
     ...optional("ServiceID", task.serviceId),

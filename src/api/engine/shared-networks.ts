@@ -1,5 +1,9 @@
 import type { EngineClient } from "../../engine/engine-client.ts";
-import { NETWORK_ATTACHABLE_LABEL, NETWORK_ID_LABEL } from "../../model/state/overlay.ts";
+import {
+  NETWORK_ATTACHABLE_LABEL,
+  NETWORK_ID_LABEL,
+  qualifiedName,
+} from "../../model/state/overlay.ts";
 import { parseJson } from "../http/json-body.ts";
 
 /**
@@ -11,11 +15,6 @@ import { parseJson } from "../http/json-body.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 const OWN_LABELS = /^swarmd\./;
-/**
- * If a user's network already has the name on this host, the Engine's name gets a suffix of this
- * length.
- */
-const ID_SUFFIX_CHARS = 12;
 const ENGINE_ID = /"NetworkID":"([0-9a-f]{64})"/g;
 /** Far more than the number of networks on one Engine. */
 const MAX_KNOWN_IDS = 10_000;
@@ -34,6 +33,11 @@ export function sharedIdOf(local: Json): string {
   return typeof id === "string" ? id : "";
 }
 
+/** The networks of the Engine's own swarm are hidden, because the cluster may have taken them over. */
+export function isShown(local: Json): boolean {
+  return local["Scope"] !== "swarm";
+}
+
 /**
  * The Engine's description with the cluster's values. Networks of the Engine itself stay unchanged.
  */
@@ -42,7 +46,7 @@ export function dressNetwork(local: Json): Json {
   if (id === "") return local;
   const labels = objectAt(local, "Labels");
   const name = String(local["Name"]);
-  const suffix = `-${id.slice(0, ID_SUFFIX_CHARS)}`;
+  const suffix = qualifiedName("", id);
   return {
     ...local,
     Name: name.endsWith(suffix) ? name.slice(0, -suffix.length) : name,
@@ -152,7 +156,7 @@ export class SharedNetworks {
     // Removed networks are kept, because containers and earlier events still refer to them.
     if (this.#known.size + list.length > MAX_KNOWN_IDS) this.#known.clear();
     for (const local of list as Json[]) this.#known.set(String(local["Id"]), sharedIdOf(local));
-    return list as Json[];
+    return (list as Json[]).filter(isShown);
   }
 }
 

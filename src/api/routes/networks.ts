@@ -6,7 +6,7 @@ import type { Filters, NetworkView } from "../../control/views.ts";
 import { refusal as modelRefusal, oddlyInternal } from "../../model/api/validate-errors.ts";
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";
-import { dressNetwork, sharedIdOf, withFilter } from "../engine/shared-networks.ts";
+import { dressNetwork, isShown, sharedIdOf, withFilter } from "../engine/shared-networks.ts";
 import type { Exchange } from "../exchange.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { filtersParam, strictBoolParam } from "../http/query.ts";
@@ -29,11 +29,12 @@ async function list(exchange: Exchange): Promise<void> {
     exchange.reply(status, local);
     return;
   }
+  const present = (local as Json[]).filter(isShown);
   if (known === null) {
     const wanted = exchange.query.has("filters") ? filtersParam(exchange.query) : {};
     exchange.reply(
       200,
-      (local as Json[]).map(dressNetwork).filter(network => isWanted(network, wanted)),
+      present.map(dressNetwork).filter(network => isWanted(network, wanted)),
     );
     return;
   }
@@ -41,7 +42,7 @@ async function list(exchange: Exchange): Promise<void> {
   const shared = known.filter(view => matches(view, filters));
   // The Engine also lists networks of the cluster that its containers use, and removed ones for a
   // moment.
-  const own = (local as Json[]).filter(network => sharedIdOf(network) === "");
+  const own = present.filter(network => sharedIdOf(network) === "");
   exchange.reply(200, [...shared.map(view => networkDto(view, exchange.version)), ...own]);
 }
 

@@ -7,6 +7,7 @@ import { DATA_PATH_ROUTES } from "./data-path.ts";
 import { DISK_ROUTES } from "./disks.ts";
 import { EDGE_ROUTES } from "./edge.ts";
 import { EVENT_ROUTES } from "./events.ts";
+import { FROM_SWARM_ROUTES } from "./from-swarm.ts";
 import { HAND_OVER_ROUTES } from "./hand-over.ts";
 import { IMAGE_ROUTES } from "./images.ts";
 import { KEPT_LOG_ROUTES } from "./kept-logs.ts";
@@ -40,6 +41,7 @@ export const API_ROUTES = [
   ...SERVICE_ROUTES,
   ...STACK_ROUTES,
   ...PLAN_ROUTES,
+  ...FROM_SWARM_ROUTES,
   ...CRON_ROUTES,
   ...EDGE_ROUTES,
   ...VOLUME_ROUTES,

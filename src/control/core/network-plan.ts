@@ -3,6 +3,7 @@ import { isId } from "../../base/ids.ts";
 import { DEFAULT_ADDR_POOL, DEFAULT_SUBNET_SIZE } from "../../model/service/defaults.ts";
 import type { Change } from "../../model/state/change.ts";
 import { siteOf } from "../../model/state/host-networks.ts";
+import { VNI_OPTION } from "../../model/state/overlay.ts";
 import type { Cluster, Network } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import {
@@ -24,7 +25,6 @@ import { rpcError } from "./errors.ts";
 const FIRST_VNI = 4_096;
 /** 24 bits (RFC 7348). */
 const VNI_END = 1 << 24;
-export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 /** IPv4 addresses are stored in their 128-bit form. */
 const V4_OFFSET_BITS = 96;
 const ADDRESS_BITS = 128;

@@ -21,7 +21,7 @@ import { previousSpecAfter } from "./previous-spec.ts";
 
 type ServiceFields = Omit<Service, "version" | "createdAtMs" | "updatedAtMs">;
 
-const FIRST_SPEC_VERSION = 1;
+export const FIRST_SPEC_VERSION = 1;
 
 /** The state, the leader's time, and who requests the change (as in `Transaction`). */
 export interface Moment {
@@ -30,11 +30,12 @@ export interface Moment {
   readonly by?: string;
 }
 
-/** A new service and the first version of its spec. */
+/** A new service and the first version of its spec. `ports` are those that it has already. */
 export function createServiceChanges(
   id: string,
   spec: ServiceSpec,
   { view, nowMs, by }: Moment,
+  ports: readonly PortConfig[] = [],
 ): readonly Change[] {
   const schedule = nextScheduleState(view, null, spec, nowMs);
   const startWait = nextStartWait(null, spec, { nowMs, runsAsJob: false });
@@ -47,6 +48,7 @@ export function createServiceChanges(
     previousSpecVersion: 0,
     updateStatus: null,
     ...firstEndpoint(spec),
+    ...(ports.length > 0 && { endpoint: { ...NO_ENDPOINT, ports } }),
     jobIteration: 0,
     jobLastExecutionMs: readService(spec).isJob && schedule === null ? nowMs : 0,
     ...(schedule === null ? {} : { schedule }),

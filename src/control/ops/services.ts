@@ -27,6 +27,7 @@ import { checkConflicts, locksOf } from "../core/conflicts.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { serviceTest } from "../core/filters.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
+import { createWithPast, type ServicePast } from "../core/past-tasks.ts";
 import { refuseLarge, rehearse, rehearsedSpec } from "../core/rehearsal.ts";
 import {
   checkNetworksKept,
@@ -75,6 +76,8 @@ interface CreateServiceArgs extends Create {
   readonly fallbackName: string;
   /** Docker's X-Registry-Auth; empty for none. */
   readonly registryAuth: string;
+  /** Of a service that comes from swarm mode. */
+  readonly past?: ServicePast;
 }
 
 async function createService(
@@ -84,11 +87,17 @@ async function createService(
   const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
   const name = spec.Name ?? "";
   await lookForRequirements(ctx, spec);
-  const { id } = args;
+  const { id, past } = args;
+  if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
+    throw new SwarmError(
+      "failed_precondition",
+      `an earlier copy of ${name} is still being removed`,
+    );
+  }
   await ctx.exclusive(locksOf(spec), () =>
     createOnce(ctx, { table: "services", id, name }, () => {
       checkConflicts(ctx.view, { id, spec });
-      return createServiceChanges(id, spec, ctx);
+      return past ? createWithPast(id, spec, past, ctx) : createServiceChanges(id, spec, ctx);
     }),
   );
   const { warnings: ofData = [] } = await dataWarnings(ctx, id);

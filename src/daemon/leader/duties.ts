@@ -23,6 +23,7 @@ import { VolumeFinder } from "../../volumes/finder.ts";
 import { runMoves } from "../../volumes/mover.ts";
 import { followRejoins } from "../../volumes/rejoins.ts";
 import { MeshRotation } from "./mesh-rotation.ts";
+import { type OldSwarmDeps, watchOldSwarm } from "./old-swarm-watch.ts";
 import { logNotes } from "./plan-log.ts";
 import { RoleManager } from "./role-manager.ts";
 import { CertificateAudit, RootRotation } from "./root-rotation.ts";
@@ -34,6 +35,7 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   /** Carries the questions about volumes. If absent, the sessions of the nodes do. */
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly cluster: ErrandRunDeps["cluster"];
+  readonly engine: OldSwarmDeps["engine"];
   readonly clock: Clock;
   readonly ids: IdSource;
   readonly logger: Logger;
@@ -91,6 +93,7 @@ export class LeaderDuties {
     group.start("names of containers", inner =>
       nameLeases({ store, clock, logger, carrier: dispatcher }, inner),
     );
+    group.start("old swarm", inner => watchOldSwarm(this.#deps, inner));
     group.start("disks", inner =>
       relieveDisks({ store, clock, logger, carrier: dispatcher }, inner),
     );

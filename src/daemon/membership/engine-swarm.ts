@@ -31,7 +31,7 @@ export async function refuseEngineInSwarm(
     "failed_precondition",
     `the Docker Engine at ${engineSocket} is in swarm mode itself: take it out of its swarm first ` +
       `(docker -H unix://${engineSocket} swarm leave --force stops its services), or give swarmd ` +
-      "another Engine (--docker-host)",
+      "another Engine (--docker-host). To take over the swarm: swarmd up --from-swarm HOST…",
   );
 }
 

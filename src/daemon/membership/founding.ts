@@ -25,6 +25,9 @@ import { hostOf } from "../node/addresses.ts";
 import { nodeRow } from "../node/ca-backend.ts";
 import type { RunningNode } from "../node/running-node.ts";
 
+/** A swarm on the same hosts shares the VXLAN port, and counts its ids from 4096. */
+const BESIDE_SWARM = { lastVni: 1_000_000 };
+
 export interface FoundingDeps {
   readonly clock: Clock;
   readonly rng: Rng;
@@ -52,7 +55,8 @@ export async function newFounding(
   const root =
     (await givenRoot(request.spec, { clock, rng, ids })) ?? (await createRootCa({ nowMs, rng }));
   const { privateKey, keyPem } = await newKeyPair();
-  const name = { nodeId: ids.newId(), clusterId: ids.newId(), role: "manager" as const };
+  const [nodeId, clusterId] = [ids.newId(), request.fromSwarm ?? ids.newId()];
+  const name = { nodeId, clusterId, role: "manager" as const };
   const expiryMs = request.spec.CAConfig.NodeCertExpiry / NS_PER_MS;
   const publicKey = createPublicKey(privateKey);
   const certPem = signNodeCertificate({ publicKey, name, expiryMs, nowMs }, root, rng);
@@ -166,7 +170,13 @@ export function foundingRows(
     { op: "create", table: "nodes", row: { ...node, stateFeatures: OWN_FEATURES } },
     ...createIngress(
       view,
-      { ...request, defaultAddrPool, id: clusterId, hostNetworks },
+      {
+        ...request,
+        defaultAddrPool,
+        id: clusterId,
+        hostNetworks,
+        ...(request.fromSwarm && BESIDE_SWARM),
+      },
       ids.newId(),
     ),
   ];

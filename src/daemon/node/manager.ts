@@ -54,6 +54,7 @@ import { bucketCacheOf, raftDirOf } from "../disk/folders.ts";
 import { GROUP_ACCESS, groupHandlers } from "../group/ask-group.ts";
 import { leaderAddrOf, MEMBERSHIP_ACCESS, membershipHandlers } from "../group/group-service.ts";
 import { Leadership } from "../leader/leadership.ts";
+import type { OldSwarmDeps } from "../leader/old-swarm-watch.ts";
 import { StateCaBackend } from "./ca-backend.ts";
 import { logLimitsOf, oldSnapshotsOf } from "./log-limits.ts";
 import { ManagerRecord } from "./manager-record.ts";
@@ -82,6 +83,7 @@ export interface ManagerOptions {
 export interface ManagerDeps {
   readonly identity: IdentitySource & Pick<IdentityStore, "unlockKey" | "protect">;
   readonly images: NodeImages;
+  readonly engine: OldSwarmDeps["engine"];
   readonly clients: RpcClients;
   /** For Raft streams: notices a silent peer quickly. */
   readonly raftClients: RpcClients;

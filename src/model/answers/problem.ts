@@ -33,7 +33,8 @@ export type ProblemKind =
   | "site"
   | "expiry"
   | "backup"
-  | "receiver";
+  | "receiver"
+  | "old-swarm";
 
 export function needsAttention({ level }: Problem): boolean {
   return level !== "note";

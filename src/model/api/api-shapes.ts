@@ -284,7 +284,7 @@ const UPDATE_CONFIG = struct("swarm.UpdateConfig", {
 
 export const PORT_PROTOCOL = oneOf("swarm.PortConfigProtocol", ["tcp", "udp", "sctp"]);
 
-const PORT = struct("swarm.PortConfig", {
+export const PORT = struct("swarm.PortConfig", {
   Name: STRING,
   Protocol: PORT_PROTOCOL,
   TargetPort: UINT32,

@@ -1,5 +1,6 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Labels } from "../api/service-spec.ts";
+import { FORMER_ID_LABEL } from "../state/old-swarm.ts";
 import type { Node } from "../state/rows.ts";
 import { networkContains, parseCidr, parseHostIp, parseIp } from "../text/ip.ts";
 
@@ -94,15 +95,16 @@ export function compileConstraint(constraint: Constraint): NodeTest {
   const wantEqual = constraint.operator === "==";
   if (constraint.key.toLowerCase() === "node.ip")
     return compileAddress(constraint.value, wantEqual);
+  const wanted = constraint.value.toLowerCase();
+  if (constraint.key.toLowerCase() === "node.id")
+    return ({ id, spec }) => [id, spec.Labels?.[FORMER_ID_LABEL]].includes(wanted) === wantEqual;
   const read = readerOf(constraint.key);
   if (read === null) return () => false;
-  const wanted = constraint.value.toLowerCase();
   return node => (read(node).toLowerCase() === wanted) === wantEqual;
 }
 
 /** Keys for one value of a node. */
 const FIXED_KEYS: ReadonlyMap<string, (node: Node) => string> = new Map([
-  ["node.id", node => node.id],
   ["node.hostname", node => node.description?.hostname ?? ""],
   ["node.role", node => node.certRole],
   ["node.platform.os", node => node.description?.os ?? ""],

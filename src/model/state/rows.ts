@@ -412,6 +412,11 @@ export interface Task extends RowMeta {
    * of earlier releases.
    */
   readonly hostname?: string;
+  /**
+   * Its replica has come from swarm mode with data on this node, and has not run since. Until it has, only a
+   * drain takes it elsewhere.
+   */
+  readonly awaitsFirstRun?: true;
   /** Whether the task has the identity of its slot (stateful.ts). */
   readonly stateful?: true;
   /** Names of the volumes that the slot already had on this node. Absent: none. */

@@ -3,6 +3,7 @@ import { groupBy } from "../../base/group-by.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
+import { newTask } from "../../model/state/new-task.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
 import { type Service, specRowId, type Task } from "../../model/state/rows.ts";
 import {
@@ -44,6 +45,7 @@ export interface NewTask {
   readonly hostLosses?: number;
   readonly knownVolumes?: readonly string[];
   readonly seeksVolumes?: true;
+  readonly awaitsFirstRun?: true;
 }
 
 /**
@@ -188,31 +190,14 @@ export class ServiceDraft {
 
   create(task: NewTask): Task {
     const { id: serviceId, spec, jobIteration } = this.#service;
-    const first: Task = {
+    const first = newTask(this.nowMs, {
       id: this.#ctx.ids.newId(),
-      version: 0,
-      createdAtMs: this.nowMs,
-      updatedAtMs: this.nowMs,
       serviceId,
       serviceName: spec.Name ?? "",
       ...task,
-      status: {
-        state: "new",
-        timestampMs: this.nowMs,
-        message: "created",
-        err: "",
-        containerId: "",
-        pid: 0,
-        exitCode: 0,
-        ports: [],
-      },
-      runningSinceMs: 0,
-      endedAtMs: 0,
       jobIteration,
-      assignedGeneric: [],
-      networks: [],
       ...(this.isStateful && { stateful: true as const }),
-    };
+    });
     const row = besideMain(this.view, first);
     this.#put(row);
     return row;

@@ -93,6 +93,7 @@ interface NewInSlot {
   readonly specVersion?: number;
   readonly fastFailures?: number;
   readonly hostLosses?: number;
+  readonly awaitsFirstRun?: true;
 }
 
 /** The spec version for the successor of a task, or for a new slot. */
@@ -123,6 +124,7 @@ export function createInSlot(
     ...(mainTaskId === undefined ? {} : { mainTaskId }),
     ...volumesOfNext(draft, slot.slot, nodeId, draft.specOf(specVersion)),
     ...(fastFailures > 0 ? { fastFailures } : {}),
+    ...(slot.awaitsFirstRun && { awaitsFirstRun: true }),
     ...(losses > 0 ? { hostLosses: losses } : {}),
     desiredState: waits ? "ready" : run,
     startAfterMs: startAfterMs > draft.nowMs ? startAfterMs : 0,
@@ -203,7 +205,9 @@ function successorOf(draft: ServiceDraft, task: Task, slot: Slot): NewInSlot {
   const specVersion = versionAfter(draft, task, slot);
   if (specVersion !== task.specVersion) return { ...slot, specVersion };
   const before = { fastFailures: failuresInARow(task), hostLosses: hostLosses(draft.view, task) };
-  return { ...slot, specVersion, ...before };
+  const stays =
+    staysForFirstRun(draft.view, task) && ({ nodeId: task.nodeId, awaitsFirstRun: true } as const);
+  return { ...slot, specVersion, ...before, ...stays };
 }
 
 /**
@@ -233,7 +237,16 @@ function followsData(draft: ServiceDraft, task: Task): boolean {
  */
 function isLost(draft: ServiceDraft, task: Task): boolean {
   if (draft.isStateful && isUnplaced(task)) return false;
+  if (isUnplaced(task) && staysForFirstRun(draft.view, task)) return false;
   return task.nodeId !== "" && !keepsTasks(nodeOf(draft.view, task.nodeId));
+}
+
+function staysForFirstRun(
+  view: StateView,
+  { awaitsFirstRun, runningSinceMs, nodeId }: Task,
+): boolean {
+  if (awaitsFirstRun !== true || runningSinceMs > 0) return false;
+  return (nodeOf(view, nodeId)?.spec.Availability ?? "drain") !== "drain";
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { AVAILABILITY_LABEL } from "../../model/state/old-swarm.ts";
 import { isRebooting } from "../../model/state/reboot.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -149,11 +150,12 @@ function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId: string
 }
 
 /**
- * Whether the node may take the task in a moment: it reboots, it is connecting to the leader, or an earlier
+ * Whether the node may take the task in a moment: it reboots, waits for the switch from swarm mode,
+ * is connecting to the leader, or an earlier
  * task of the service is ending there and still has its reservation or port.
  */
 function isBusyForAMoment(view: StateView, { node }: NodeInfo, { serviceName }: Task): boolean {
-  if (isRebooting(node)) return true;
+  if (isRebooting(node) || node.spec.Labels?.[AVAILABILITY_LABEL] === "active") return true;
   if (node.status.state === "down" || node.spec.Availability !== "active") return false;
   if (node.status.state !== "ready" || node.status.restarts) return true;
   return view.tasksOfNode(node.id).some(task => {

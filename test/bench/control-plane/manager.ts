@@ -26,6 +26,7 @@ import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/state/core/transaction
 import { KernelRng, newIdSource } from "../../../src/system/kernel-rng.ts";
 import { newLogger } from "../../../src/system/logger.ts";
 import { realClock } from "../../../src/system/real.ts";
+import { NO_ENGINE } from "../../support/no-engine.ts";
 import { TestIdentitySource } from "../../support/test-ca.ts";
 import { obeyParent } from "../raft/orders.ts";
 import type { Deployed, ManagerOrder, ManagerReport } from "./orders.ts";
@@ -81,6 +82,7 @@ async function start(order: Extract<ManagerOrder, { do: "start" }>): Promise<voi
     },
     {
       ...deps,
+      engine: NO_ENGINE,
       images: noImages(join(dir, "no-engine.sock")),
       clients: new RpcClients({}, deps),
       raftClients: new RpcClients({ limits: RAFT_CLIENT_LIMITS }, deps),

@@ -3,6 +3,7 @@ import { ApiClient } from "../../../cli/client.ts";
 import { ownRequest } from "../../../src/api/own-request.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { hideServices } from "../../../src/model/access/projects.ts";
+import { SELF_ID } from "../../support/control-rig.ts";
 import { managerRig, SPEC } from "../../support/manager-rig.ts";
 
 t.test("parameters stay text in the path and the query", async t => {
@@ -60,4 +61,28 @@ t.test("services of others are hidden whatever words stand around them", async t
   );
   const others = "no image shop/proxy or proxy:2 at proxy.example.com, and no reverse-proxy";
   t.equal(shown(others), others);
+});
+
+t.test("objects of a swarm keep their ids, and a repetition changes nothing", async t => {
+  const { ask, store } = await managerRig(t);
+  const id = "7".repeat(25);
+  const put = (path: string, json: object) => ask("PUT", `/swarmd/v1/from-swarm/${path}`, { json });
+  const Tasks = [{ Slot: 1, NodeID: SELF_ID, State: "shutdown", Continues: true }];
+  for (const _ of ["first", "again"]) {
+    t.equal((await put(`secrets/${id}`, { Name: "token", Data: "eA==" })).status, 204);
+    t.equal((await put(`services/${id}`, { Spec: SPEC, Tasks })).status, 200);
+  }
+  t.equal(store.view.table("secrets").get(id)?.spec.Name, "token");
+  t.equal(store.view.tasksOfService(id).length, 2);
+  t.match(await put("configs/short", {}), {
+    status: 400,
+    body: { message: /short is not a valid id/ },
+  });
+  t.match(await put(`services/${id}`, { Spec: SPEC, Tasks: [{ State: "running" }] }), {
+    status: 400,
+  });
+  await ask("DELETE", `/services/${id}`);
+  t.match(await put(`services/${id}`, { Spec: SPEC }), {
+    body: { message: /is still being removed/ },
+  });
 });

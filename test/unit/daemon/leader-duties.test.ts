@@ -11,6 +11,7 @@ import type { RaftNode } from "../../../src/raft/ports.ts";
 import { type Duty, onChanges } from "../../../src/state/on-changes.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { NO_CLUSTER_BACKUP } from "../../support/no-bucket.ts";
+import { NO_ENGINE } from "../../support/no-engine.ts";
 import { aCluster, aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -63,6 +64,7 @@ t.test("the duties end if the term was over before all of them had started", asy
     planners,
     cluster: NO_CLUSTER_BACKUP,
     managers: () => [],
+    engine: NO_ENGINE,
     call: () => Promise.reject(new Error("there are no receivers")),
     clock,
     ids: new RngIdSource(new SeededRng(1)),

@@ -5,6 +5,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { backupProblems } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerStanding } from "./hosts.ts";
+import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
@@ -32,6 +33,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...siteProblems(sites, ofServices),
     ...backupProblems(backups),
     ...receiverProblems(view),
+    ...oldSwarmProblems(view),
     ...expiryProblems(view, certificates, nowMs),
   ].sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
 }
