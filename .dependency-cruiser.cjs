@@ -1,5 +1,5 @@
 /** The architecture as rules: a rule that nothing enforces decays. See docs/architecture.md. */
-const CORE = "^(src/[^/]+|cli/(compose|hosts|project))/core/";
+const CORE = "^(src/[^/]+|cli/(compose|from-swarm|hosts|project))/core/";
 const FOUNDATION = "^src/(base|model)/";
 
 module.exports = {
@@ -13,10 +13,10 @@ module.exports = {
     },
     {
       name: "core-stays-low",
-      comment: "core/ sees base, model and other cores only.",
+      comment: "core/ sees base, model, other cores and the types of the API's answers only.",
       severity: "error",
       from: { path: CORE },
-      to: { path: "^(src|cli)/", pathNot: [CORE, FOUNDATION] },
+      to: { path: "^(src|cli)/", pathNot: [CORE, FOUNDATION, "^cli/types\\.ts$"] },
     },
     {
       name: "base-is-the-bottom",

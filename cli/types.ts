@@ -93,7 +93,11 @@ export interface ApiTask {
     readonly Err?: string;
     /** `notReady` or `unhealthy` while a check of the running task fails; else absent. */
     readonly Health?: string;
-    readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
+    readonly ContainerStatus?: {
+      readonly ContainerID?: string;
+      readonly PID?: number;
+      readonly ExitCode?: number;
+    };
     readonly PortStatus?: { readonly Ports?: readonly PortConfig[] | null };
   };
 }

@@ -5,6 +5,7 @@ import { collect } from "../argv.ts";
 import { readRecoveryFile } from "../bucket/recovery-file.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { addFromSwarmFlags, type FromSwarmFlags, readFromSwarm } from "../from-swarm/command.ts";
 import { isApiAddr, isManagerCount, isNetwork } from "../hosts/core/flags.ts";
 import type { Wish } from "../hosts/core/plan.ts";
 import { Fleet } from "../hosts/fleet.ts";
@@ -13,10 +14,8 @@ import { parseTargets } from "../hosts/targets.ts";
 import { up } from "../hosts/up.ts";
 import { parseLabels } from "./shared.ts";
 
-interface UpFlags {
+interface UpFlags extends FromSwarmFlags {
   readonly apiAddr?: string;
-  readonly context: string;
-  readonly dryRun?: boolean;
   readonly file?: string;
   readonly label: readonly string[];
   readonly managers?: string;
@@ -25,7 +24,6 @@ interface UpFlags {
   readonly restore?: string;
   readonly upgrade?: boolean;
   readonly user?: string;
-  readonly yes?: boolean;
 }
 
 /** Returns the value of a flag, or null if it was not given. */
@@ -70,11 +68,12 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
     isDryRun: flags.dryRun === true,
     isSure: flags.yes === true,
   };
+  const takeOver = readFromSwarm(context, flags, packages);
   const list = await readList(context, flags.file);
   const targets = parseTargets(hosts, list, flags.user ?? "");
   const fleet = await Fleet.connect(context, targets);
   try {
-    await up(context, fleet, options);
+    await (takeOver === null ? up(context, fleet, options) : takeOver(fleet));
     if (fleet.failures === 0) return;
     throw new CliError(`${fleet.failures} of ${targets.length} hosts were skipped`);
   } finally {
@@ -83,7 +82,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
 }
 
 export function addUpCommand(program: Command, context: CliContext): void {
-  program
+  const command = program
     .command("up")
     .description("Create a cluster from hosts that have only ssh, or add hosts to it")
     .argument("[host...]", "[USER@]HOST[:PORT], or a name in ssh's configuration")
@@ -112,4 +111,5 @@ export function addUpCommand(program: Command, context: CliContext): void {
     .option("--user <name>", "user for hosts that are listed without one")
     .option("-y, --yes", "do not prompt for confirmation")
     .action((hosts: readonly string[], flags: UpFlags) => run(context, hosts, flags));
+  addFromSwarmFlags(command);
 }

@@ -1,35 +1,17 @@
-import { MS_PER_S } from "../../src/base/units.ts";
 import type { DoctorReport } from "../../src/model/answers/data-path-status.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
 import { doctorText } from "../network/doctor.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { CLUSTER_PORT, nameOf } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";
+import { POLL_MS, until } from "./until.ts";
 
-const TIMEOUT_MS = 120_000;
-const POLL_MS = 500;
 /** A node whose daemon or leader has just restarted needs a moment until it can take part in the test. */
 const RECONNECT_MS = 15_000;
 
-/** Waits until `missing` returns nothing. While a daemon restarts, requests may fail. */
-async function until(context: CliContext, missing: () => Promise<string>): Promise<void> {
-  const deadlineMs = context.nowMs() + TIMEOUT_MS;
-  for (;;) {
-    const reason = await missing().catch((error: unknown) => {
-      if (error instanceof Error) return error.message;
-      throw error;
-    });
-    if (reason === "") return;
-    if (context.nowMs() > deadlineMs) {
-      throw new CliError(
-        `timed out after ${TIMEOUT_MS / MS_PER_S} s: ${reason}. See \`journalctl -u swarmd\` there`,
-      );
-    }
-    context.interrupt.throwIfAborted();
-    await context.sleep(POLL_MS);
-  }
+function untilDaemons(context: CliContext, missing: () => Promise<string>): Promise<void> {
+  return until(context, missing, { advice: ". See `journalctl -u swarmd` there" });
 }
 
 /** Waits until the nodes with these ids answer the managers. */
@@ -38,7 +20,7 @@ export function untilReady(
   manager: ApiClient,
   ids: readonly string[],
 ): Promise<void> {
-  return until(context, async () => {
+  return untilDaemons(context, async () => {
     const nodes = await manager.get<ApiNode[]>("/nodes");
     const waiting = nodes.filter(({ ID, Status }) => ids.includes(ID) && Status.State !== "ready");
     return waiting.length === 0 ? "" : `${namesOf(waiting)} must be ready`;
@@ -47,7 +29,7 @@ export function untilReady(
 
 /** Waits until all managers take part in decisions, so that one of them can restart. */
 export function untilHealthy(context: CliContext, manager: ApiClient): Promise<void> {
-  return until(context, async () => {
+  return untilDaemons(context, async () => {
     const nodes = await manager.get<ApiNode[]>("/nodes");
     const away = nodes.filter(
       ({ ManagerStatus }) =>
@@ -59,7 +41,7 @@ export function untilHealthy(context: CliContext, manager: ApiClient): Promise<v
 
 /** Waits until a node that was promoted has its vote. */
 export function untilManager(context: CliContext, manager: ApiClient, id: string): Promise<void> {
-  return until(context, async () => {
+  return untilDaemons(context, async () => {
     const node = await manager.get<ApiNode>(`/nodes/${id}`);
     const isReachable = node.ManagerStatus?.Reachability === "reachable";
     return isReachable ? "" : `${nameOf(node)} must become a manager, at port ${CLUSTER_PORT}/tcp`;
@@ -71,7 +53,7 @@ export function untilActive(
   context: CliContext,
   host: Pick<RemoteHost, "name" | "client">,
 ): Promise<void> {
-  return until(context, async () => {
+  return untilDaemons(context, async () => {
     const { Swarm } = await (await host.client()).get<ApiInfo>("/info");
     if (Swarm.LocalNodeState === "locked") {
       return `${host.name} is locked: run \`swarmd unlock\` there, then run this command again`;

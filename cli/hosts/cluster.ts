@@ -60,7 +60,7 @@ async function clusterOfContext(
   }
 }
 
-function foreignContext({ name }: DockerContext): CliError {
+export function foreignContext({ name }: DockerContext): CliError {
   return new CliError(
     `The context '${name}' belongs to another cluster: add --context with another name`,
   );

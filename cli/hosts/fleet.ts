@@ -3,6 +3,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import type { SshHost } from "../ssh/address.ts";
 import { becomeRoot, type Connected, connectAsking, connectQuietly } from "./connect.ts";
+import type { SeenHost } from "./core/facts.ts";
 import type { Fault } from "./core/plan.ts";
 import { RemoteHost } from "./remote-host.ts";
 
@@ -69,6 +70,15 @@ export class Fleet {
       }),
     );
     return results.flat();
+  }
+
+  look(): Promise<SeenHost[]> {
+    return this.each(this.names, async host => ({ host: host.name, facts: await host.look() }));
+  }
+
+  /** Those that have not failed since. */
+  stillIn(seen: readonly SeenHost[]): SeenHost[] {
+    return seen.filter(({ host }) => this.#hosts.has(host));
   }
 
   /** Prints a line about a host. */

@@ -2,23 +2,25 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { untilManager } from "./check.ts";
 import type { Cluster } from "./cluster.ts";
-import { type ClusterPlan, type HostPlan, makesManager, type Wish } from "./core/plan.ts";
+import type { Remembered } from "./core/facts.ts";
+import { type ClusterPlan, type HostPlan, makesManager } from "./core/plan.ts";
 import { membershipText } from "./core/words.ts";
 import type { Fleet } from "./fleet.ts";
 import { createCluster, joinCluster, promote, remember, seeCluster } from "./membership.ts";
 
 /**
  * Managers join one after the other, because each changes the quorum. Then workers join at once.
- * Returns the cluster.
+ * Returns the cluster. `fields` replace those of the requests that create and join it.
  */
 export async function joinAll(
   context: CliContext,
   fleet: Fleet,
   plan: ClusterPlan,
   present: Cluster | null,
-  wish: Wish,
+  wish: Remembered,
+  fields: object = {},
 ): Promise<Cluster> {
-  const cluster = present ?? (await found(fleet, plan));
+  const cluster = present ?? (await found(fleet, plan, fields));
   const { manager } = cluster;
   await remember(manager, wish);
   const run = async ({ host: name, membership: step }: HostPlan): Promise<void> => {
@@ -29,7 +31,10 @@ export async function joinAll(
       return untilManager(context, manager, step.nodeId);
     }
     await fleet.each([name], async host =>
-      joinCluster(await host.client(), manager, step.role, step.address),
+      joinCluster(await host.client(), manager, step.role, {
+        AdvertiseAddr: step.address,
+        ...fields,
+      }),
     );
   };
   const all = [...plan.hosts, ...plan.others];
@@ -39,12 +44,12 @@ export async function joinAll(
   return cluster;
 }
 
-async function found(fleet: Fleet, plan: ClusterPlan): Promise<Cluster> {
+async function found(fleet: Fleet, plan: ClusterPlan, fields: object): Promise<Cluster> {
   for (const { host: name, membership: step } of plan.hosts) {
     if (step?.kind !== "create") continue;
     fleet.tell(name, membershipText(step));
     const manager = await fleet.host(name).client();
-    await createCluster(manager, step.address);
+    await createCluster(manager, { AdvertiseAddr: step.address, ...fields });
     return { manager, seen: await seeCluster(manager) };
   }
   throw new CliError("no host can create the cluster");

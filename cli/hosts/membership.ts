@@ -1,3 +1,5 @@
+import { deepEqual } from "../../src/base/deep-equal.ts";
+import type { Labels } from "../../src/model/api/service-spec.ts";
 import type { NodeRole } from "../../src/model/state/rows.ts";
 import { againIfOutdated } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
@@ -50,20 +52,27 @@ export function remember(manager: ApiClient, { managers, apiAddr }: Remembered):
   const labels: Record<string, string> = {};
   if (managers !== null) labels[MANAGERS_LABEL] = String(managers);
   if (apiAddr !== null) labels[API_LABEL] = apiAddr;
+  return editClusterLabels(manager, present => ({ ...present, ...labels }));
+}
+
+export function editClusterLabels(
+  manager: ApiClient,
+  edit: (labels: Labels) => Labels,
+): Promise<void> {
   return againIfOutdated(async () => {
     const { Version, Spec } = await manager.get<ApiSwarm>("/swarm");
-    if (Object.entries(labels).every(([name, value]) => Spec.Labels?.[name] === value)) return;
-    const spec = { ...Spec, Labels: { ...Spec.Labels, ...labels } };
-    await manager.post("/swarm/update", spec, { version: Version.Index });
+    const labels = edit(Spec.Labels ?? {});
+    if (deepEqual(labels, Spec.Labels ?? {})) return;
+    await manager.post("/swarm/update", { ...Spec, Labels: labels }, { version: Version.Index });
   });
 }
 
-export async function createCluster(client: ApiClient, address: string): Promise<void> {
+export async function createCluster(client: ApiClient, fields: object): Promise<void> {
   await client.post("/swarm/init", {
     ListenAddr: ANY_ADDRESS,
-    AdvertiseAddr: address,
     Availability: "active",
     Spec: {},
+    ...fields,
   });
 }
 
@@ -71,7 +80,7 @@ export async function joinCluster(
   client: ApiClient,
   manager: ApiClient,
   role: NodeRole,
-  address: string,
+  fields: object,
 ): Promise<void> {
   const { JoinTokens } = await manager.get<ApiSwarm>("/swarm");
   const { Swarm } = await manager.get<ApiInfo>("/info");
@@ -79,8 +88,8 @@ export async function joinCluster(
     RemoteAddrs: (Swarm.RemoteManagers ?? []).map(({ Addr }) => Addr),
     JoinToken: role === "manager" ? JoinTokens.Manager : JoinTokens.Worker,
     ListenAddr: ANY_ADDRESS,
-    AdvertiseAddr: address,
     Availability: "active",
+    ...fields,
   });
 }
 

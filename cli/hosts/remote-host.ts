@@ -12,7 +12,7 @@ export class RemoteHost {
   readonly name: string;
   readonly ssh: SshHost;
   readonly connection: SshConnection;
-  #client: ApiClient | null = null;
+  readonly #clients = new Map<string, ApiClient>();
 
   constructor(name: string, ssh: SshHost, connection: SshConnection) {
     this.name = name;
@@ -40,14 +40,16 @@ export class RemoteHost {
     return this.connection.upload(file, path);
   }
 
-  /** The API of the host's own daemon. */
-  async client(): Promise<ApiClient> {
-    this.#client ??= new ApiClient(`unix://${await this.connection.reach(DEFAULT_SOCKET)}`);
-    return this.#client;
+  /** The API of the host's own daemon, or of another at this socket. */
+  async client(socket = DEFAULT_SOCKET): Promise<ApiClient> {
+    const client =
+      this.#clients.get(socket) ?? new ApiClient(`unix://${await this.connection.reach(socket)}`);
+    this.#clients.set(socket, client);
+    return client;
   }
 
   close(): void {
-    this.#client?.close();
+    for (const client of this.#clients.values()) client.close();
     this.connection.close();
   }
 }

@@ -47,7 +47,9 @@ async function forNewCluster(
   if (first === undefined) return new Map();
   const own = candidates(first.facts, network);
   const canTry = first.facts.canTry && own.length > 0 && others.some(({ facts }) => facts.canTry);
-  const trials = canTry ? await tryFirst(fleet, first, others, own.map(targetAt)) : new Map();
+  const trials = canTry
+    ? await tryHost(fleet, first.host, others, own.map(targetAt), CLUSTER_PORT)
+    : new Map();
   const missing = (address: string): string[] =>
     [...trials].filter(([, trial]) => !trial.has(targetAt(address))).map(([host]) => host);
   const address =
@@ -72,20 +74,41 @@ function targetAt(address: string): string {
   return `${address}:${CLUSTER_PORT}`;
 }
 
-/** The first host answers with a random word, because a stranger may have its private address elsewhere. */
-async function tryFirst(
+/** Returns the other hosts that cannot connect to this port of a host, which must still be free. */
+export async function cutOffFrom(
   fleet: Fleet,
-  first: SeenHost,
+  all: readonly SeenHost[],
+  {
+    host,
+    address,
+    port,
+  }: { readonly host: string; readonly address: string; readonly port: number },
+): Promise<readonly string[]> {
+  const target = `${address}:${port}`;
+  if (!TARGET.test(target) || !all.some(one => one.host === host && one.facts.canTry)) return [];
+  const trials = await tryHost(
+    fleet,
+    host,
+    all.filter(one => one.host !== host),
+    [target],
+    port,
+  );
+  return [...trials].filter(([, trial]) => !trial.has(target)).map(([name]) => name);
+}
+
+/** The host answers with a random word, because a stranger may have its private address elsewhere. */
+async function tryHost(
+  fleet: Fleet,
+  host: string,
   others: readonly SeenHost[],
   targets: readonly string[],
+  port: number,
 ): Promise<ReadonlyMap<string, Trial>> {
   const word = randomUUID();
-  const listener = await fleet.host(first.host).connection.hold(answerWith(word));
+  const listener = await fleet.host(host).connection.hold(answerWith(word, port));
   try {
     if (listener.line === "listening") return await tryTargets(fleet, others, targets, word);
-    throw new CliError(
-      `${first.host}: another program uses port ${CLUSTER_PORT}/tcp. Stop it first`,
-    );
+    throw new CliError(`${host}: another program uses port ${port}/tcp. Stop it first`);
   } finally {
     await listener.release();
   }
@@ -111,13 +134,13 @@ const ANSWERS = `answers() {
     >/dev/null 2>&1
 }`;
 
-/** Answers each connection to the cluster port with the word, until the standard input ends. */
-function answerWith(word: string): string {
+/** Answers each connection to the port with the word, until the standard input ends. */
+function answerWith(word: string, port: number): string {
   return `${ANSWERS}
-timeout 600 systemd-socket-activate --listen 0.0.0.0:${CLUSTER_PORT} --accept --inetd echo ${word} \\
+timeout 600 systemd-socket-activate --listen 0.0.0.0:${port} --accept --inetd echo ${word} \\
   </dev/null >/dev/null 2>&1 &
 listener=$!
-until answers 127.0.0.1:${CLUSTER_PORT} ${word}; do
+until answers 127.0.0.1:${port} ${word}; do
   if ! kill -0 "$listener" 2>/dev/null; then echo taken; exit; fi
   sleep 0.1
 done

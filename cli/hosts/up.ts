@@ -1,4 +1,3 @@
-import { hostname, userInfo } from "node:os";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { restoreAll } from "../bucket/restore.ts";
 import { confirm } from "../confirm.ts";
@@ -7,33 +6,25 @@ import { findContext } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { offerRebalance } from "../service/rebalance.ts";
-import { sshUrl } from "../ssh/address.ts";
 import type { ApiNode } from "../types.ts";
 import { openApiPort } from "./api-port.ts";
-import { checkNetwork, untilActive, untilHealthy, untilReady } from "./check.ts";
+import { checkNetwork, untilActive, untilHealthy } from "./check.ts";
 import { type Cluster, findCluster } from "./cluster.ts";
 import { privateAlternatives } from "./core/addresses.ts";
 import type { SeenCluster, SeenHost } from "./core/facts.ts";
-import {
-  type ClusterPlan,
-  type ProgramStep,
-  planHosts,
-  sortOut,
-  upgradeOrder,
-  type Wish,
-} from "./core/plan.ts";
-import { formatRoute, SSH_LABEL } from "./core/ssh-label.ts";
-import { apiText, isIdle, planRows, programText } from "./core/words.ts";
+import { type ClusterPlan, planHosts, sortOut, upgradeOrder, type Wish } from "./core/plan.ts";
+import { apiText, isIdle, planRows } from "./core/words.ts";
 import { encryptIfPublic } from "./encryption.ts";
 import { type Fleet, someHost } from "./fleet.ts";
 import { joinAll } from "./joining.ts";
-import { labelNode } from "./labels.ts";
-import { allHostsContext, writeManagers } from "./managers-context.ts";
+import { lockHosts } from "./lock.ts";
+import { allHostsContext } from "./managers-context.ts";
 import type { PackageSource } from "./packages.ts";
+import { installPrograms, installSwarmd } from "./programs.ts";
+import { recordRoutes } from "./record.ts";
 import type { RemoteHost } from "./remote-host.ts";
 import { findRestored, foundFromBucket, withClient } from "./restore.ts";
-import { routeTo, withHost } from "./routes.ts";
-import { INSTALL_ENGINE, installPackage, lockFor, START_ENGINE, START_SWARMD } from "./steps.ts";
+import { withHost } from "./routes.ts";
 import { chooseAddresses } from "./trials.ts";
 
 export interface UpOptions {
@@ -51,21 +42,15 @@ export interface UpOptions {
   readonly isSure: boolean;
 }
 
-const SCRIPTS: Readonly<Record<Exclude<ProgramStep, "install-swarmd">, string>> = {
-  "install-engine": INSTALL_ENGINE,
-  "start-engine": START_ENGINE,
-  "start-swarmd": START_SWARMD,
-};
-const UPLOADED = "/var/cache/swarmd.deb";
 /** Without `--address`, a key has the addresses that the managers advertise, which may be private. */
 const ACCESS_HINT =
   "To give a user access: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > NAME.tar\n";
 
 /** Makes one cluster of the hosts, or adds what is missing. */
 export async function up(context: CliContext, fleet: Fleet, options: UpOptions): Promise<void> {
-  if (!options.isDryRun) await lock(fleet);
+  if (!options.isDryRun) await lockHosts(fleet);
   someHost(fleet.names);
-  const seen = await look(fleet);
+  const seen = await fleet.look();
   const { wish, packages, restore } = options;
   const find = restore === null ? findCluster : findRestored;
   const cluster = await find(fleet, seen, findContext(options.contextName));
@@ -73,12 +58,12 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     const shown = await makePlan(fleet, seen, cluster?.seen ?? null, wish);
     context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(shown, seen)));
     someHost(fleet.names);
-    if (cluster === null && wish.network === null) offerNetwork(context, stillIn(fleet, seen));
+    if (cluster === null && wish.network === null) offerNetwork(context, fleet.stillIn(seen));
     if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);
     if (options.isDryRun) return;
     if (!isIdle(shown) && !options.isSure) await confirm(context, "Continue?");
     await installPrograms(fleet, shown, packages);
-    const ready = stillIn(fleet, seen);
+    const ready = fleet.stillIn(seen);
     // If hosts have failed, others become managers.
     const isComplete = ready.length === shown.hosts.length;
     const plan = isComplete ? shown : await makePlan(fleet, ready, cluster?.seen ?? null, wish);
@@ -113,11 +98,7 @@ async function makePlan(
   const { usable, faults } = sortOut(seen, cluster, wish);
   for (const fault of faults) fleet.leaveOut(fault);
   const addresses = await chooseAddresses(fleet, usable, cluster, wish.network);
-  return planHosts(stillIn(fleet, usable), cluster, wish, addresses);
-}
-
-function stillIn(fleet: Fleet, seen: readonly SeenHost[]): SeenHost[] {
-  return seen.filter(({ host }) => fleet.names.includes(host));
+  return planHosts(fleet.stillIn(usable), cluster, wish, addresses);
 }
 
 /** A single host has no other one that could try its private addresses. */
@@ -127,43 +108,6 @@ function offerNetwork(context: CliContext, [only, ...others]: readonly SeenHost[
   context.out(
     `The host also has ${addresses.join(", ")}. If later hosts share that network, add --network CIDR.\n`,
   );
-}
-
-/** Two people who change the same hosts at once would both create a cluster. */
-async function lock(fleet: Fleet): Promise<void> {
-  const owner = `${userInfo().username}@${hostname()}`;
-  const owners = await fleet.each(fleet.names, async host => {
-    const { line } = await host.connection.hold(lockFor(owner));
-    return line === "locked" ? [] : [`${line} is changing ${host.name}`];
-  });
-  const [other] = owners.flat();
-  if (other !== undefined) throw new CliError(`${other}: run this command again afterwards`);
-}
-
-async function look(fleet: Fleet): Promise<SeenHost[]> {
-  return fleet.each(fleet.names, async host => ({ host: host.name, facts: await host.look() }));
-}
-
-/** Stores how the hosts are reached: in the cluster, and on this machine. */
-async function recordRoutes(
-  context: CliContext,
-  fleet: Fleet,
-  { manager, seen: { id } }: Cluster,
-  { contextName, labels }: UpOptions,
-): Promise<void> {
-  const members = await look(fleet);
-  const ids = members.map(({ facts }) => facts.swarmd.nodeId);
-  await untilReady(context, manager, ids);
-  await fleet.each(fleet.names, async ({ name, ssh }) => {
-    const own = members.find(({ host }) => host === name)?.facts.swarmd.nodeId ?? "";
-    const route = formatRoute(await routeTo(ssh));
-    await labelNode(manager, own, { ...labels, [SSH_LABEL]: route });
-  });
-  const managers = stillIn(fleet, members).filter(({ facts }) => facts.swarmd.isManager);
-  const listed = managers.map(({ host }) => sshUrl(fleet.host(host).ssh));
-  const known = findContext(contextName);
-  const before = known?.clusterId === id ? [known.host, ...known.others] : [];
-  await writeManagers({ name: contextName, clusterId: id }, manager, [...listed, ...before]);
 }
 
 /** One manager after the other, because each restarts. */
@@ -184,28 +128,6 @@ async function openApiPorts(
   }
 }
 
-async function installPrograms(
-  fleet: Fleet,
-  plan: ClusterPlan,
-  packages: PackageSource,
-): Promise<void> {
-  await fleet.each(fleet.names, async host => {
-    for (const step of programsOf(plan, host.name)) {
-      fleet.tell(host.name, programText(step));
-      await runProgramStep(host, step, packages);
-    }
-  });
-}
-
-function programsOf(plan: ClusterPlan, name: string): readonly ProgramStep[] {
-  return plan.hosts.find(({ host }) => host === name)?.programs ?? [];
-}
-
-async function installSwarmd(host: RemoteHost, packages: PackageSource): Promise<void> {
-  await host.upload(await packages.debian(await host.machine()), UPLOADED);
-  await host.run(installPackage(UPLOADED));
-}
-
 /** Upgrades one host after the other. The first fault ends it, so that it cannot reach a second host. */
 async function upgradeAll(
   context: CliContext,
@@ -222,13 +144,4 @@ async function upgradeAll(
     await untilActive(context, host);
   }
   if (names.length > 0) await untilHealthy(context, manager);
-}
-
-async function runProgramStep(
-  host: RemoteHost,
-  step: ProgramStep,
-  packages: PackageSource,
-): Promise<void> {
-  if (step === "install-swarmd") await installSwarmd(host, packages);
-  else await host.run(SCRIPTS[step]);
 }

@@ -85,11 +85,15 @@ function systemFault({
   };
 }
 
-function engineFault({ engine }: HostFacts): HostFault | null {
-  if (engine.isInSwarm) {
+function engineFault(facts: HostFacts): HostFault | null {
+  const { engine } = facts;
+  // A member's Engine stays in a swarm that was taken over, until that is finished.
+  if (engine.isInSwarm && !isMember(facts)) {
     return {
       cause: "its Docker Engine is in swarm mode",
-      cure: "run `docker swarm leave --force` there (its services stop)",
+      cure:
+        "add --from-swarm to take over the swarm, " +
+        "or run `docker swarm leave --force` there (its services stop)",
     };
   }
   if (engine.isRootless) {

@@ -1,0 +1,66 @@
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { withTargets } from "../../../src/model/service/edit-spec.ts";
+import { PHASE_LABEL } from "../../../src/model/state/old-swarm.ts";
+import { VNI_OPTION } from "../../../src/model/state/overlay.ts";
+import { shownTarget } from "../../../src/model/state/predefined-networks.ts";
+import type { Network } from "../../../src/model/state/rows.ts";
+import { normalizeNetworkSpec } from "../../../src/model/validation/objects.ts";
+import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
+import type { ApiService } from "../../types.ts";
+import {
+  type ApiNetwork,
+  type ApiSwarm,
+  type Choices,
+  ENGINE_SOCKET,
+  type OldSwarm,
+} from "./swarm.ts";
+
+/** The objects of a swarm, as swarmd gets them. */
+
+export const SWARMD_SOCKET = "/run/swarmd/swarmd.sock";
+
+export function isEngineSocket(path = ""): boolean {
+  return path === ENGINE_SOCKET || `/var${path}` === ENGINE_SOCKET;
+}
+
+/** The fields of `POST /swarm/init`. Keys and authorities are the new cluster's own. */
+export function clusterCopy({ Spec, DefaultAddrPool, SubnetSize, DataPathPort }: ApiSwarm): object {
+  const { Labels, Orchestration, TaskDefaults, CAConfig } = Spec;
+  return {
+    DefaultAddrPool,
+    SubnetSize,
+    DataPathPort,
+    Spec: {
+      Labels: { ...Labels, [PHASE_LABEL]: "prepared" },
+      Orchestration,
+      TaskDefaults,
+      CAConfig: { NodeCertExpiry: CAConfig?.NodeCertExpiry },
+    },
+  };
+}
+
+/** It keeps its subnets. Its VXLAN id is still in use. */
+export function networkCopy(network: ApiNetwork): Network["spec"] {
+  const { Options: { [VNI_OPTION]: _, ...Options } = {}, ...spec } = normalizeNetworkSpec(network);
+  // swarmd publishes ports with IPv6 too.
+  return { ...spec, Options, ...(spec.Ingress === true && { EnableIPv6: true }) };
+}
+
+export function serviceCopy(
+  service: ApiService,
+  { predefined }: Pick<OldSwarm, "predefined">,
+  { socket }: Pick<Choices, "socket">,
+): ServiceSpec {
+  const spec = withTargets(normalizeServiceSpec(service.Spec), id =>
+    shownTarget(predefined.get(id) ?? id),
+  );
+  const container = spec.TaskTemplate?.ContainerSpec;
+  if (socket !== "swarmd" || container?.Mounts === undefined) return spec;
+  const Mounts = container.Mounts.map(mount =>
+    isEngineSocket(mount.Source) ? { ...mount, Source: SWARMD_SOCKET } : mount,
+  );
+  return {
+    ...spec,
+    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...container, Mounts } },
+  };
+}

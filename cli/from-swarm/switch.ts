@@ -1,0 +1,211 @@
+import {
+  AVAILABILITY_LABEL,
+  FORMER_ID_LABEL,
+  MEMORY_LABEL,
+  SERVICES_LABEL,
+  specsById,
+} from "../../src/model/state/old-swarm.ts";
+import { fingerprint } from "../../src/system/fingerprint.ts";
+import type { ApiClient } from "../client.ts";
+import { authHeader } from "../compose/service-image.ts";
+import { confirm } from "../confirm.ts";
+import { CliError } from "../errors.ts";
+import { untilReady } from "../hosts/check.ts";
+import { until } from "../hosts/until.ts";
+import { updateNode } from "../node/update.ts";
+import type { ApiNode, ApiService, ApiTask } from "../types.ts";
+import { moveContainers } from "./containers.ts";
+import { serviceCopies } from "./copy.ts";
+import { byService, isLive, pastTasks, replicasOf } from "./core/slots.ts";
+import { movedServices, settingsOf } from "./core/swarm.ts";
+import { findingsOfNodes } from "./form.ts";
+import { findImages } from "./images.ts";
+import { idsOf, setAvailability, untilRunning, untilStopped, type WantedTasks } from "./nodes.ts";
+import { type Prepared, type PrepareOptions, prepare } from "./prepare.ts";
+import { readSwarm, readWorkload } from "./read.ts";
+import {
+  memoryOf,
+  type Progress,
+  readProgress,
+  report,
+  requireAll,
+  setPhase,
+  swarmManager,
+  type Takeover,
+  tell,
+  withAdvice,
+} from "./takeover.ts";
+
+const CHOICE = "Run the command again to continue, or add --back to return to the swarm";
+
+/** `swarmd up --from-swarm`. Each step can be repeated (docs/design/from-swarm.md). */
+export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions): Promise<void> {
+  const { context } = takeover;
+  const progress = await readProgress(takeover);
+  const phase = progress?.phase;
+  // A switch that has begun names its missing hosts itself, with the ways out.
+  if (phase !== "switching") requireAll(takeover);
+  if (phase === "holding" || phase === "returning" || phase === "finishing") {
+    throw new CliError(
+      `an earlier command is not complete: add ${phase === "finishing" ? "--finish" : "--back"}`,
+    );
+  }
+  if (phase === "switched")
+    return context.out(`swarmd runs the services already.\n${nextSteps(options)}`);
+  const isResumed = progress !== null && phase === "switching";
+  const prepared = await (isResumed ? resume(takeover, progress) : prepare(takeover, options));
+  if (prepared === null) return;
+  const { old, manager, choices } = prepared;
+  const { seenUntil } = memoryOf(progress);
+  const labels = {
+    [SERVICES_LABEL]: fingerprint(specsById(old.services)),
+    [MEMORY_LABEL]: JSON.stringify({ ...choices, seenUntil }),
+  };
+  await setPhase(manager, "switching", labels);
+  const wanted = await withAdvice(takeover, CHOICE, async () => {
+    await stopSwarm(takeover, prepared, seenUntil);
+    const sound = await soundReplicas(prepared);
+    await startCluster(takeover, prepared);
+    await setPhase(manager, "switched", labels);
+    return sound;
+  });
+  const advice = "See `swarmd status`. To return to the swarm, add --back";
+  await withAdvice(takeover, advice, () => untilRunning(takeover, manager, wanted));
+  context.out(`\nswarmd runs the services now.\n${nextSteps(options)}`);
+}
+
+function nextSteps({ contextName }: PrepareOptions): string {
+  return (
+    `The cluster is the Docker context '${contextName}': swarmd status\n` +
+    "Deploy there from now on, also from CI. On a host: DOCKER_HOST=unix:///run/swarmd/swarmd.sock\n" +
+    "The swarm waits. Add --back to return to it, or --finish to end it.\n"
+  );
+}
+
+/** Continues with the choices of the interrupted run, and without a new plan: services may be down. */
+async function resume(takeover: Takeover, progress: Progress): Promise<Prepared | null> {
+  const { manager, labels } = progress;
+  const old = await readSwarm(swarmManager(takeover));
+  takeover.context.out("An earlier switch is not complete.\n");
+  await withAdvice(takeover, CHOICE, async () =>
+    report(takeover, findingsOfNodes(takeover, old, progress)),
+  );
+  if (fingerprint(specsById(old.services)) !== labels[SERVICES_LABEL]) {
+    throw new CliError(
+      "the swarm's services have changed since: add --back, and then switch again",
+    );
+  }
+  if (takeover.isDryRun) return null;
+  if (!takeover.isSure) await confirm(takeover.context, "Continue it?");
+  const choices = memoryOf(progress);
+  const copied = new Set((await manager.get<ApiService[]>("/services")).map(({ ID }) => ID));
+  const missing = movedServices(old, choices).filter(({ ID }) => !copied.has(ID));
+  const copies = await serviceCopies(
+    { old, manager, choices },
+    missing,
+    await findImages(takeover, missing),
+  );
+  return { old, manager, choices, copies };
+}
+
+/**
+ * All nodes are paused before the first is drained, or tasks would move to other hosts. The services are
+ * copied in between, while the swarm's tasks still show where they run.
+ */
+async function stopSwarm(takeover: Takeover, prepared: Prepared, seenUntil: string): Promise<void> {
+  const swarm = swarmManager(takeover);
+  const { old } = prepared;
+  tell(takeover, "stop the tasks of the swarm");
+  await setAvailability(
+    swarm,
+    idsOf(old.nodes.filter(({ Spec }) => Spec.Availability === "active")),
+    "pause",
+  );
+  await copyServices(takeover, prepared, seenUntil);
+  await setAvailability(swarm, idsOf(old.nodes), "drain");
+  await untilStopped(takeover, swarm, old.services, host => host.swarm.NodeID);
+}
+
+async function copyServices(
+  takeover: Takeover,
+  { manager, copies }: Prepared,
+  seenUntil: string,
+): Promise<void> {
+  const { context } = takeover;
+  const nodes = await manager.get<ApiNode[]>("/nodes");
+  const newIds = new Map(nodes.map(({ ID, Spec }) => [Spec.Labels?.[FORMER_ID_LABEL] ?? ID, ID]));
+  const tasks = byService(await swarmManager(takeover).get<ApiTask[]>("/tasks"));
+  for (const { service, spec, auth } of copies) {
+    const { ID: id, Endpoint } = service;
+    const { name } = settingsOf(service);
+    const body = {
+      Spec: spec,
+      Ports: Endpoint?.Ports ?? [],
+      Tasks: pastTasks(service, tasks.get(id) ?? [], { newIds, seenUntil }),
+    };
+    const headers = authHeader(auth);
+    const route = "PUT /swarmd/v1/from-swarm/services/{id}";
+    const { Warnings } = await manager.own(route, { params: { id }, body, headers });
+    for (const warning of Warnings)
+      context.warn(warning.includes(name) ? warning : `${name}: ${warning}`);
+  }
+}
+
+async function startCluster(
+  takeover: Takeover,
+  { old, manager, choices }: Prepared,
+): Promise<void> {
+  const { context } = takeover;
+  const nodes = (await manager.get<ApiNode[]>("/nodes")).filter(
+    ({ Spec }) => Spec.Labels?.[AVAILABILITY_LABEL],
+  );
+  const having = (availability: string): readonly string[] =>
+    idsOf(nodes.filter(({ Spec }) => Spec.Labels?.[AVAILABILITY_LABEL] === availability));
+  await untilReady(context, manager, idsOf(nodes));
+  tell(takeover, "start the tasks of swarmd");
+  // A node that was paused gets the tasks that it had.
+  await setAvailability(manager, [...having("active"), ...having("pause")], "active");
+  await untilAssigned(takeover, manager, having("pause"));
+  for (const { ID } of nodes) await updateNode(manager, ID, withItsAvailability);
+  const move = {
+    networks: old.networks,
+    to: "swarmd",
+    changesSocket: choices.socket === "swarmd",
+  } as const;
+  const failures = await moveContainers(takeover, move);
+  if (failures.length > 0)
+    throw new CliError(`the services run on swarmd, but not ${failures.join("\n")}`);
+}
+
+function withItsAvailability(spec: ApiNode["Spec"]): ApiNode["Spec"] {
+  const { [AVAILABILITY_LABEL]: Availability = spec.Availability, ...Labels } = spec.Labels ?? {};
+  return { ...spec, Availability, Labels };
+}
+
+function untilAssigned(
+  { context }: Takeover,
+  manager: ApiClient,
+  ids: readonly string[],
+): Promise<void> {
+  return until(context, async () => {
+    const tasks = ids.length === 0 ? [] : await manager.get<ApiTask[]>("/tasks");
+    const waiting = tasks.filter(isLive).find(({ NodeID = "", Status }) => {
+      return ids.includes(NodeID) && ["new", "pending"].includes(Status.State);
+    });
+    return waiting === undefined ? "" : `a task must get its node: ${waiting.Status.Err}`;
+  });
+}
+
+/** What must run after the switch. A replica that was failing has brought a failed task along. */
+async function soundReplicas({ old, manager }: Prepared): Promise<readonly WantedTasks[]> {
+  const { services, tasks } = await readWorkload(manager);
+  const ofService = byService(tasks);
+  return services
+    .filter(
+      service => old.services.some(({ ID }) => ID === service.ID) && !settingsOf(service).isJob,
+    )
+    .map(service => {
+      const sound = replicasOf(service, ofService.get(service.ID) ?? []).filter(one => one.isSound);
+      return { id: service.ID, name: service.Spec.Name ?? "", running: sound.length };
+    });
+}
