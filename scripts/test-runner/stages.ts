@@ -47,6 +47,7 @@ export const ENGINE_TESTS = [
   { name: "overlay-publish", engine: NEWEST_RELEASE },
   { name: "engine-features", engine: NEWEST_RELEASE },
   { name: "containers", engine: NEWEST_RELEASE },
+  { name: "from-swarm", engine: NEWEST_RELEASE },
 ];
 const ENGINE_STAGE = "engine";
 export const IS_CI = process.env["CI"] === "true";

@@ -56,6 +56,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchEdge(process.argv.slice(3));
     },
   },
+  "from-swarm": {
+    what: "four servers: the outage when a swarm is taken over, and on the way back",
+    load: async () => {
+      const { benchFromSwarm } = await import("./from-swarm.ts");
+      process.exitCode = await benchFromSwarm(process.argv.slice(3));
+    },
+  },
   images: {
     what: "five hosts: an image of 500 MB for all, from managers and from a registry",
     load: async () => {
