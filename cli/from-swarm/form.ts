@@ -28,7 +28,7 @@ export interface FormOptions {
   readonly contextName: string;
 }
 
-/** That the Engines are in swarm mode is no fault here. */
+/** The Engines are expected to be in swarm mode. */
 function seenOf({ hosts }: Takeover): readonly SeenHost[] {
   return hosts.map(({ remote, facts }) => ({
     host: remote.name,
