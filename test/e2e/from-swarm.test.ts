@@ -205,6 +205,8 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     ]);
   }
   await first.sh(`printf '${TEMPLATE}' | docker secret create --template-driver golang greeting -`);
+  // The drain uses up its only attempt.
+  const limited = ["--restart-max-attempts", "1", "--constraint", "node.role==worker"];
   const cache = [
     "--name",
     "cache",
@@ -219,6 +221,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     "create",
     "-d",
     ...cache,
+    ...limited,
     "busybox",
     "sh",
     "-c",
@@ -373,9 +376,6 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     what: "the host is off",
     ...SOON,
   });
-  const isUp = () =>
-    first.exec(["systemctl", "status", "--no-pager", "swarmd.socket", "swarmd", "docker"]);
-  await eventually(isUp, { what: "the host has booted", ...SOON });
   const isWhole = async () =>
     JSON.stringify((await objects(SWARMD)).replicas) === JSON.stringify(original.replicas);
   await eventually(isWhole, { what: "all services run after the reboot", ...SOON });

@@ -43,7 +43,6 @@ services:
     command: [sh, -c, "${SLOW_WRITER}"]
     volumes: ["notes:/data"]
     stop_grace_period: 1m
-    deploy: { restart_policy: { max_attempts: 1 } }
   shards:
     image: busybox
     command: [sh, -c, "echo $$SLOT >>/data/slots; exec app"]
@@ -76,7 +75,7 @@ export const SHOP_REPLICAS = {
   shop_notes: "1/1",
   shop_shards: "2/2",
   migrate: "0/1 (1/1 completed)",
-  agent: "3/3",
+  agent: "2/2",
 };
 
 export const SECRETS = {
@@ -113,19 +112,10 @@ export async function openShop(lab: BareHosts, swarm: DockerSwarm): Promise<void
   const job = ["--name", "migrate", "--mode", "replicated-job", ...srv];
   await swarm.docker(...create, ...job, "busybox", "sh", "-c", "echo ran >>/srv/migrate");
   const socket = ["--mount", "type=bind,source=/var/run/docker.sock,target=/var/run/docker.sock"];
-  await swarm.docker(
-    ...create,
-    "--name",
-    "agent",
-    "--mode",
-    "global",
-    "--restart-condition",
-    "none",
-    "--network",
-    "host",
-    ...socket,
-    "swarmd/app:1",
-  );
+  // Swarm mode does not start it again after a drain. Neither would it survive a reboot of the first host.
+  const agent = ["--name", "agent", "--mode", "global", "--restart-condition", "none"];
+  const place = ["--constraint", `node.hostname!=${first.name}`, "--network", "host"];
+  await swarm.docker(...create, ...agent, ...place, ...socket, "swarmd/app:1");
   await swarm.untilReplicas(SHOP_REPLICAS);
   await swarm.docker("logout", swarm.registry);
   const standalone = [
