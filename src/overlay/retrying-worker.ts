@@ -54,9 +54,12 @@ export class RetryingWorker {
   }
 
   /** Requests a run and waits for its end, whether or not it succeeds. */
-  async attempt(): Promise<void> {
+  attempt(): Promise<void> {
     void this.request();
-    await this.tried();
+    const tried = this.tried().then(() => undefined);
+    // As for `request`, the caller may ignore the result.
+    tried.catch(() => undefined);
+    return tried;
   }
 
   /**

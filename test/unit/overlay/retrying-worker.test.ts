@@ -1,0 +1,26 @@
+import { setImmediate } from "node:timers/promises";
+import t from "tap";
+import { newDeferred } from "../../../src/base/async.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { SeededRng } from "../../../src/base/rng.ts";
+import { RetryingWorker } from "../../../src/overlay/retrying-worker.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+t.test("a stop during work whose result is ignored leaves no unhandled rejection", async t => {
+  const stop = new AbortController();
+  const deps = {
+    clock: new VirtualClock(),
+    rng: new SeededRng(1),
+    logger: silentLogger,
+    signal: stop.signal,
+  };
+  const worker = new RetryingWorker("rules", () => newDeferred<void>().promise, deps);
+  void worker.request();
+  void worker.attempt();
+  const awaited = worker.attempt();
+  await setImmediate();
+  stop.abort(new Error("shutting down"));
+  await t.rejects(awaited, { message: "shutting down" });
+  // tap fails the test if Node.js reports a rejection by now.
+  await setImmediate();
+});
