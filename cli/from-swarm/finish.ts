@@ -26,12 +26,17 @@ export async function endSwarm(takeover: Takeover): Promise<void> {
   const strangers = members.filter(
     ({ swarm }) => swarm.NodeID !== "" && !formerIds.includes(swarm.NodeID),
   );
+  // The Engine of such a manager answers so slowly that swarmd does not tell its id either.
+  const isListed = (node: ApiNode): boolean =>
+    hosts.some(({ facts: { swarmd, name } }) =>
+      swarmd.nodeId === "" ? name === nameOf(node) : swarmd.nodeId === node.ID,
+    );
   context.out(
     "The Engines leave swarm mode. No container of swarmd stops, and there is no way back.\n",
   );
   report(takeover, [
     ...nodes
-      .filter(({ ID }) => !hosts.some(({ facts }) => facts.swarmd.nodeId === ID))
+      .filter(node => !isListed(node))
       .map(node =>
         obstacle(
           `node ${nameOf(node)} is not listed`,
