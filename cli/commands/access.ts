@@ -1,4 +1,5 @@
-import { generateKeyPairSync } from "node:crypto";
+import { generateKeyPair } from "node:crypto";
+import { promisify } from "node:util";
 import { type Command, Option } from "commander";
 import { MS_PER_DAY } from "../../src/base/units.ts";
 import { type Right, ROLES, type Role } from "../../src/model/access/person.ts";
@@ -28,7 +29,9 @@ async function add(context: CliContext, name: string, flags: AddFlags): Promise<
     const text = `the output contains a private key: redirect it with > ${name}.tar`;
     throw new CliError(text, EXIT_USAGE);
   }
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+  const { publicKey, privateKey } = await promisify(generateKeyPair)("ec", {
+    namedCurve: "prime256v1",
+  });
   const grant = await context.client().own("POST /swarmd/v1/access", {
     body: {
       Name: name,

@@ -1,4 +1,4 @@
-import type { KeyObject } from "node:crypto";
+import { createPublicKey, type KeyObject } from "node:crypto";
 import type { Rng } from "../base/rng.ts";
 import { createRootCa, type RootCa, signLeaf } from "./ca.ts";
 import { ROOT_BACKDATE_MS } from "./core/csr-policy.ts";
@@ -61,10 +61,10 @@ export function signServer(
   root: RootCa,
   rng: Rng,
 ): { readonly certPem: string; readonly keyPem: string } {
-  const { publicKey, keyPem } = newKeyPairSync();
+  const { publicKeyPem, keyPem } = newKeyPairSync();
   const certPem = signLeaf(
     {
-      publicKey,
+      publicKey: createPublicKey(publicKeyPem),
       subject: SERVER_NAME,
       use: "server",
       names: request.names,

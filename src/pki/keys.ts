@@ -26,10 +26,18 @@ export async function newKeyPair(): Promise<KeyPair> {
   return { privateKey, keyPem: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
-/** Takes a fraction of a millisecond. */
-export function newKeyPairSync(): { readonly publicKey: KeyObject; readonly keyPem: string } {
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: CURVE });
-  return { publicKey, keyPem: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
+/**
+ * Takes a fraction of a millisecond. Both keys come encoded, because the key objects of
+ * `generateKeyPairSync` share a lock with garbage: Node.js hangs forever if it collects that garbage
+ * while it reads such a key.
+ */
+export function newKeyPairSync(): { readonly publicKeyPem: string; readonly keyPem: string } {
+  const { publicKey, privateKey } = generateKeyPairSync("ec", {
+    namedCurve: CURVE,
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+    publicKeyEncoding: { type: "spki", format: "pem" },
+  });
+  return { publicKeyPem: publicKey, keyPem: privateKey };
 }
 
 /** Throws data_loss if `pem` is not a P-256 private key. */

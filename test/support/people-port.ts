@@ -1,4 +1,3 @@
-import { generateKeyPairSync } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import https from "node:https";
 import { connect } from "node:net";
@@ -9,6 +8,7 @@ import type { Right } from "../../src/model/access/person.ts";
 import type { AccessGrant } from "../../src/model/answers/access-view.ts";
 import { readNodeDescription } from "../../src/model/node/node-report.ts";
 import type { Change } from "../../src/model/state/change.ts";
+import { newKeyPairSync } from "../../src/pki/keys.ts";
 import { realClock } from "../../src/system/real.ts";
 import type { SampleRequest } from "./access-samples.ts";
 import {
@@ -74,12 +74,10 @@ export async function peoplePort(t: Test, people: readonly Somebody[]): Promise<
   const agents = new Map<string, https.Agent>();
   const folder = mkdtempSync(join(tmpdir(), "people-"));
   for (const { name, role, project } of people) {
-    const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-    const PublicKey = publicKey.export({ type: "spki", format: "pem" });
+    const { publicKeyPem: PublicKey, keyPem: key } = newKeyPairSync();
     const json = { Name: name, Role: role, Project: project, PublicKey };
     const { body } = await ask(api.socketPath, "POST", "/swarmd/v1/access", { json });
     const { rootPem: ca, certificatePem: cert } = body as AccessGrant;
-    const key = privateKey.export({ type: "pkcs8", format: "pem" });
     mkdirSync(join(folder, name));
     for (const [file, text] of Object.entries({ ca, cert, key })) {
       writeFileSync(join(folder, name, `${file}.pem`), text);

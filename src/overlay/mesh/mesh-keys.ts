@@ -5,6 +5,7 @@ import { syncDir } from "../../files/durable.ts";
 import { StateFile } from "../state-file.ts";
 
 const KEY_FILE = "wireguard.json";
+const KEY_BYTES = 32;
 
 export interface MeshKeyPair {
   readonly generation: number;
@@ -68,12 +69,16 @@ export class MeshKeys {
   }
 }
 
+/** Both keys come encoded: `newKeyPairSync` says why. */
 function newPair(generation: number): MeshKeyPair {
-  const { privateKey } = generateKeyPairSync("x25519");
-  const jwk = privateKey.export({ format: "jwk" });
-  return { generation, privateKey: base64(jwk.d ?? ""), publicKey: base64(jwk.x ?? "") };
+  const { privateKey, publicKey } = generateKeyPairSync("x25519", {
+    privateKeyEncoding: { type: "pkcs8", format: "der" },
+    publicKeyEncoding: { type: "spki", format: "der" },
+  });
+  return { generation, privateKey: rawKey(privateKey), publicKey: rawKey(publicKey) };
 }
 
-function base64(base64url: string): string {
-  return Buffer.from(base64url, "base64url").toString("base64");
+/** The key itself is the end of either encoding (RFC 8410). */
+function rawKey(der: Buffer): string {
+  return der.subarray(-KEY_BYTES).toString("base64");
 }

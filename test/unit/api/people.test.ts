@@ -1,4 +1,4 @@
-import { createPublicKey, generateKeyPairSync } from "node:crypto";
+import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import t, { type Test } from "tap";
 import type { ClientTls } from "../../../cli/access/tls.ts";
@@ -8,6 +8,7 @@ import type { AccessGrant } from "../../../src/model/answers/access-view.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { newAccessRoot, signPerson } from "../../../src/pki/access.ts";
 import type { RootCa } from "../../../src/pki/ca.ts";
+import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { apiRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -22,14 +23,6 @@ interface Port {
   readonly grant: (name: string, role: string) => Promise<ClientTls>;
   readonly remove: (name: string) => Promise<unknown>;
   readonly root: () => RootCa;
-}
-
-function newKey(): { readonly key: string; readonly publicKeyPem: string } {
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  return {
-    key: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
-    publicKeyPem: publicKey.export({ type: "spki", format: "pem" }).toString(),
-  };
 }
 
 /** Another certificate for the key, from this root and valid until `expiresAtMs`. */
@@ -59,7 +52,7 @@ async function manager(t: Test): Promise<Port> {
       return client;
     },
     grant: async (name, role) => {
-      const { key, publicKeyPem } = newKey();
+      const { keyPem: key, publicKeyPem } = newKeyPairSync();
       const json = { Name: name, Role: role, PublicKey: publicKeyPem };
       const { body } = await ask(api.socketPath, "POST", "/swarmd/v1/access", { json });
       const { rootPem, certificatePem, hosts } = body as AccessGrant;
@@ -150,7 +143,7 @@ t.test("certificates that give no access are refused with the reason", async t =
   await refused({ ...tls, cert: "", key: "" }, /requires a client certificate/);
   const renewal = /certificate of ada expired on .*`swarmd access add ada --role admin > ada\.tar`/;
   await refused(signed(root(), tls, Date.now() - 1_000), renewal);
-  const unknown = { ...tls, key: newKey().key };
+  const unknown = { ...tls, key: newKeyPairSync().keyPem };
   const foreign = await newAccessRoot({ nowMs: Date.now(), rng });
   await refused(signed(foreign, unknown, Date.now() + DAY_MS), /not issued by this cluster/);
   await refused(signed(root(), unknown, Date.now() + DAY_MS), /is unknown or was revoked/);

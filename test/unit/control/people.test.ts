@@ -1,4 +1,4 @@
-import { generateKeyPairSync, X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import t from "tap";
 import type { OperationArgs } from "../../../src/control/operations.ts";
 import type { Role } from "../../../src/model/access/person.ts";
@@ -6,6 +6,7 @@ import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { apiNames } from "../../../src/model/state/api-port.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { ACCESS_FEATURE } from "../../../src/model/validation/state-features.ts";
+import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -104,8 +105,7 @@ t.test("the admin of a project is no admin of the cluster", async t => {
 });
 
 function newKey(): string {
-  const { publicKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  return publicKey.export({ type: "spki", format: "pem" }).toString();
+  return newKeyPairSync().publicKeyPem;
 }
 
 /** A manager that answers people on other machines. */

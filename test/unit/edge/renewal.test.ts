@@ -1,3 +1,4 @@
+import { createPublicKey } from "node:crypto";
 import t from "tap";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -166,7 +167,7 @@ t.test("a user can order for a name that the leader does not reach", async t => 
 
 t.test("a certificate for another key does not replace the present one", async t => {
   const authority = await StrictAuthority.start(t);
-  authority.otherKey = newKeyPairSync().publicKey;
+  authority.otherKey = createPublicKey(newKeyPairSync().publicKeyPem);
   const store = await storeWith(authority.directory);
   const row = () => store.view.table("certificates").get(HOST);
   await runUntil(store, () => row()?.failures === 1, "the certificate is refused");

@@ -1,3 +1,4 @@
+import { createPrivateKey, createPublicKey } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -118,6 +119,17 @@ t.test("private keys of this node are not on its disk", async t => {
   await rebooted.keep([2]);
   t.not(rebooted.newest?.publicKey, upgraded.newest?.publicKey);
   t.same(await readdir(places.dir), []);
+});
+
+t.test("a new pair of keys is in the form of WireGuard", async t => {
+  const keys = new MeshKeys({ dir: t.testdir(), memoryDir: null });
+  await keys.keep([1]);
+  const { privateKey = "", publicKey = "" } = keys.newest ?? {};
+  const url = (text: string): string => Buffer.from(text, "base64").toString("base64url");
+  const jwk = { kty: "OKP", crv: "X25519", d: url(privateKey), x: "" };
+  const derived = createPublicKey(createPrivateKey({ key: jwk, format: "jwk" }));
+  t.match(privateKey, /^\S{43}=$/);
+  t.equal(url(publicKey), derived.export({ format: "jwk" }).x);
 });
 
 t.test("hosts of an earlier release are reached with their only key", async t => {

@@ -129,6 +129,19 @@ t.test("tests wait on conditions", async t => {
   t.same(found, [], "use test/support/eventually.ts or a virtual clock");
 });
 
+t.test("no key object comes from generateKeyPairSync", async t => {
+  const found: string[] = [];
+  for (const file of [...product, ...tests]) {
+    visit(file.tree, node => {
+      if (!ts.isCallExpression(node)) return;
+      if (!node.expression.getText(file.tree).endsWith("generateKeyPairSync")) return;
+      const encodings = node.getText(file.tree).match(/KeyEncoding: \{ type/g) ?? [];
+      if (encodings.length < 2) found.push(`${file.path}:${lineOf(file, node)}`);
+    });
+  }
+  t.same(found, [], "it can hang the process: use src/pki/keys.ts, or ask for PEM or DER");
+});
+
 t.test("each limit has a name", async t => {
   const found: string[] = [];
   const limit = /\b(maxItems|maxCommits|timeoutMs|maxBytes|delayMs|deadlineMs)\s*:\s*\d/;
