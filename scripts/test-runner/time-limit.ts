@@ -1,12 +1,13 @@
-import { MS_PER_MINUTE } from "../../src/base/units.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../../src/base/units.ts";
 import type { Queues } from "./lanes.ts";
 import { ENGINE_TESTS, leftOut, type Step } from "./stages.ts";
+import { secondsOf } from "./times.ts";
 
 /**
  * CI must end within 50 minutes, also on a slow machine. So the steps that add least come last, and do
- * not start after this time.
+ * not start if they usually would end after this time.
  */
-const LAST_START_MINUTES = 40;
+const LAST_END_MINUTES = 42;
 
 /** More seeds, the test of the simulator itself, and files that also run with the newest Engine. */
 const DISPENSABLE: readonly string[] = [
@@ -17,11 +18,12 @@ const DISPENSABLE: readonly string[] = [
 
 export function withinTimeLimit(queues: Queues<Step>, elapsedMs: () => number): Queues<Step> {
   const isNeeded = ({ name }: Step): boolean => !DISPENSABLE.includes(name);
-  const reason = `This machine needed more than ${LAST_START_MINUTES} minutes for the tests before.`;
+  const reason = `On this machine, the tests would take more than ${LAST_END_MINUTES} minutes.`;
   const last = [...queues.busy, ...queues.waiting]
     .filter(step => !isNeeded(step))
     .map((step): Step => {
-      const isLate = (): boolean => elapsedMs() > LAST_START_MINUTES * MS_PER_MINUTE;
+      const lastStartMs = LAST_END_MINUTES * MS_PER_MINUTE - secondsOf(step.name) * MS_PER_S;
+      const isLate = (): boolean => elapsedMs() > lastStartMs;
       return {
         ...step,
         run: async signal => (isLate() ? [leftOut(step.name, reason)] : step.run(signal)),

@@ -2,6 +2,7 @@ import t from "tap";
 import { SHORT_E2E, select } from "../../../scripts/test-runner/selection.ts";
 import { allStages, type Stage } from "../../../scripts/test-runner/stages.ts";
 import { withinTimeLimit } from "../../../scripts/test-runner/time-limit.ts";
+import { secondsOf } from "../../../scripts/test-runner/times.ts";
 
 const STAGES = allStages();
 
@@ -39,7 +40,7 @@ t.test("a slow machine leaves out repetitions, and says so", async t => {
     "test/e2e/data.test.ts",
   ];
   const [seeds, ...labs] = names.map(name => ({ name, files: [], run: async () => [] }));
-  let minutes = 39;
+  let minutes = 30;
   const queues = { busy: seeds === undefined ? [] : [seeds], waiting: labs };
   const { busy, waiting } = withinTimeLimit(queues, () => minutes * 60_000);
   const leftOut = async () => {
@@ -51,6 +52,8 @@ t.test("a slow machine leaves out repetitions, and says so", async t => {
     [names[2], names[0], names[1]],
   );
   t.same(await leftOut(), []);
-  minutes = 41;
+  minutes = 42 - (secondsOf(names[0] ?? "") - 1) / 60;
+  t.same(await leftOut(), names.slice(0, 1), "the longer one would end too late");
+  minutes = 42;
   t.same(await leftOut(), names.slice(0, 2));
 });
