@@ -211,6 +211,13 @@ export class SimCluster {
     return count;
   }
 
+  /** Whether the plan of another key has just made this one due. */
+  #isMarked(i: number, key: string): boolean {
+    const marked = [...this.#agenda.take(i)];
+    this.#agenda.mark(i, marked);
+    return marked.includes(key);
+  }
+
   #planAll(i: number, planner: Planner): number {
     let changes = 0;
     const ctx = { nowMs: this.clock.nowMs(), ids: this.#ids };
@@ -224,7 +231,7 @@ export class SimCluster {
       this.#wakes.set(`${i} ${key}`, plan.wakeAtMs ?? Infinity);
       this.#agenda.setWake(i, key, plan.wakeAtMs);
       if (plan.changes.length === 0) continue;
-      if (!due.has(key) && !isSoon) {
+      if (!due.has(key) && !isSoon && !this.#isMarked(i, key)) {
         const what = JSON.stringify(plan.changes[0]);
         throw new Error(`nothing tells the loop that ${planner.name} ${key} has work: ${what}`);
       }

@@ -56,9 +56,12 @@ function hasDestination({ relocation }: Task): boolean {
   return Boolean(relocation?.nodeId);
 }
 
+/** If the clock of an earlier leader was ahead, only the version shows that a task ended before the mark. */
 function successorsOf({ tasks }: Slot, left: Task): readonly Task[] {
   const sinceMs = left.relocation?.sinceMs ?? 0;
-  return tasks.filter(task => compareByAge(left, task) < 0 && task.createdAtMs >= sinceMs);
+  return tasks
+    .filter(task => compareByAge(left, task) < 0 && task.createdAtMs >= sinceMs)
+    .filter(task => task.endedAtMs === 0 || task.version > left.version);
 }
 
 function hasFailed(draft: ServiceDraft, task: Task): boolean {

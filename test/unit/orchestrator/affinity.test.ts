@@ -236,7 +236,10 @@ t.test(
       }
       if (broken.length > 0) throw new Error(broken.join("; "));
     });
-    fc.assert(property, { numRuns: 40 });
+    // A task fails while the leader's clock is ahead, and its successor has to leave later.
+    const skewed = `step step step put put drain down leader step drain fail put step step step put
+      down leader put drain put put drain put step put`.split(/\s+/) as (typeof EVENTS)[number][];
+    fc.assert(property, { numRuns: 40, examples: [[1084688909, false, skewed]] });
     t.ok(placed > 100, `${placed} tasks were placed`);
     t.end();
   },
