@@ -54,6 +54,8 @@ export interface AgentDeps {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly logger: Logger;
+  /** The leader should get the node's description at once. */
+  readonly onChange?: () => void;
 }
 
 /**
@@ -107,6 +109,9 @@ export class Agent implements AgentPort {
       onContainer: event => this.#runnerOf(event)?.onContainer(event),
       onLooked: () => this.#startRunners(),
       onLost: lost => this.#setEngineLost(lost),
+      onStillLost: () => {
+        for (const runner of runners.values()) void runner.checkWithoutEngine();
+      },
     });
   }
 
@@ -145,7 +150,8 @@ export class Agent implements AgentPort {
     const signal = this.#group?.signal ?? new AbortController().signal;
     const known = await this.#description.get(signal);
     const missing = await this.#deps.executor.missing();
-    const description = { ...known, ...OWN_ABILITIES, missing };
+    const outage = this.#engineLost && ({ isEngineLost: true } as const);
+    const description = { ...known, ...OWN_ABILITIES, missing, ...outage };
     const overlay = await this.#deps.networks.capability();
     return overlay === undefined ? description : { ...description, overlay };
   }
@@ -392,7 +398,9 @@ export class Agent implements AgentPort {
   }
 
   #setEngineLost(lost: boolean): void {
+    const isNew = lost !== this.#engineLost;
     this.#engineLost = lost;
+    if (isNew) this.#deps.onChange?.();
     for (const runner of this.#runners.values()) runner.setEngineLost(lost);
   }
 }

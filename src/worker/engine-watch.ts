@@ -9,6 +9,8 @@ import type { ContainerEvent, Executor, ExecutorEvent } from "./executor.ts";
 
 /** Shorter outages are not mentioned in the tasks' status. */
 export const ENGINE_LOST_REPORT_MS = 10_000;
+/** The first pause also lets the leader learn of the outage before it replaces any task. */
+export const STILL_LOST_EVERY_MS = 5_000;
 const RECONNECT: BackoffOptions = { baseMs: 100, maxMs: 2_000 };
 
 export interface EngineWatchDeps {
@@ -26,6 +28,11 @@ export interface EngineWatchDeps {
   readonly onLooked: () => void;
   /** True when the outage is long enough to be mentioned, false when the Engine is back. */
   readonly onLost: (lost: boolean) => void;
+  /**
+   * Called again and again afterwards, unless the Engine has `live-restore`: then a container may
+   * have completed its work, and only the Engine can tell.
+   */
+  readonly onStillLost: () => void;
 }
 
 /** Follows the Engine's events. Waits for an Engine that is away. */
@@ -83,7 +90,17 @@ export class EngineWatch {
     const { clock, logger, onLost } = this.#deps;
     if (!this.#outage.lost()) return;
     logger.warn("the Docker Engine does not answer", { error: errorMessage(error) });
-    this.#lostTimer = clock.setTimer("engine lost", ENGINE_LOST_REPORT_MS, () => onLost(true));
+    this.#lostTimer = clock.setTimer("engine lost", ENGINE_LOST_REPORT_MS, () => {
+      onLost(true);
+      if (!this.#outage.keepsContainers) this.#remind();
+    });
+  }
+
+  #remind(): void {
+    this.#lostTimer = this.#deps.clock.setTimer("engine still lost", STILL_LOST_EVERY_MS, () => {
+      this.#deps.onStillLost();
+      this.#remind();
+    });
   }
 
   #onBack(): void {

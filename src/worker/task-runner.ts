@@ -83,6 +83,7 @@ export class TaskRunner implements Partner {
   /** Where the container differs from the service's spec. */
   #note = "";
   #engineLost = false;
+  #isStranded = false;
   #pid = 0;
   /** The main task's container has another network namespace since it was restarted. */
   #isCutOff = false;
@@ -226,7 +227,19 @@ export class TaskRunner implements Partner {
   /** True if the outage is long enough to be mentioned, false when the Engine is back. */
   setEngineLost(lost: boolean): void {
     this.#engineLost = lost;
+    this.#isStranded = false;
     this.poke();
+  }
+
+  /** Ends the task if it certainly has no process, so that another node can replace it. */
+  async checkWithoutEngine(): Promise<void> {
+    const { status } = this.#record;
+    const { state, pid, containerId } = status;
+    // The Engine may have started the container without answering.
+    if (isTerminal(state) || (state === "starting" && pid === 0)) return;
+    const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
+    this.#isStranded = hasEnded && this.#engineLost && status === this.#record.status;
+    if (this.#isStranded) this.poke();
   }
 
   /** Continues at once, even during a pause. */
@@ -331,6 +344,7 @@ export class TaskRunner implements Partner {
       mayRestart,
       interrupted: container !== null && this.#deps.wasInterrupted(container),
       engineLost: this.#engineLost,
+      isStranded: this.#isStranded,
     };
   }
 

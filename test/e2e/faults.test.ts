@@ -190,6 +190,50 @@ t.test("faults", { skip }, async t => {
     await undisturbed(before, "another host's Engine");
   });
 
+  await t.test("a stopped Engine loses its tasks to other nodes, except with data", async t => {
+    const worker = lab.host("w1");
+    const leader = await leaderOf(lab);
+    const onWorker = "node.hostname==w1";
+    const mount = ["--mount", "source=notes,target=/notes", "--constraint", onWorker];
+    await must(leader, "service", "create", "-d", "--name", "notes", ...mount, "swarmd/app:1");
+    await untilRunning(leader, "notes", 1);
+    await must(leader, "service", "update", "-d", "--constraint-rm", onWorker, "notes");
+    const others = hosts.filter(({ name }) => name !== worker.name);
+    const onOthers = async (service: string): Promise<number> =>
+      (await census(others)).filter(one => one.running && one.name.startsWith(`${service}.`))
+        .length;
+    await must(leader, "service", "rebalance", "--yes", "web");
+    t.ok((await onOthers("web")) < REPLICAS, "the worker has a replica");
+
+    await worker.stopEngine();
+    await until("all replicas run elsewhere", async () => (await onOthers("web")) === REPLICAS);
+    await until("the task with data waits", async () =>
+      /waits for node w1 \(its Engine does not answer\)/.test(await must(leader, "ps", "notes")),
+    );
+    t.match((await swarmd(leader, ["status"])).stdout, /Docker Engine on w1 does not answer/);
+
+    await worker.startEngine();
+    await untilRunning(leader, "notes", 1);
+    t.equal(await onOthers("notes"), 0);
+    await must(leader, "service", "rm", "notes");
+  });
+
+  await t.test("containers that outlive a killed Engine are not replaced", async t => {
+    const worker = lab.host("w1");
+    const leader = await leaderOf(lab);
+    const flags = ["--constraint", "node.hostname==w1", "--replicas", "2"];
+    await must(leader, "service", "create", "-d", "--name", "pair", ...flags, "swarmd/app:1");
+    await untilRunning(leader, "pair", 2);
+    const [victim, survivor] = await runningOf(leader, "pair");
+    await worker.killEngine();
+    await worker.exec(["kill", "-KILL", String(victim?.Status.ContainerStatus?.PID)]);
+    await until("one has failed", async () => (await runningOf(leader, "pair")).length < 2);
+    t.match(await runningOf(leader, "pair"), [{ ID: survivor?.ID }]);
+    await worker.startEngine();
+    await must(leader, "service", "rm", "pair");
+    await whole();
+  });
+
   await t.test("an Engine that restarts without swarmd has not completed its tasks", async () => {
     const worker = lab.host("w1");
     const leader = await leaderOf(lab);

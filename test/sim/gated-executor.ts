@@ -46,6 +46,9 @@ export class GatedExecutor implements Executor {
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void> {
     return this.#gate(this.#engine.ask(pid, target, signal));
   }
+  hasEnded(pid: number, containerId: string): Promise<boolean> {
+    return this.#gate(this.#engine.hasEnded(pid, containerId));
+  }
   sharesNetwork(pid: number, other: number, signal: AbortSignal): Promise<boolean> {
     return this.#gate(this.#engine.sharesNetwork(pid, other, signal));
   }

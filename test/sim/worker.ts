@@ -112,9 +112,10 @@ export class WorkerHost {
     const jobs = new VolumeJobs(nodeId, { process, engine: executor, volumes, chance: jobTimes });
     this.volumeJobs = jobs;
     const networks = new NoNetworks("a simulated host has none");
+    const onChange = (): void => void session.describeNow();
     const agent = new Agent(
       { nodeId, clusterId, hostname: nodeId, bootedAtMs: 0 },
-      { executor, store: this.#store, reporter: outbox, networks, clock, rng, logger },
+      { executor, store: this.#store, reporter: outbox, networks, clock, rng, logger, onChange },
     );
     const session = new SessionClient(
       { nodeId, addr: this.addr },

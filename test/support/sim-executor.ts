@@ -113,6 +113,7 @@ export class SimExecutor implements Executor {
   #reachable = true;
   #answers = true;
   #counter = 0;
+  hasLiveRestore = false;
   /** Number of calls by name, for assertions. */
   readonly calls = new Map<string, number>();
 
@@ -281,6 +282,11 @@ export class SimExecutor implements Executor {
     throw new SwarmError("failed_precondition", "nothing listens there");
   }
 
+  async hasEnded(pid: number, containerId: string): Promise<boolean> {
+    const view = this.#containers.get(containerId)?.view;
+    return view?.phase !== "running" || view.pid !== pid;
+  }
+
   async sharesNetwork(pid: number, other: number, signal: AbortSignal): Promise<boolean> {
     await this.#call("sharesNetwork", CALL_MS, signal);
     const [own, others] = [pid, other].map(one =>
@@ -329,7 +335,7 @@ export class SimExecutor implements Executor {
     signal.addEventListener("abort", onAbort, { once: true });
     this.#watchers.add(queue);
     try {
-      yield { kind: "connected", engine: { startedAtMs: 0, keepsContainers: false } };
+      yield { kind: "connected", engine: { startedAtMs: 0, keepsContainers: this.hasLiveRestore } };
       yield* queue;
     } finally {
       signal.removeEventListener("abort", onAbort);

@@ -142,7 +142,7 @@ export class WorkerSide {
     const bootedAtMs = clock.nowMs() - uptime() * MS_PER_S;
     this.#agent = new Agent(
       { nodeId, clusterId, hostname: hostname(), bootedAtMs },
-      { executor, store, reporter: outbox, networks: dataPath, clock, rng, logger },
+      { executor, store, reporter: outbox, networks: dataPath, clock, rng, logger, onChange },
     );
     // Not earlier: while the Engine creates a bridge, it answers slowly, and the session needs its
     // answers.

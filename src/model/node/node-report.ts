@@ -101,6 +101,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...(typeof fields["certificatePem"] === "string" && {
       certificatePem: textOf(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
     }),
+    ...(fields["isEngineLost"] === true && { isEngineLost: true }),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
     ...diskOf(fields["disk"]),

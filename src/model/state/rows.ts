@@ -81,6 +81,8 @@ export interface NodeDescription extends Abilities {
    * Sites that do not work on this node, by host name, with a path for the fault "port". Absent: none.
    */
   readonly siteFaults?: Readonly<Record<string, SiteFault>>;
+  /** The Engine has not answered for some time, so the node takes no tasks. */
+  readonly isEngineLost?: true;
   /** It is reported again when its use has changed by one percent. Absent: unknown. */
   readonly disk?: Disk;
   /** Absent if the node has no overlay networks. */

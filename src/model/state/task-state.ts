@@ -63,6 +63,8 @@ export const MISPLACED_TEXT = "assigned node no longer meets constraints";
 
 /** The end of the error of a task whose container ended with the Engine or the host. */
 export const INTERRUPTED_TEXT = "the Docker Engine or the host was restarted";
+/** The same while the Engine is still away. */
+export const ENGINE_STOPPED_TEXT = "the Docker Engine has stopped";
 
 /**
  * Whether the task's container ended with the Engine or the host. That is no failure of the task.
@@ -72,7 +74,8 @@ export function wasInterrupted(status: {
   readonly state: TaskState;
   readonly err: string;
 }): boolean {
-  return status.state === "failed" && status.err.endsWith(INTERRUPTED_TEXT);
+  if (status.state !== "failed") return false;
+  return status.err.endsWith(INTERRUPTED_TEXT) || status.err.endsWith(ENGINE_STOPPED_TEXT);
 }
 
 /** Puts a reason before the error of a task, once. The end stays, which `wasInterrupted` reads. */

@@ -81,8 +81,8 @@ const WAIT_REASONS = {
   },
   unavailable: {
     text: "{nodes} not available for new tasks",
-    meaning: "The nodes are down, drained or paused.",
-    remedy: "`docker node ls` shows them.",
+    meaning: "The nodes are down, drained or paused, or their Docker Engine does not answer.",
+    remedy: "`docker node ls` and `swarmd status` show them.",
   },
   resources: {
     text: "insufficient resources on {nodes}",

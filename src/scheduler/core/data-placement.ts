@@ -11,7 +11,7 @@ import { holdOn } from "../../model/volumes/moves.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { type DataNeed, DataNeeds } from "./data-need.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
-import { refusedBy } from "./filters.ts";
+import { isInterrupted, refusedBy } from "./filters.ts";
 import { homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } from "./home-wait.ts";
 import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
 import { demandOfGroup } from "./pair-demand.ts";
@@ -151,13 +151,13 @@ function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId: string
 
 /**
  * Whether the node may take the task in a moment: it reboots, waits for the switch from swarm mode,
- * is connecting to the leader, or an earlier
- * task of the service is ending there and still has its reservation or port.
+ * is connecting to the leader or to its Engine, or an earlier task of the service is ending there and
+ * still has its reservation or port.
  */
 function isBusyForAMoment(view: StateView, { node }: NodeInfo, { serviceName }: Task): boolean {
   if (isRebooting(node) || node.spec.Labels?.[AVAILABILITY_LABEL] === "active") return true;
   if (node.status.state === "down" || node.spec.Availability !== "active") return false;
-  if (node.status.state !== "ready" || node.status.restarts) return true;
+  if (node.status.state !== "ready" || isInterrupted(node)) return true;
   return view.tasksOfNode(node.id).some(task => {
     const isOwn = task.serviceName === serviceName;
     const isRemoved = view.table("services").get(task.serviceId)?.pendingDelete === true;

@@ -21,6 +21,11 @@ export function nodesText(count: number): string {
   return count === 1 ? "1 node" : `${count} nodes`;
 }
 
+/** Whether a node that is ready cannot start containers at present. */
+export function isInterrupted({ status, description }: Node): boolean {
+  return status.restarts === true || description?.isEngineLost === true;
+}
+
 function abilityFilter(ability: NodeAbility<unknown>): Filter {
   return {
     name: ability.name,
@@ -38,8 +43,8 @@ export const FILTERS: readonly Filter[] = [
   {
     name: "ready",
     applies: () => true,
-    accepts: ({ node: { status, spec } }) =>
-      status.state === "ready" && !status.restarts && spec.Availability === "active",
+    accepts: ({ node }) =>
+      node.status.state === "ready" && !isInterrupted(node) && node.spec.Availability === "active",
     phrase: count => waitReason("unavailable", { nodes: nodesText(count) }),
   },
   {

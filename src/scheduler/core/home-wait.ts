@@ -45,9 +45,10 @@ function mayHaveJoinedAgain(view: StateView, node: Node): boolean {
 }
 
 /** Returns the state that keeps the node from taking tasks, or an empty string. */
-function stateOf({ status, spec }: Node): string {
+function stateOf({ status, spec, description }: Node): string {
   if (status.state !== "ready") return status.state;
   if (status.restarts) return "restarting";
+  if (description?.isEngineLost) return "its Engine does not answer";
   if (spec.Availability === "active") return "";
   return spec.Availability === "drain" ? "drained" : "paused";
 }

@@ -3,6 +3,7 @@ import { isUnhealthy } from "../../model/state/serving.ts";
 import {
   compareTaskStates,
   type DesiredState,
+  ENGINE_STOPPED_TEXT,
   INTERRUPTED_TEXT,
   isTerminal,
   type TaskState,
@@ -98,6 +99,8 @@ export interface MachineInput {
   readonly mayRestart: boolean;
   /** The Engine has not answered for so long that the status should mention it. */
   readonly engineLost: boolean;
+  /** The Engine is lost, and the task certainly has no process. */
+  readonly isStranded?: boolean;
 }
 
 /** The fields of a TaskStatus that a decision sets. The runner adds the time. */
@@ -126,6 +129,7 @@ export function decide(given: MachineInput): Decision {
   const outage = outageChange(input);
   if (outage !== null) return report(input, outage);
   if (isTerminal(input.status.state)) return { ...NOTHING, step: cleanUp(input) };
+  if (input.isStranded) return giveUp(input);
   if (isEnding(input.goal)) return end(input);
   const handler = ADVANCE[input.status.state];
   return handler === undefined ? reportState(input, "accepted", "accepted") : handler(input);
@@ -148,6 +152,7 @@ function isNewTrouble({ trouble, status, goal, engineLost }: MachineInput): bool
   return trouble !== "" && trouble !== status.err;
 }
 
+const SHUT_DOWN = { state: "shutdown", message: "shutdown", err: "", pid: 0 } as const;
 const WAIT: Decision = { ...NOTHING, step: { kind: "wait" } };
 
 export function report(input: MachineInput, change: Partial<StatusChange>): Decision {
@@ -175,6 +180,13 @@ function outageChange(input: MachineInput): Partial<StatusChange> | null {
   const said = input.status.err === ENGINE_LOST_TEXT;
   if (input.engineLost === said) return null;
   return { err: input.engineLost ? ENGINE_LOST_TEXT : "" };
+}
+
+/** The task never counts as rejected, because its successor would leave its data behind. */
+function giveUp(input: MachineInput): Decision {
+  return isEnding(input.goal)
+    ? report(input, SHUT_DOWN)
+    : report(input, { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0 });
 }
 
 type Handler = (input: MachineInput) => Decision;
@@ -372,7 +384,7 @@ function end(input: MachineInput): Decision {
   if (container === null) return step("inspect", input);
   if (container.phase === "running") return stop(input, "shutdown");
   if (container.phase === "exited") return finish(input, container);
-  return report(input, { state: "shutdown", message: "shutdown", err: "", pid: 0 });
+  return report(input, SHUT_DOWN);
 }
 
 /** The task has ended. Its container stays for its logs until the task is removed. */

@@ -64,7 +64,7 @@ import { networksInUse } from "./host-networks.ts";
 import { HostRequirements } from "./host-requirements.ts";
 import { ImagePuller, type ImagePullerDeps } from "./image-puller.ts";
 import { LogLimits } from "./log-limits.ts";
-import { sharesNetwork } from "./shared-network.ts";
+import { hasEnded, sharesNetwork } from "./processes.ts";
 import type { TaskFileStore } from "./task-files.ts";
 import { VolumeDrivers } from "./volume-drivers.ts";
 
@@ -384,6 +384,10 @@ export class DockerExecutor implements Executor {
 
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void> {
     return askContainer(pid, target, this.#clock, signal);
+  }
+
+  hasEnded(pid: number, containerId: string): Promise<boolean> {
+    return hasEnded(pid, containerId);
   }
 
   sharesNetwork(pid: number, other: number): Promise<boolean> {

@@ -245,6 +245,12 @@ t.test("sites, certificates and keys", async t => {
 t.test("an Engine that does not answer is a problem of its host", async t => {
   const cluster = new Cluster().add({ status: aStatus("running", { err: ENGINE_LOST_TEXT }) });
   t.match(cluster.lines(), [/^urgent: Docker Engine on w1 does not answer/]);
+
+  const { description, spec } = aNode({ id: "w1" });
+  const lost = description && { ...description, isEngineLost: true as const };
+  const empty = new Cluster({ spec: aSpec("web", { Mode: { Replicated: { Replicas: 0 } } }) });
+  t.match(empty.setNode("w1", { description: lost }).lines(), [/^urgent: Docker Engine on w1/]);
+  t.same(empty.setNode("w1", { spec: { ...spec, Availability: "drain" } }).lines(), []);
 });
 
 t.test("a receiver that fails is a problem", async t => {

@@ -4,10 +4,10 @@ import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSubscription } from "../../../src/model/node/assignment.ts";
 import type { Secret, TaskStatus } from "../../../src/model/state/rows.ts";
-import { taskStateOrder } from "../../../src/model/state/task-state.ts";
+import { ENGINE_STOPPED_TEXT, taskStateOrder } from "../../../src/model/state/task-state.ts";
 import { DISCONNECTED_TEXT, ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { EngineOutage } from "../../../src/worker/engine-outage.ts";
-import { ENGINE_LOST_REPORT_MS } from "../../../src/worker/engine-watch.ts";
+import { ENGINE_LOST_REPORT_MS, STILL_LOST_EVERY_MS } from "../../../src/worker/engine-watch.ts";
 import { RESTART_WINDOW_MS } from "../../../src/worker/task-runner.ts";
 import { DESCRIPTION, SimNode, startedNode } from "../../support/sim-node.ts";
 import { assign, aTask, unassign } from "../../support/tasks.ts";
@@ -196,8 +196,10 @@ t.test("a worker that lost its disk recognises its containers by their labels", 
   await node.stop();
 });
 
-t.test("an Engine that does not answer changes no state", async t => {
-  const node = await startedNode();
+t.test("an Engine with live-restore that does not answer changes no state", async t => {
+  const node = new SimNode();
+  node.executor.hasLiveRestore = true;
+  await node.start();
   await node.run("a");
   await node.reaches("a", "running");
   node.executor.setReachable(false);
@@ -227,6 +229,34 @@ t.test("an Engine that does not answer changes no state", async t => {
     1,
     "the task that runs is not started again",
   );
+  await node.stop();
+});
+
+t.test("while the Engine stays away, only tasks without a process end", async t => {
+  const node = await startedNode();
+  for (const name of ["alive", "dead", "late"]) {
+    await node.run(name);
+    await node.reaches(name, "running");
+  }
+  node.executor.setReachable(false);
+  node.executor.exitTask("dead", 0);
+  await node.run("new");
+  await elapse(node.clock, ENGINE_LOST_REPORT_MS + 1000);
+  t.match(await node.agent.describe(), { isEngineLost: true });
+  t.equal(node.statuses.get("dead")?.state, "running", "the leader hears of the outage first");
+
+  await elapse(node.clock, STILL_LOST_EVERY_MS);
+  const failed = { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0 };
+  t.match(Object.fromEntries(node.statuses), { dead: failed, new: failed });
+  t.equal(node.statuses.get("late")?.state, "running");
+  node.executor.exitTask("late", 1);
+  await elapse(node.clock, STILL_LOST_EVERY_MS);
+  t.match(node.statuses.get("late"), failed, "a process that ends later is noticed too");
+
+  node.executor.setReachable(true);
+  await node.until(() => node.statuses.get("alive")?.err === "", "the Engine is back");
+  t.equal((await node.agent.describe()).isEngineLost, undefined);
+  t.strictSame(node.running(), ["alive"]);
   await node.stop();
 });
 
@@ -357,7 +387,7 @@ t.test("an agent can start while the Engine is away", async t => {
   await node.run("a");
   await node.reaches("a", "preparing");
   await t.rejects(node.agent.describe(), { code: "unavailable" });
-  await elapse(node.clock, 30_000);
+  await elapse(node.clock, ENGINE_LOST_REPORT_MS + 1000);
   node.executor.setReachable(true);
   await node.reaches("a", "running");
   t.match(await node.agent.describe(), DESCRIPTION);

@@ -102,19 +102,21 @@ function absence(view: StateView, { id, spec, status }: Node, effects: readonly 
   };
 }
 
-/** The node stays ready, and its tasks keep their last state. */
-function engineProblem(view: StateView, { id }: Node): Problem | null {
-  const isLost = view
+/** The node stays ready. On a drained host, somebody may have stopped the Engine on purpose. */
+function engineProblem(view: StateView, { id, spec, description }: Node): Problem | null {
+  // COMPAT(0.2): only the tasks of such a node tell it.
+  const hasStuckTasks = view
     .tasksOfNode(id)
     .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));
-  if (!isLost) return null;
+  const isMissed = description?.isEngineLost === true && spec.Availability !== "drain";
+  if (!hasStuckTasks && !isMissed) return null;
   const name = hostOf(view, id);
   return {
     key: `engine/${id}`,
     kind: "host",
     level: "urgent",
     text: `Docker Engine on ${name} does not answer`,
-    detail: "its containers may have stopped, and are not replaced",
+    detail: "the host starts no tasks, and those with data on it wait",
     command: `swarmd host ssh ${name} systemctl status docker`,
     link: `#/hosts/${id}`,
     owner: "",
