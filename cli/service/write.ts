@@ -1,4 +1,6 @@
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { activeScale, followsLoadText } from "../../src/model/service/replicas.ts";
 import { againIfOutdated, eachOf } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
 import { registryAuth } from "../compose/registry-auth.ts";
@@ -205,6 +207,7 @@ export async function scale(
   await eachOf(context, [...wanted.keys()], async ref => {
     const count = wanted.get(ref) ?? 0;
     const { service, answer } = await change(context.client(), ref, draft => {
+      checkScalable({ ...draft }, count);
       setReplicas(draft, count);
       return {};
     });
@@ -213,6 +216,13 @@ export async function scale(
     scaled.push(service.ID);
   });
   if (wait !== null) await waitForServices(context, scaled, wait);
+}
+
+/** The daemon only warns, because a deployment may have any number. */
+function checkScalable(spec: ServiceSpec, count: number): void {
+  const { name, replicas } = readService(spec);
+  if (count === 0 || count === replicas || activeScale(spec) === null) return;
+  throw new CliError(followsLoadText(name));
 }
 
 export async function remove(context: CliContext, refs: readonly string[]): Promise<void> {

@@ -42,5 +42,9 @@ export function replicasWarnings(service: Service, spec: ServiceSpec): readonly 
   const present = replicasOf(service);
   const isAsked = replicas !== present && replicas !== readService(service.spec).replicas;
   if (!isAsked || activeScale(service.spec) === null || activeScale(spec) === null) return [];
-  return [`the replicas of ${name} follow its load: change label ${SCALE_LABEL} instead`];
+  return [followsLoadText(name)];
+}
+
+export function followsLoadText(name: string): string {
+  return `the replicas of ${name} follow its load: change label ${SCALE_LABEL} instead`;
 }

@@ -521,6 +521,22 @@ t.test("for a service that is named twice, the last scale counts", async t => {
   t.same([ran.error, ran.out], [null, "web scaled to 3\n"]);
 });
 
+t.test("scale refuses a number for a service that follows its load, except 0", async t => {
+  const Spec = {
+    Name: "web",
+    Labels: { "swarmd.scale": "2..10" },
+    Mode: { Replicated: { Replicas: 4 } },
+  };
+  const daemon = await fakeDaemon(t, {
+    "GET /services/web": { ID: "id1", Version: { Index: 7 }, Spec },
+    "POST /services/id1/update": {},
+  });
+  const refused = await runService(daemon.socket, ["scale", "-d", "web=7"]);
+  t.match(`${refused.error} ${refused.err}`, /follow its load: change label swarmd.scale/);
+  t.equal(refused.out, "");
+  t.equal((await runService(daemon.socket, ["scale", "-d", "web=0"])).out, "web scaled to 0\n");
+});
+
 t.test("errors name the wrong flag", async t => {
   const daemon = await fakeDaemon(t, {
     "GET /services/all": { ID: "id1", Version: { Index: 7 }, Spec: { Mode: { Global: {} } } },
