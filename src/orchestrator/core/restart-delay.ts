@@ -62,8 +62,11 @@ function steadyFailures(view: StateView, { slot, serviceId }: Task): number {
   return STEADY_FAILURES + Math.min(share, OTHER_NODES_MAX);
 }
 
-function failedFast({ status, runningSinceMs, endedAtMs }: Task): boolean {
-  if (status.state !== "failed" && status.state !== "rejected") return false;
+function failedFast(task: Task): boolean {
+  return (task.status.state === "failed" || task.status.state === "rejected") && ranBriefly(task);
+}
+
+export function ranBriefly({ runningSinceMs, endedAtMs }: Task): boolean {
   return runningSinceMs === 0 || endedAtMs - runningSinceMs < FAST_MS;
 }
 

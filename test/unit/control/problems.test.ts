@@ -117,6 +117,21 @@ t.test("a crash loop", async t => {
   );
 });
 
+t.test("a program that exits with 0 as soon as it starts is a crash loop too", async t => {
+  const restarted = (cluster: Cluster, ranMs: number): readonly string[] => {
+    const runningSinceMs = cluster.clock.nowMs() - ranMs;
+    for (let i = 0; i < 3; i += 1)
+      cluster.addFailed({ status: aStatus("complete"), runningSinceMs });
+    return cluster.add().lines();
+  };
+  t.match(restarted(new Cluster(), 500), [/^urgent: web keeps failing: it exits with code 0/]);
+  t.same(restarted(new Cluster(), 60_000), [], "a worker that ends after some work is none");
+  const spec = aSpec("web");
+  const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Delay: 60e9 } };
+  const periodic = new Cluster({ spec: { ...spec, TaskTemplate } });
+  t.same(restarted(periodic, 500), [], "nor is a program that runs each minute");
+});
+
 t.test("a host that is away is the cause of what its services lack", async t => {
   const stranded = (): Cluster =>
     new Cluster()

@@ -6,7 +6,7 @@ import { isServing, isSilent } from "../../../model/state/serving.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
-import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
+import { endedByItself, policyOf, ranBriefly } from "../../../orchestrator/core/restart-delay.ts";
 import { isJob, isStuck, serviceStatus } from "../status.ts";
 
 /** What a problem of a service has besides its key, link and owner. */
@@ -17,17 +17,27 @@ export const SHORT_MS = 2 * MS_PER_MINUTE;
 const FAILURES_OF_MS = 10 * MS_PER_MINUTE;
 /** So many failures of one replica within that time are a crash loop. */
 const LOOP_FAILURES = 3;
+const LOOP_DELAY_MS = 10_000;
 
 /** The one most important thing that is wrong with the tasks of a service. */
 export function taskFinding(view: StateView, service: Service, nowMs: number): Finding | null {
   const tasks = view.tasksOfService(service.id);
-  const failed = tasks.filter(task => hasFailed(task) && nowMs - task.endedAtMs < FAILURES_OF_MS);
-  const loop = failed.length > 0 ? crashLoop(service, tasks, failed) : null;
+  const ended = tasks.filter(
+    task => endedByItself(task) && nowMs - task.endedAtMs < FAILURES_OF_MS,
+  );
+  const failed = ended.filter(hasFailed);
+  const crashed = ended.filter(task => hasFailed(task) || hasQuitAtOnce(view, task));
+  const loop = crashed.length > 0 ? crashLoop(service, tasks, crashed) : null;
   return loop ?? shortage(view, service, nowMs) ?? recentFailures(service, failed);
 }
 
 function hasFailed(task: Task): boolean {
   return task.status.state !== "complete" && endedByItself(task);
+}
+
+/** As a server does that moves to the background. A long restart delay means that it runs at intervals. */
+function hasQuitAtOnce(view: StateView, task: Task): boolean {
+  return ranBriefly(task) && policyOf(view, task).delayMs <= LOOP_DELAY_MS;
 }
 
 function placeOf({ slot, nodeId }: Task): number | string {
@@ -67,7 +77,9 @@ function crashLoop(
     kind: "crash-loop",
     level: "urgent",
     text: `${name} keeps failing`,
-    detail: lastFailure(failed),
+    detail: failed.some(hasFailed)
+      ? lastFailure(failed)
+      : "it exits with code 0 as soon as it starts",
     command: `swarmd logs ${name}`,
   };
 }
