@@ -63,11 +63,19 @@ export class Restic {
     if (end.code === 0) return [];
     return this.snapshots().catch((error: unknown) => {
       this.#signal.throwIfAborted();
+      const [ofReading, ofCreating] = [errorMessage(error), this.#failureOf(end).message];
+      if (ofReading === ofCreating) throw error;
       throw failure(
-        "cannot open the bucket: check its address, the credentials and the recovery file\n" +
-          `${errorMessage(error)}\nIt cannot be created: ${this.#failureOf(end).message}`,
+        "check its address, the credentials and the recovery file\n" +
+          `${ofReading}\nIt cannot be created: ${ofCreating}`,
       );
     });
+  }
+
+  /** Rejects unless restic finds the repository. The password may be wrong. */
+  async reach(): Promise<void> {
+    const end = await this.#run(["list", "keys", "--no-lock"]);
+    if (end.code !== 0 && !end.stderr.includes("wrong password")) throw this.#failureOf(end);
   }
 
   async snapshots(): Promise<readonly Tagged[]> {
@@ -155,6 +163,10 @@ export class Restic {
   }
 
   #failureOf({ code, stderr }: ProgramEnd): SwarmError {
+    if (stderr.includes("unable to start the sftp session")) {
+      const [, why = "ssh has failed"] = /.*subprocess ssh: ([^\r\n]*)/s.exec(stderr) ?? [];
+      return failure(`root must be able to log in to the sftp server without a question: ${why}`);
+    }
     const { credentials, password } = this.#repository;
     const { AWS_DEFAULT_REGION: _, ...keys } = credentials;
     const lines = [...new Set(stderr.split("\n").filter(line => line.trim() !== ""))];

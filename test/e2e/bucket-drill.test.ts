@@ -1,4 +1,4 @@
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
 import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
@@ -14,7 +14,7 @@ import { S3Server, s3Unavailable } from "../support/s3-server.ts";
 import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
-/** A site loses all its servers, and then the one with its database. */
+/** A site loses all its servers, and then the one with its database. Then it changes to sftp. */
 
 const WAIT = { timeoutMs: 900_000, everyMs: 500 };
 const SITE = "shop.example.com";
@@ -54,8 +54,10 @@ t.test("everything comes back from the bucket", { skip }, async t => {
     dir: join(lab.dir, name),
     command: (command: readonly string[]) => lab.laptopCommand(command),
   });
-  const s3 = await S3Server.start(place("s3"));
+  const s3 = await S3Server.start(place("s3"), "https");
   t.teardown(() => s3.stop());
+  const trustS3 = async (host: BareHost): Promise<string> =>
+    host.exec(["tee", "/etc/ssl/certs/s3.pem"], { input: await readFile(s3.certificate, "utf8") });
   const authority = await AcmeAuthority.start(place("acme"), old.addr);
   t.teardown(() => authority.stop());
 
@@ -119,15 +121,10 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   await inDb("sh", "-c", `${pgbench} --initialize --quiet 2>&1`);
   await startLoad();
   await untilServed(old);
-  await swarmd(
-    "bucket",
-    "set",
-    s3.address,
-    "--credentials-file",
-    s3.credentialsFile,
-    "--recovery-file",
-    "shop.recovery",
-  );
+  const files = ["--credentials-file", s3.credentialsFile, "--recovery-file", "shop.recovery"];
+  t.match(await tryTo("bucket", "set", s3.address, ...files), { code: 1, stderr: /x509: cert/ });
+  await trustS3(old);
+  await swarmd("bucket", "set", s3.address, ...files);
   let acknowledged = await transactions();
   await swarmd("bucket", "backup");
   const bucketSums = (): Promise<string> =>
@@ -137,6 +134,7 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   authority.stop();
   await old.destroy();
   const fresh = await Promise.all([lab.boot(), lab.boot(), lab.boot()]);
+  await Promise.all(fresh.map(trustS3));
   const before = await bucketSums();
   const restore = [
     "up",
@@ -181,4 +179,28 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   );
   t.ok((await transactions()) >= acknowledged, "the same after the loss of its host");
   t.match(await swarmd(...survivor, "volume", "ls"), new RegExp(`^shop_db +${home} .* Left`, "m"));
+
+  const box = await lab.boot();
+  const giveKey = async (host: BareHost): Promise<void> => {
+    const input = await host.sh(`ssh-keygen -qN '' -f /root/.ssh/id_rsa
+      ssh-keyscan ${box.addr} >/root/.ssh/known_hosts; cat /root/.ssh/id_rsa.pub`);
+    await box.exec(["tee", "-a", "/root/.ssh/authorized_keys"], { input });
+  };
+  const sftp = [`sftp:root@${box.addr}:/srv/backups`, "--recovery-file", "box.recovery"];
+  const setSftp = (): Promise<RunResult> => tryTo(...survivor, "bucket", "set", ...sftp);
+  t.match(await setSftp(), { code: 1, stderr: /root must be able to log in/ });
+  const nodes = await swarmd(...survivor, "node", "ls");
+  const alive = fresh.filter(({ name }) => name !== home);
+  const leader = alive.find(({ name }) => new RegExp(` ${name} .* Leader`).test(nodes));
+  const other = alive.find(host => host !== leader);
+  if (leader === undefined || other === undefined) throw new Error(`no leader:\n${nodes}`);
+  await giveKey(leader);
+  t.match(await setSftp(), { code: 0, stderr: `${other.name} cannot make backups: root must be` });
+  await giveKey(other);
+  t.notMatch((await setSftp()).stderr, /cannot make backups/);
+  acknowledged = await transactions();
+  await swarmd(...survivor, "bucket", "backup");
+  await inDb("sh", "-c", `${pgbench} --initialize --quiet 2>&1`);
+  await swarmd(...survivor, "volume", "restore", "shop_db", "--yes");
+  t.ok((await transactions()) >= acknowledged, "the same from sftp");
 });

@@ -12,6 +12,7 @@ import {
   type UpkeepJob,
 } from "../../model/node/backup-work.ts";
 import type { Answerers } from "../../model/node/questions.ts";
+import { CLUSTER_PATH } from "../../recovery/repositories.ts";
 import { type Engine, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
 import { bytesOf } from "../../volumes/host/measure.ts";
@@ -26,6 +27,8 @@ import { keepStills, needRoom, Stills } from "./stills.ts";
 
 /** restic repeats a request for minutes if the bucket is silent, or does not exist. */
 const ANSWER_LIMIT_MS = 12_000;
+/** restic refuses an empty one before it connects. */
+const NO_PASSWORD = "not known here";
 /** A dump that hangs must not prevent the backups of the node's other volumes for long. */
 const BEFORE_LIMIT_MS = 3 * MS_PER_HOUR;
 
@@ -42,9 +45,17 @@ export interface BucketWorkDeps {
 
 /** What a node does with the bucket. It gets the keys with each order, and stores none. */
 export class BucketWork implements BucketWorker {
-  readonly answers: Answerers<"backup-programs" | "open-bucket" | "snapshots"> = {
-    "backup-programs": async (_, signal) => {
+  readonly answers: Answerers<"can-back-up" | "open-bucket" | "snapshots"> = {
+    "can-back-up": async ({ address }, signal) => {
       await checkPrograms(signal);
+      if (address === undefined) return {};
+      const locked = {
+        bucket: address,
+        path: CLUSTER_PATH,
+        credentials: {},
+        password: NO_PASSWORD,
+      };
+      await this.#quickly(locked, one => one.reach(), signal);
       return {};
     },
     "open-bucket": async ({ repository }, signal) => {

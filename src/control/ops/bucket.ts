@@ -94,7 +94,9 @@ async function setBucket(ctx: OperationContext, access: BucketAccess): Promise<N
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
   const ids = readyNodes(ctx).map(({ id }) => id);
-  const { silent } = await askAll(askerOf(ctx), ids, { kind: "backup-programs" }, signal);
+  // Without credentials, each host needs its own key or mount. A worker gets credentials only with a job.
+  const own = Object.keys(access.credentials).length === 0 && { address: access.address };
+  const { silent } = await askAll(askerOf(ctx), ids, { kind: "can-back-up", ...own }, signal);
   for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
     ctx.warn(`node ${hostOf(view, id)} cannot make backups: ${why}`);
   }

@@ -117,8 +117,11 @@ const KINDS = {
   }),
   /** The node removes the containers of ended tasks that keep the volume. */
   "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),
-  /** Fails with the remedy unless the node has the programs for backups. */
-  "backup-programs": kind<Nothing, Nothing>({ timeoutMs: 5_000, decode: nothing }),
+  /** Fails with the remedy unless the node has the programs for backups, and reaches that address. */
+  "can-back-up": kind<{ readonly address?: string }, Nothing>({
+    timeoutMs: 15_000,
+    decode: nothing,
+  }),
   /** Creates the repository of the cluster's state if necessary. Returns the cluster that wrote it last. */
   "open-bucket": kind<{ readonly repository: Repository }, { readonly clusterId: string }>({
     timeoutMs: 20_000,

@@ -24,7 +24,7 @@ async function world(form: DataForm = { data: "keep" }) {
   const bucket = { clusterId: "", snapshots: [aSnapshot(2), aSnapshot(1)], hasRestic: true };
   const filled: Record<string, readonly string[]> = { w1: ["data", "wal"] };
   const ask: NodeAsker["ask"] = async (nodeId, question) => {
-    if (question.kind === "backup-programs" && nodeId === "w2" && !bucket.hasRestic)
+    if (question.kind === "can-back-up" && nodeId === "w2" && !bucket.hasRestic)
       throw new Error("restic is not installed");
     if (question.kind !== "measure-volumes") return bucket;
     const names = question.names.filter(name => filled[nodeId]?.includes(name));
