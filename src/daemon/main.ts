@@ -26,6 +26,7 @@ import { maxOpenFiles } from "../system/open-files.ts";
 import { PassedSockets } from "../system/passed-sockets.ts";
 import { processReport } from "../system/process-report.ts";
 import { realClock } from "../system/real.ts";
+import { Watchdog } from "../system/watchdog.ts";
 import { type DaemonConfig, DEFAULT_CONFIG_FILE, loadConfig, SETTINGS } from "./config.ts";
 import { lockDataDir } from "./disk/data-dir.ts";
 import { ensureDataFormat } from "./disk/data-format.ts";
@@ -201,6 +202,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
     );
     const metrics = newMetricsServer(config, lifecycle, loop, logger);
     const trimmer = new MemoryTrimmer(shared);
+    const watchdog = new Watchdog(shared);
     try {
       loop.start();
       await lifecycle.resumed();
@@ -208,6 +210,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
       await metrics?.start();
       logger.info("ready", { socket: config.socket });
       await trimmer.start();
+      await watchdog.start(process.env, process.pid);
       const signal = await Promise.race([stopped.promise, lifecycle.failed]);
       logger.info("stopping", { signal });
     } finally {
@@ -218,6 +221,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
       await metrics?.close();
       loop.stop();
       trimmer.stop();
+      watchdog.stop();
     }
   } catch (error) {
     logger.error("the daemon exits", { error: errorMessage(error) });

@@ -130,6 +130,22 @@ t.test("systemd keeps the API socket", { skip: labUnavailable() ?? noSystemd }, 
   t.equal(await mainPid(), pid, "the signals leave the daemon running");
   t.equal(await host.exec("ss", "-Hltn"), "", "the debugger does not listen");
 
+  const shown = (name: string): Promise<string> =>
+    host.exec("systemctl", "show", "-P", name, "swarmd");
+  await eventually(async () => (await shown("WatchdogUSec")) === "2min\n", {
+    what: "the watchdog",
+  });
+  await host.exec("sed", "-i", "/^NotifyAccess/a WatchdogSec=10", `${units}/swarmd.service`);
+  await host.exec("systemctl", "daemon-reload");
+  await host.exec("systemctl", "restart", "swarmd");
+  await ask(socket);
+  const frozen = await mainPid();
+  await host.exec("kill", "-STOP", frozen.trim());
+  t.match(await ask(socket), answers, "a daemon that hangs is replaced");
+  t.not(await mainPid(), frozen);
+  await host.exec("sed", "-i", "/^WatchdogSec/d", `${units}/swarmd.service`);
+  await host.exec("systemctl", "daemon-reload");
+
   await host.exec("systemctl", "stop", "swarmd");
   await eventually(
     async () => (await host.try("systemctl", "is-active", "swarmd.socket")).code !== 0,

@@ -1,0 +1,78 @@
+import type { Clock, Timer } from "../base/clock.ts";
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { MS_PER_MINUTE, US_PER_MS } from "../base/units.ts";
+
+/** A host that swaps can hold the event loop for many seconds, and a restart would not help it. */
+const PATIENCE_US = 2 * MS_PER_MINUTE * US_PER_MS;
+const SIGNS_PER_PATIENCE = 4;
+
+/** Constants of Linux. */
+const AF_UNIX = 1;
+const SOCK_DGRAM = 2;
+const SOCK_CLOEXEC = 0x80000;
+const MSG_DONTWAIT = 0x40;
+
+export interface WatchdogDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Has systemd restart the daemon if its event loop hangs (sd_notify(3)). The daemon turns this on itself,
+ * because with `WatchdogSec` in the unit, systemd would also end an earlier release again and again.
+ */
+export class Watchdog {
+  readonly #deps: WatchdogDeps;
+  #timer: Timer | null = null;
+
+  constructor(deps: WatchdogDeps) {
+    this.#deps = deps;
+  }
+
+  async start(env: NodeJS.ProcessEnv, pid: number): Promise<void> {
+    const { NOTIFY_SOCKET, SYSTEMD_EXEC_PID, WATCHDOG_USEC } = env;
+    // A daemon that `swarmd init` has started may inherit the variables of another unit.
+    if (NOTIFY_SOCKET === undefined || SYSTEMD_EXEC_PID !== String(pid)) return;
+    const { clock, logger } = this.#deps;
+    const patienceUs = Number(WATCHDOG_USEC) || PATIENCE_US;
+    try {
+      const notify = await notifier(NOTIFY_SOCKET);
+      const beat = (): void => {
+        const errno = notify(`WATCHDOG_USEC=${patienceUs}\nWATCHDOG=1`);
+        if (errno !== 0) logger.warn("cannot notify systemd's watchdog", { errno });
+        this.#timer = clock.setTimer("watchdog", patienceUs / US_PER_MS / SIGNS_PER_PATIENCE, beat);
+      };
+      beat();
+    } catch (error) {
+      logger.warn("systemd will not restart a daemon that hangs", { error: errorMessage(error) });
+    }
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+}
+
+/** Node.js has no datagrams on Unix sockets. The function returns the error number, or 0. */
+async function notifier(path: string): Promise<(text: string) => number> {
+  const { default: koffi } = await import("koffi");
+  const library = koffi.load(null);
+  const sendto = library.func(
+    "long sendto(int, const void *, size_t, int, const void *, uint32_t)",
+  );
+  const family = new Uint8Array(new Uint16Array([AF_UNIX]).buffer);
+  const address = Buffer.concat([family, Buffer.from(path.replace(/^@/, "\0"))]);
+  // It stays open, so that a daemon without free file descriptors is not taken for one that hangs.
+  const fd: number = library.func("int socket(int, int, int)")(
+    AF_UNIX,
+    SOCK_DGRAM | SOCK_CLOEXEC,
+    0,
+  );
+  if (fd < 0) throw new Error(`cannot create a socket: error ${koffi.errno()}`);
+  return text => {
+    const data = Buffer.from(text);
+    const sent = sendto(fd, data, data.length, MSG_DONTWAIT, address, address.length);
+    return sent < 0 ? koffi.errno() : 0;
+  };
+}
