@@ -16,7 +16,7 @@ import { updateNode } from "../node/update.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { moveContainers } from "./containers.ts";
 import { serviceCopies } from "./copy.ts";
-import { byService, isLive, pastTasks, replicasOf } from "./core/slots.ts";
+import { byService, isLive, pastTasks, type Replica, replicasOf } from "./core/slots.ts";
 import { movedServices, settingsOf } from "./core/swarm.ts";
 import { findingsOfNodes } from "./form.ts";
 import { findImages } from "./images.ts";
@@ -37,6 +37,7 @@ import {
 } from "./takeover.ts";
 
 const CHOICE = "Run the command again to continue, or add --back to return to the swarm";
+const WAY_BACK = "See `swarmd status`. To return to the swarm, add --back";
 
 /** `swarmd up --from-swarm`. Each step can be repeated (docs/design/from-swarm.md). */
 export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions): Promise<void> {
@@ -50,8 +51,14 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
       `an earlier command is not complete: add ${phase === "finishing" ? "--finish" : "--back"}`,
     );
   }
-  if (phase === "switched")
+  if (progress?.phase === "switched") {
+    // The last run may have ended because some of them did not start.
+    const wanted = takeover.isDryRun
+      ? []
+      : await countReplicas(progress.manager, one => one.isAlive);
+    await withAdvice(takeover, WAY_BACK, () => untilRunning(takeover, progress.manager, wanted));
     return context.out(`swarmd runs the services already.\n${nextSteps(options)}`);
+  }
   const isResumed = progress !== null && phase === "switching";
   const prepared = await (isResumed ? resume(takeover, progress) : prepare(takeover, options));
   if (prepared === null) return;
@@ -64,13 +71,13 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
   await setPhase(manager, "switching", labels);
   const wanted = await withAdvice(takeover, CHOICE, async () => {
     await stopSwarm(takeover, prepared, seenUntil);
-    const sound = await soundReplicas(prepared);
+    // A replica that was failing has brought a failed task along.
+    const sound = await countReplicas(manager, one => one.isSound);
     await startCluster(takeover, prepared);
     await setPhase(manager, "switched", labels);
-    return sound;
+    return sound.filter(({ id }) => old.services.some(({ ID }) => ID === id));
   });
-  const advice = "See `swarmd status`. To return to the swarm, add --back";
-  await withAdvice(takeover, advice, () => untilRunning(takeover, manager, wanted));
+  await withAdvice(takeover, WAY_BACK, () => untilRunning(takeover, manager, wanted));
   context.out(`\nswarmd runs the services now.\n${nextSteps(options)}`);
 }
 
@@ -196,16 +203,17 @@ function untilAssigned(
   });
 }
 
-/** What must run after the switch. A replica that was failing has brought a failed task along. */
-async function soundReplicas({ old, manager }: Prepared): Promise<readonly WantedTasks[]> {
+/** Leaves out jobs, which end by themselves. */
+async function countReplicas(
+  manager: ApiClient,
+  counts: (replica: Replica) => boolean,
+): Promise<readonly WantedTasks[]> {
   const { services, tasks } = await readWorkload(manager);
   const ofService = byService(tasks);
   return services
-    .filter(
-      service => old.services.some(({ ID }) => ID === service.ID) && !settingsOf(service).isJob,
-    )
+    .filter(service => !settingsOf(service).isJob)
     .map(service => {
-      const sound = replicasOf(service, ofService.get(service.ID) ?? []).filter(one => one.isSound);
-      return { id: service.ID, name: service.Spec.Name ?? "", running: sound.length };
+      const { length } = replicasOf(service, ofService.get(service.ID) ?? []).filter(counts);
+      return { id: service.ID, name: service.Spec.Name ?? "", running: length };
     });
 }

@@ -294,6 +294,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   t.match(await succeeds(...up, "--yes"), /swarmd runs the services now/);
   t.same(await objects(SWARMD), original, "swarmd has the same objects");
   await checkData("after the switch");
+  t.match(await succeeds(...up, "--yes"), /swarmd runs the services already/);
   t.match(
     await get(`http://${drained.addr}:8081/cgi-bin/index.cgi`),
     /v1/,
