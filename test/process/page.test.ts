@@ -4,7 +4,9 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import type { WebSocketRoute } from "playwright-core";
 import t from "tap";
+import { newBackup } from "../../src/bucket/core/standing.ts";
 import { nextScheduleState } from "../../src/model/service/schedule-state.ts";
+import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
 import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import { SELF_ID } from "../support/control-rig.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
@@ -149,6 +151,32 @@ t.test("a schedule runs and pauses on request", { skip: browserObstacle() }, asy
   await page.getByRole("button", { name: "Suspend the schedule…" }).waitFor();
   await press("Run now");
   await page.getByText(/^running, /).waitFor();
+  t.same(browser.complaints, []);
+});
+
+t.test("backups and replicas by load are shown", { skip: browserObstacle() }, async t => {
+  const browser = await PageBrowser.open({ hosts: 3, tasks: 6 });
+  t.teardown(() => browser.close());
+  const { page, cluster } = browser;
+  const { store } = cluster.rig;
+  const [web] = store.view.table("services").all();
+  const id = web?.id ?? "";
+  const access = { address: "/mnt/backups", credentials: {}, password: "p".repeat(32) };
+  const failure = { atMs: Date.now(), message: MARKUP, count: 1 };
+  store.put(
+    { op: "create", table: "bucket", row: { id: BUCKET_ID, ...access, isPaused: false } },
+    { op: "create", table: "backups", row: { ...newBackup(CLUSTER_BACKUP, Date.now()), failure } },
+  );
+  await browser.go("#/storage");
+  await page.getByRole("heading", { name: "Backups /mnt/backups" }).waitFor();
+  t.match(await page.getByRole("row", { name: CLUSTER_BACKUP }).textContent(), MARKUP);
+  t.notMatch(await page.content(), access.password);
+
+  const TaskTemplate = { ...web?.spec.TaskTemplate, Resources: { Limits: { NanoCPUs: 1e9 } } };
+  const spec = { ...web?.spec, TaskTemplate, Labels: { "swarmd.scale": "2..10" } };
+  store.put({ op: "patch", table: "services", id, fields: { spec } });
+  await browser.go(`#/services/${id}`);
+  await page.getByText(/^\d+ of 2\.\.10/).waitFor();
   t.same(browser.complaints, []);
 });
 
