@@ -203,7 +203,7 @@ function untilAssigned(
   });
 }
 
-/** Leaves out jobs, which end by themselves. */
+/** Leaves out jobs and scheduled runs, which end by themselves. */
 async function countReplicas(
   manager: ApiClient,
   counts: (replica: Replica) => boolean,
@@ -211,7 +211,7 @@ async function countReplicas(
   const { services, tasks } = await readWorkload(manager);
   const ofService = byService(tasks);
   return services
-    .filter(service => !settingsOf(service).isJob)
+    .filter(service => !settingsOf(service).isJob && settingsOf(service).schedule === null)
     .map(service => {
       const { length } = replicasOf(service, ofService.get(service.ID) ?? []).filter(counts);
       return { id: service.ID, name: service.Spec.Name ?? "", running: length };

@@ -48,11 +48,6 @@ export class EngineOutage {
     return this.#outages.at(-1)?.backAtMs === Number.POSITIVE_INFINITY;
   }
 
-  /** Whether the last Engine that answered has `live-restore`. */
-  get keepsContainers(): boolean {
-    return this.#keepsContainers;
-  }
-
   /** An Engine answers, perhaps another one than before. */
   answeredBy({ startedAtMs, keepsContainers }: EngineRun): void {
     const runningMs = this.#clock.nowMs() - startedAtMs;

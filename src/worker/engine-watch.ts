@@ -28,10 +28,7 @@ export interface EngineWatchDeps {
   readonly onLooked: () => void;
   /** True when the outage is long enough to be mentioned, false when the Engine is back. */
   readonly onLost: (lost: boolean) => void;
-  /**
-   * Called again and again afterwards, unless the Engine has `live-restore`: then a container may
-   * have completed its work, and only the Engine can tell.
-   */
+  /** Called again and again until the Engine is back. */
   readonly onStillLost: () => void;
 }
 
@@ -92,7 +89,7 @@ export class EngineWatch {
     logger.warn("the Docker Engine does not answer", { error: errorMessage(error) });
     this.#lostTimer = clock.setTimer("engine lost", ENGINE_LOST_REPORT_MS, () => {
       onLost(true);
-      if (!this.#outage.keepsContainers) this.#remind();
+      this.#remind();
     });
   }
 

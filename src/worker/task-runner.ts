@@ -233,8 +233,9 @@ export class TaskRunner implements Partner {
 
   /** Ends the task if it certainly has no process, so that another node can replace it. */
   async checkWithoutEngine(): Promise<void> {
-    const { status } = this.#record;
+    const { assigned, goal, status } = this.#record;
     const { state, pid, containerId } = status;
+    if (!isEnding(goal) && !isReplaceable(assigned)) return;
     // The Engine may have started the container without answering.
     if (isTerminal(state) || (state === "starting" && pid === 0)) return;
     const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
@@ -515,6 +516,12 @@ function failureKind(kind: StepKind, error: unknown): StepFailure["kind"] {
   if (!isSwarmError(error, "not_found")) return "permanent";
   if (error.details["missing"] === "image") return "missingImage";
   return error.details["missing"] === "container" ? "temporary" : "permanent";
+}
+
+/** Other tasks wait for the Engine: only it knows whether they have completed their work. */
+function isReplaceable({ spec }: AssignedTask): boolean {
+  const { isJob, schedule, restart, isCompose } = readService(spec);
+  return !isJob && schedule === null && (restart.condition !== "none" || isCompose);
 }
 
 function stopGraceMs(assigned: AssignedTask): number {

@@ -5,6 +5,7 @@ import { askAll, askNode } from "../../model/node/ask.ts";
 import { withConstraint } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import { takesTasks } from "../../scheduler/core/filters.ts";
 import { askerOf, type OperationContext } from "../context.ts";
 import { nameOf } from "../core/releases/history.ts";
 import { keptVolumesOf, refuse } from "./data-places.ts";
@@ -87,8 +88,7 @@ async function byPaths(
   const { answers, silent } = await askAll(askerOf(ctx), ids, question, ctx.signal);
   const hosts = nodes.map(node => {
     const { present = [], filled = [] } = answers.get(node.id) ?? {};
-    const isUsable = node.status.state === "ready" && node.spec.Availability === "active";
-    return { name: hostnameOf(node), id: node.id, present, filled, isUsable };
+    return { name: hostnameOf(node), id: node.id, present, filled, isUsable: takesTasks(node) };
   });
   const remedy = `Name the host in the file: deploy: {placement: {constraints: [${KEY}==HOST]}}`;
   for (const path of paths.filter(one => written.includes(one))) {

@@ -12,7 +12,7 @@ type NodeUse =
   | "run"
   /** A running task may continue; none is created, restarted or updated. */
   | "keep"
-  /** The node is down. Its tasks continue when it returns. */
+  /** The node or its Engine is down. Its tasks continue when it returns. */
   | "wait"
   /** No task: the node is drained or does not match the constraints. */
   | "stop";
@@ -21,6 +21,7 @@ function useOf(fits: NodeTest, node: Node): NodeUse {
   if (!fits(node)) return "stop";
   if (mayComeBack(node)) return "wait";
   if (!keepsTasks(node)) return "stop";
+  if (node.description?.isEngineLost) return "wait";
   if (node.spec.Availability === "pause" || node.description === null) return "keep";
   return "run";
 }

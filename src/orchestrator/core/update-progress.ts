@@ -1,7 +1,8 @@
 import type { UpdatePolicy } from "../../model/service/read-service.ts";
-import { firstVersionOfUpdate, type Task } from "../../model/state/rows.ts";
+import { firstVersionOfUpdate, type Node, type Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
+import { isInterrupted } from "../../scheduler/core/filters.ts";
 import type { DirtyCheck } from "./dirty.ts";
 import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isUnplaced } from "./free-places.ts";
@@ -124,17 +125,25 @@ function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
   // The task waits for the node of its slot, which is not the fault of the new spec.
   if (isUnplaced(task) && awaitsHome(draft, task)) return Number.POSITIVE_INFINITY;
   const older = slot.tasks.filter(other => compareByAge(other, task) < 0);
+  // The home may have returned a moment ago, and the scheduler runs after this planner.
+  const home = isUnplaced(task) ? homeOfData(draft, task) : undefined;
   return Math.max(
     task.createdAtMs,
+    home?.updatedAtMs ?? 0,
     task.assignedAtMs ?? 0,
     ...older.map(({ endedAtMs }) => endedAtMs),
   );
 }
 
+function homeOfData(draft: ServiceDraft, { slot }: Task): Node | undefined {
+  return nodeOf(draft.view, keptHomeOf(draft, slot));
+}
+
 function awaitsHome(draft: ServiceDraft, task: Task): boolean {
   if (draft.isStateful) return task.nodeId !== "";
-  const home = nodeOf(draft.view, keptHomeOf(draft, task.slot));
-  return (home !== undefined && !keepsTasks(home)) || holdOn(draft.view, task) !== undefined;
+  const home = homeOfData(draft, task);
+  const isHomeAway = home !== undefined && (!keepsTasks(home) || isInterrupted(home));
+  return isHomeAway || holdOn(draft.view, task) !== undefined;
 }
 
 /**

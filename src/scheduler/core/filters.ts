@@ -26,6 +26,12 @@ export function isInterrupted({ status, description }: Node): boolean {
   return status.restarts === true || description?.isEngineLost === true;
 }
 
+export function takesTasks(node: Node): boolean {
+  return (
+    node.status.state === "ready" && !isInterrupted(node) && node.spec.Availability === "active"
+  );
+}
+
 function abilityFilter(ability: NodeAbility<unknown>): Filter {
   return {
     name: ability.name,
@@ -43,8 +49,7 @@ export const FILTERS: readonly Filter[] = [
   {
     name: "ready",
     applies: () => true,
-    accepts: ({ node }) =>
-      node.status.state === "ready" && !isInterrupted(node) && node.spec.Availability === "active",
+    accepts: ({ node }) => takesTasks(node),
     phrase: count => waitReason("unavailable", { nodes: nodesText(count) }),
   },
   {

@@ -196,14 +196,13 @@ t.test("a worker that lost its disk recognises its containers by their labels", 
   await node.stop();
 });
 
-t.test("an Engine with live-restore that does not answer changes no state", async t => {
-  const node = new SimNode();
-  node.executor.hasLiveRestore = true;
-  await node.start();
+t.test("an Engine that does not answer ends no container, and no job", async t => {
+  const node = await startedNode();
   await node.run("a");
   await node.reaches("a", "running");
   node.executor.setReachable(false);
-  await node.run("b");
+  const b = aTask({ id: "b" });
+  await node.apply([assign({ ...b, spec: { ...b.spec, Mode: { ReplicatedJob: {} } } })]);
   await elapse(node.clock, 2000);
   t.equal(node.statuses.get("b")?.state, "preparing");
   t.equal(node.statuses.get("a")?.err, "", "a short outage of the Engine is not reported");
