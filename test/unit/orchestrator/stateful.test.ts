@@ -176,7 +176,10 @@ t.test("at most one task of a stateful slot runs, on the node of its volume", t 
           for (const [slot, tasks] of copies(sim, givenUp)) {
             if (tasks.length > 1)
               throw new Error(`${tasks.length} tasks run in slot ${slot} after ${what}`);
-            const [{ nodeId, volumeNote } = { nodeId: "" }] = tasks;
+            const [{ id, nodeId, volumeNote } = { id: "", nodeId: "" }] = tasks;
+            // The slot was released while this container was stopping.
+            if (sim.store.view.table("volumes").get(`${nodeId}/data-${slot}`)?.releasedTask === id)
+              continue;
             const home = homes.get(slot) ?? nodeId;
             // A host that joined again and is down could not say that it has the volume.
             const isExplained = home.startsWith("j") && volumeNote;
