@@ -132,6 +132,19 @@ t.test("a program that exits with 0 as soon as it starts is a crash loop too", a
   t.same(restarted(periodic, 500), [], "nor is a program that runs each minute");
 });
 
+t.test("a step that has completed and is not restarted is not missing", async t => {
+  const ended = (ranMs: number): readonly string[] => {
+    const cluster = new Cluster();
+    const runningSinceMs = cluster.clock.nowMs() - ranMs;
+    return cluster
+      .addFailed({ status: aStatus("complete"), runningSinceMs })
+      .after(3)
+      .lines();
+  };
+  t.same(ended(5_000), []);
+  t.match(ended(3_600_000), [/^urgent: web has 0 of 1 task/], "a server that was stopped is");
+});
+
 t.test("a host that is away is the cause of what its services lack", async t => {
   const stranded = (): Cluster =>
     new Cluster()

@@ -17,6 +17,7 @@ export const SHORT_MS = 2 * MS_PER_MINUTE;
 const FAILURES_OF_MS = 10 * MS_PER_MINUTE;
 /** So many failures of one replica within that time are a crash loop. */
 const LOOP_FAILURES = 3;
+const STEP_MS = 10 * MS_PER_MINUTE;
 const LOOP_DELAY_MS = 10_000;
 
 /** The one most important thing that is wrong with the tasks of a service. */
@@ -95,7 +96,7 @@ function shortage(view: StateView, service: Service, nowMs: number): Finding | n
     return { kind: "tasks", level: "note", text, detail: stuck[0]?.status.err ?? "", command };
   }
   const { running, desired } = serviceStatus(view, service);
-  if (running >= desired) return null;
+  if (running + completedSteps(tasks) >= desired) return null;
   const lacking = tasks.filter(task => isLacking(view, task));
   const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
   const detail = service.startWait?.reason || reason || lastFailure(tasks);
@@ -110,6 +111,20 @@ function shortage(view: StateView, service: Service, nowMs: number): Finding | n
     command,
     ...(cause !== null && { cause }),
   };
+}
+
+/**
+ * Replicas that have exited with 0 soon and are not restarted, such as a stack's migration. A server that
+ * exits with 0 after a long time was probably stopped, and is missing.
+ */
+function completedSteps(tasks: readonly Task[]): number {
+  const isDone = (own: readonly Task[]): boolean => {
+    const last = newest(own);
+    if (last?.status.state !== "complete" || own.some(one => isWanted(one.desiredState)))
+      return false;
+    return last.endedAtMs - (last.runningSinceMs || last.endedAtMs) < STEP_MS;
+  };
+  return [...groupBy(tasks, placeOf).values()].filter(isDone).length;
 }
 
 /** A global service needs no task on a host that is down. */
