@@ -131,8 +131,8 @@ export class ImageOffers {
       const addrs = await taker.holders(image, signal);
       const holder = others.find(({ addr }) => addrs.includes(addr));
       if (holder !== undefined) {
-        const mayFail = `${nameOf(nodeId)} may fail from now on`;
-        return `manager ${nameOf(holder.nodeId)} has a copy of ${name}: ${mayFail}`;
+        const survives = `it survives a failure of ${nameOf(nodeId)}`;
+        return `manager ${nameOf(holder.nodeId)} has a copy of ${name}: ${survives}`;
       }
       await sleep(clock, POLL_MS, signal);
     }

@@ -95,7 +95,7 @@ t.test("an image that one manager has built", { skip }, async t => {
     const command = ["docker", "-H", socket, ...create, "--name", "web", "app:2"];
     const { code, stderr } = await builder.tryExec(command);
     t.equal(code, 0);
-    t.match(stderr.trim(), /^manager m[23] has a copy of app:2: m1 may fail from now on$/);
+    t.match(stderr.trim(), /^manager m[23] has a copy of app:2: it survives a failure of m1$/);
     t.same(await textsOf(lab, "web"), everywhere("first"));
   });
 
