@@ -2,6 +2,7 @@ import type { Labels, PortConfig } from "../../src/model/api/service-spec.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
+import { waitReason } from "../../src/model/state/wait-reasons.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../types.ts";
 import { ago, capitalize, replicasText, shortId } from "./human.ts";
 import type { Column } from "./list.ts";
@@ -64,6 +65,10 @@ export const SERVICE_COLUMNS: readonly Column<ApiService>[] = [
   { name: "Ports", title: "PORTS", of: portsOf },
 ];
 
+function engineVersion(node: ApiNode): string {
+  return node.Description?.Engine?.EngineVersion ?? "";
+}
+
 function managerStatus(node: ApiNode): string {
   if (node.ManagerStatus === undefined) return "";
   return node.ManagerStatus.Leader === true
@@ -97,7 +102,9 @@ export function nodeColumns(swarm: ApiInfo["Swarm"]): readonly Column<ApiNode>[]
     {
       name: "EngineVersion",
       title: "ENGINE VERSION",
-      of: node => node.Description?.Engine?.EngineVersion ?? "",
+      of: engineVersion,
+      inTable: node =>
+        node.Status.Message === waitReason("engineLost", {}) ? "no answer" : engineVersion(node),
     },
   ];
 }

@@ -109,8 +109,8 @@ export class Agent implements AgentPort {
       onContainer: event => this.#runnerOf(event)?.onContainer(event),
       onLooked: () => this.#startRunners(),
       onLost: lost => this.#setEngineLost(lost),
-      onStillLost: () => {
-        for (const runner of runners.values()) void runner.checkWithoutEngine();
+      onStillLost: mayKeepContainers => {
+        for (const runner of runners.values()) void runner.checkWithoutEngine(mayKeepContainers);
       },
     });
   }

@@ -27,7 +27,8 @@ export class EngineOutage {
   #firstAnswerAtMs = Number.POSITIVE_INFINITY;
   /** When the present Engine started, by the monotonic clock. */
   #engineSinceMonoMs = Number.NEGATIVE_INFINITY;
-  #keepsContainers = false;
+  /** Null until an Engine has answered. */
+  #keepsContainers: boolean | null = null;
   /** The newest is the last. */
   #outages: readonly Outage[] = [];
 
@@ -46,6 +47,11 @@ export class EngineOutage {
   /** Whether the Engine is away now. */
   get ongoing(): boolean {
     return this.#outages.at(-1)?.backAtMs === Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether the Engine may have `live-restore`, so that containers can complete without it. */
+  get mayKeepContainers(): boolean {
+    return this.#keepsContainers !== false;
   }
 
   /** An Engine answers, perhaps another one than before. */

@@ -29,7 +29,7 @@ export interface EngineWatchDeps {
   /** True when the outage is long enough to be mentioned, false when the Engine is back. */
   readonly onLost: (lost: boolean) => void;
   /** Called again and again until the Engine is back. */
-  readonly onStillLost: () => void;
+  readonly onStillLost: (mayKeepContainers: boolean) => void;
 }
 
 /** Follows the Engine's events. Waits for an Engine that is away. */
@@ -95,7 +95,7 @@ export class EngineWatch {
 
   #remind(): void {
     this.#lostTimer = this.#deps.clock.setTimer("engine still lost", STILL_LOST_EVERY_MS, () => {
-      this.#deps.onStillLost();
+      this.#deps.onStillLost(this.#outage.mayKeepContainers);
       this.#remind();
     });
   }

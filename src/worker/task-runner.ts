@@ -232,10 +232,11 @@ export class TaskRunner implements Partner {
   }
 
   /** Ends the task if it certainly has no process, so that another node can replace it. */
-  async checkWithoutEngine(): Promise<void> {
+  async checkWithoutEngine(mayKeepContainers: boolean): Promise<void> {
     const { assigned, goal, status } = this.#record;
     const { state, pid, containerId } = status;
-    if (!isEnding(goal) && !isReplaceable(assigned)) return;
+    // Only the Engine knows whether it has completed its work.
+    if (mayKeepContainers && pid !== 0 && !isEnding(goal) && runsOnce(assigned)) return;
     // The Engine may have started the container without answering.
     if (isTerminal(state) || (state === "starting" && pid === 0)) return;
     const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
@@ -518,10 +519,9 @@ function failureKind(kind: StepKind, error: unknown): StepFailure["kind"] {
   return error.details["missing"] === "container" ? "temporary" : "permanent";
 }
 
-/** Other tasks wait for the Engine: only it knows whether they have completed their work. */
-function isReplaceable({ spec }: AssignedTask): boolean {
-  const { isJob, schedule, restart, isCompose } = readService(spec);
-  return !isJob && schedule === null && (restart.condition !== "none" || isCompose);
+function runsOnce({ spec }: AssignedTask): boolean {
+  const { isJob, schedule, restart } = readService(spec);
+  return isJob || schedule !== null || restart.condition !== "any";
 }
 
 function stopGraceMs(assigned: AssignedTask): number {

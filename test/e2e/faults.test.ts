@@ -211,6 +211,7 @@ t.test("faults", { skip }, async t => {
       /waits for node w1 \(its Engine does not answer\)/.test(await must(leader, "ps", "notes")),
     );
     t.match((await swarmd(leader, ["status"])).stdout, /Docker Engine on w1 does not answer/);
+    t.match(await must(leader, "node", "ls"), / w1 .* no answer/);
 
     await worker.startEngine();
     await untilRunning(leader, "notes", 1);

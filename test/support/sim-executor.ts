@@ -113,6 +113,7 @@ export class SimExecutor implements Executor {
   #reachable = true;
   #answers = true;
   #counter = 0;
+  hasLiveRestore = false;
   /** Number of calls by name, for assertions. */
   readonly calls = new Map<string, number>();
 
@@ -334,7 +335,7 @@ export class SimExecutor implements Executor {
     signal.addEventListener("abort", onAbort, { once: true });
     this.#watchers.add(queue);
     try {
-      yield { kind: "connected", engine: { startedAtMs: 0, keepsContainers: false } };
+      yield { kind: "connected", engine: { startedAtMs: 0, keepsContainers: this.hasLiveRestore } };
       yield* queue;
     } finally {
       signal.removeEventListener("abort", onAbort);

@@ -8,6 +8,7 @@ import {
   type Node,
   type NodeDescription,
 } from "../../model/state/rows.ts";
+import { waitReason } from "../../model/state/wait-reasons.ts";
 import { metaDto, optional } from "./common.ts";
 import { tlsInfoOfNode } from "./tls.ts";
 
@@ -29,7 +30,7 @@ export function nodeDto(view: NodeView, manager: ManagerInfo | null): object {
     },
     Status: {
       State: node.status.state,
-      ...optional("Message", node.status.message),
+      ...optional("Message", statusMessage(node)),
       ...optional("Addr", hostOf(node.status.addr)),
     },
     ...(manager === null
@@ -72,6 +73,11 @@ function descriptionDto(stored: NodeDescription | null): object {
 }
 
 /** The host of an address such as `10.0.0.1:2377` or `[fd00::1]:2377`. */
+function statusMessage({ status, description }: Node): string {
+  const isLost = status.state === "ready" && description?.isEngineLost === true;
+  return isLost ? waitReason("engineLost", {}) : status.message;
+}
+
 export function hostOf(addr: Node["status"]["addr"]): string {
   const bracketed = /^\[(.+)\](?::\d+)?$/.exec(addr);
   if (bracketed !== null) return bracketed[1] ?? addr;

@@ -144,6 +144,7 @@ export class MoveTargets {
 
   #objection(node: Node, { names }: VolumeGroup, demand: Demand, size: DiskAmount): string {
     const host = hostnameOf(node) || node.id;
+    if (node.description?.isEngineLost) return `the Docker Engine of node ${host} does not answer`;
     const info = this.#cluster.get(node.id);
     const why = info && refusalOf({ serviceId: "", demand }, info);
     if (why) return `node ${host} cannot run the tasks (${nodeUnsuitable(why)})`;

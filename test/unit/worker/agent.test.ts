@@ -196,13 +196,12 @@ t.test("a worker that lost its disk recognises its containers by their labels", 
   await node.stop();
 });
 
-t.test("an Engine that does not answer ends no container, and no job", async t => {
+t.test("an Engine that does not answer ends no container", async t => {
   const node = await startedNode();
   await node.run("a");
   await node.reaches("a", "running");
   node.executor.setReachable(false);
-  const b = aTask({ id: "b" });
-  await node.apply([assign({ ...b, spec: { ...b.spec, Mode: { ReplicatedJob: {} } } })]);
+  await node.run("b");
   await elapse(node.clock, 2000);
   t.equal(node.statuses.get("b")?.state, "preparing");
   t.equal(node.statuses.get("a")?.err, "", "a short outage of the Engine is not reported");
@@ -220,9 +219,8 @@ t.test("an Engine that does not answer ends no container, and no job", async t =
     "without the Engine the node asks rarely",
   );
   node.executor.setReachable(true);
-  await node.reaches("b", "running");
   await node.until(() => node.statuses.get("a")?.err === "", "the word is taken back");
-  t.strictSame(node.running(), ["a", "b"]);
+  t.strictSame(node.running(), ["a"]);
   t.equal(
     node.history.filter(line => line === "a starting").length,
     1,
@@ -257,6 +255,27 @@ t.test("while the Engine stays away, only tasks without a process end", async t 
   t.equal((await node.agent.describe()).isEngineLost, undefined);
   t.strictSame(node.running(), ["alive"]);
   await node.stop();
+});
+
+t.test("a job that has ended waits only for an Engine with live-restore", async t => {
+  for (const [hasLiveRestore, state] of [
+    [true, "complete"],
+    [false, "failed"],
+  ] as const) {
+    const node = new SimNode();
+    node.executor.hasLiveRestore = hasLiveRestore;
+    await node.start();
+    const job = aTask({ id: "job" });
+    await node.apply([assign({ ...job, spec: { ...job.spec, Mode: { ReplicatedJob: {} } } })]);
+    await node.reaches("job", "running");
+    node.executor.setReachable(false);
+    node.executor.exitTask("job", 0);
+    await elapse(node.clock, ENGINE_LOST_REPORT_MS + 2 * STILL_LOST_EVERY_MS);
+    t.equal(node.statuses.get("job")?.state, hasLiveRestore ? "running" : "failed");
+    node.executor.setReachable(true);
+    t.ok(await node.reaches("job", state));
+    await node.stop();
+  }
 });
 
 t.test("tasks fail if the Engine ended their containers", async t => {
