@@ -20,6 +20,7 @@ const SPARSE_MINOR = 15;
 /** A repository that is missing or locked: 1 before restic 0.17, which tells them apart. */
 const MENDABLE_CODES: readonly (number | null)[] = [1, 10, 11];
 const QUOTED_LINES_MAX = 3;
+const NO_SESSION = "unable to start the sftp session";
 
 /** Returns the number behind `0.` in restic's version. Throws with the remedy if it is too old. */
 export async function checkRestic(signal: AbortSignal): Promise<number> {
@@ -61,6 +62,7 @@ export class Restic {
   async open(): Promise<readonly Tagged[]> {
     const end = await this.#run(["init"]);
     if (end.code === 0) return [];
+    if (end.stderr.includes(NO_SESSION)) throw this.#failureOf(end);
     return this.snapshots().catch((error: unknown) => {
       this.#signal.throwIfAborted();
       const [ofReading, ofCreating] = [errorMessage(error), this.#failureOf(end).message];
@@ -163,7 +165,7 @@ export class Restic {
   }
 
   #failureOf({ code, stderr }: ProgramEnd): SwarmError {
-    if (stderr.includes("unable to start the sftp session")) {
+    if (stderr.includes(NO_SESSION)) {
       const [, why = "ssh has failed"] = /.*subprocess ssh: ([^\r\n]*)/s.exec(stderr) ?? [];
       return failure(`root must be able to log in to the sftp server without a question: ${why}`);
     }

@@ -8,6 +8,8 @@ const S3_VARIABLES = [...S3_KEYS, "AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION"];
 
 const S3 = /^s3:(?:https?:\/\/)?[\w.:[\]-]+(?:\/[\w.=+-]+)+$/;
 const SFTP = /^sftp:(?:\/\/)?(?:\w[\w.-]*@)?[\w[][\w.:[\]-]*[:/][\w./=+-]+$/;
+/** restic would take the port for the first directory of the path. */
+const SFTP_WITH_PORT = /^sftp:[^/:]+:\d+[:/]/;
 const FOLDER = /^(?:\/[\w.=+@-]+)+$/;
 const LENGTH_MAX = 4_096;
 const PASSWORD = /^[\w-]{32,256}$/;
@@ -19,6 +21,9 @@ export function checkAccess({ address, credentials, password }: BucketAccess): v
       "invalid bucket address: use s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or the absolute " +
         "path of a directory, without a password in it",
     );
+  }
+  if (SFTP_WITH_PORT.test(address)) {
+    throw refusal("invalid bucket address: with a port, use sftp://USER@HOST:PORT//PATH");
   }
   if (!PASSWORD.test(password)) {
     throw refusal("invalid password: use 32 to 256 letters, digits, hyphens or underscores");

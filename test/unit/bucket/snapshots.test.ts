@@ -96,6 +96,8 @@ t.test("restic gets only addresses and variables that swarmd knows", async t => 
     "s3:host",
     "rclone:x:y",
     "sftp:-oX:y",
+    "sftp:u@box:22:/srv/backups",
+    "sftp:u@box:22/srv/backups",
     "/a'b",
   ]) {
     t.throws(() => checkAccess({ ...ACCESS, address }), /invalid bucket address/, address);
