@@ -31,6 +31,10 @@ import {
 } from "./takeover.ts";
 
 const WEB_PORTS = [80, 443];
+const NO_BACKUPS = note(
+  "the volumes of the swarm's services are not backed up while the swarm runs them",
+  "Before you switch again, give these services the label swarmd.data=keep in the swarm",
+);
 
 interface Return {
   readonly manager: ApiClient;
@@ -74,7 +78,7 @@ export async function returnToSwarm(
       ...(await startSwarm(takeover, back)),
       ...absent.map(node => `node ${nameOf(node)} is still drained`),
     ];
-    if (missing.length > 0) throw new CliError(incomplete(missing));
+    if (missing.length > 0) throw new CliError(incomplete(missing, allowEmpty));
     await setPhase(manager, "prepared", kept);
   });
   context.out(
@@ -82,11 +86,14 @@ export async function returnToSwarm(
   );
 }
 
-function incomplete(missing: readonly string[]): string {
+function incomplete(missing: readonly string[], allowEmpty: readonly string[]): string {
+  const advice =
+    allowEmpty.length === 0
+      ? "With --allow-empty SERVICE, replicas whose host is missing start on another one"
+      : `Replicas of ${allowEmpty.join(", ")} whose host is missing have started on another one`;
   return (
     `the swarm runs again, but:\n${missing.map(line => `- ${line}\n`).join("")}` +
-    "See `docker service ps`. With --allow-empty SERVICE, replicas whose host is missing start on another " +
-    "one, without their data."
+    `See \`docker service ps\`. ${advice}, without their data.`
   );
 }
 
@@ -112,7 +119,9 @@ async function findingsOf(
   const ports: readonly unknown[] = (await manager.own("GET /swarmd/v1/edge")).isOn
     ? WEB_PORTS
     : [];
+  const { address } = await manager.own("GET /swarmd/v1/bucket");
   return [
+    ...(address === "" ? [] : [NO_BACKUPS]),
     ...findingsOfReturn(old, await readPresent(manager), choices),
     ...engines.flatMap(engine => findingsOfStandalone(engine, "swarmd", old.networks)),
     ...old.services
