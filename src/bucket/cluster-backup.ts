@@ -52,7 +52,7 @@ export class ClusterBackup {
   /** Returns the size of the state. It is saved even if an image is not, and then this throws. */
   async backUp(access: BucketAccess, generation: number, signal: AbortSignal): Promise<number> {
     const { view, takeState, clock } = this.#deps;
-    const restic = await resticOf(access, this.#options.cacheDir, signal);
+    const restic = await resticOf(access, this.#options.cacheDir, this.#deps.clock, signal);
     const faults: string[] = [];
     const stored = neededImages(view).size === 0 ? [] : await restic.snapshots();
     const known = new Set(stored.flatMap(one => tagValues(one, "image")));
@@ -102,7 +102,7 @@ export class ClusterBackup {
 
   /** Removes old states, and the images that no other state needs. */
   async expire(access: BucketAccess, signal: AbortSignal): Promise<void> {
-    const restic = await resticOf(access, this.#options.cacheDir, signal);
+    const restic = await resticOf(access, this.#options.cacheDir, this.#deps.clock, signal);
     const all = await restic.snapshots();
     const states = snapshotsIn(all);
     const old = expired(states, DEFAULT_POLICY.keep);
@@ -114,7 +114,7 @@ export class ClusterBackup {
 
   /** Reads the newest state and its images. restic compares the checksums of all that it reads. */
   async verify(access: BucketAccess, signal: AbortSignal): Promise<void> {
-    const restic = await resticOf(access, null, signal);
+    const restic = await resticOf(access, null, this.#deps.clock, signal);
     const { state, images } = await newestIn(restic);
     await restic.dump(state.id, STATE_FILE, async file => {
       await loadBackup(file, "", this.#deps);
@@ -133,10 +133,11 @@ function writerTo(input: Writable): Writable {
 async function resticOf(
   access: BucketAccess,
   cacheDir: string | null,
+  clock: Clock,
   signal: AbortSignal,
 ): Promise<Restic> {
   await checkRestic(signal);
-  return new Restic(repositoryOf(access, CLUSTER_BACKUP), cacheDir, signal);
+  return new Restic(repositoryOf(access, CLUSTER_BACKUP), cacheDir, clock, signal);
 }
 
 interface Newest {
@@ -162,11 +163,11 @@ async function newestIn(restic: Restic): Promise<Newest> {
 export async function fetchCluster(
   access: BucketAccess,
   restore: (file: AsyncIterable<Uint8Array>) => Promise<string>,
-  store: Pick<ImageStore, "loadAny">,
+  { store, clock }: { readonly store: Pick<ImageStore, "loadAny">; readonly clock: Clock },
   signal: AbortSignal,
 ): Promise<RestoredCluster> {
   checkAccess(access);
-  const restic = await resticOf(access, null, signal);
+  const restic = await resticOf(access, null, clock, signal);
   const { state, images } = await newestIn(restic);
   const warnings: string[] = [];
   const load = async (archive: Readable): Promise<void> => {

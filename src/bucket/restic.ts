@@ -2,6 +2,7 @@ import { existsSync, lstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
+import type { Clock } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { fieldsOf, itemsOf, textOf } from "../model/api/untrusted.ts";
 import type { Repository } from "../model/node/backup-work.ts";
@@ -13,6 +14,7 @@ import {
   WITH_DAEMON,
 } from "../volumes/host/programs.ts";
 import type { Tagged } from "./core/snapshots.ts";
+import { STALL_MINUTES, StallWatch } from "./stall-watch.ts";
 
 /** Earlier versions cannot read compressed repositories. */
 const OLDEST_MINOR = 14;
@@ -50,11 +52,13 @@ export type Content =
 export class Restic {
   readonly #repository: Repository;
   readonly #cacheDir: string | null;
+  readonly #clock: Clock;
   readonly #signal: AbortSignal;
 
-  constructor(repository: Repository, cacheDir: string | null, signal: AbortSignal) {
+  constructor(repository: Repository, cacheDir: string | null, clock: Clock, signal: AbortSignal) {
     this.#repository = repository;
     this.#cacheDir = cacheDir;
+    this.#clock = clock;
     this.#signal = signal;
   }
 
@@ -139,7 +143,7 @@ export class Restic {
     if (end.code !== 0) throw this.#failureOf(end);
   }
 
-  #run(args: readonly string[], options: RunOptions = {}): Promise<ProgramEnd> {
+  async #run(args: readonly string[], options: RunOptions = {}): Promise<ProgramEnd> {
     const { bucket, path, credentials, password } = this.#repository;
     if (bucket.startsWith("/")) this.#checkMounted(args[0] === "init");
     const cache =
@@ -152,7 +156,17 @@ export class Restic {
       TZ: "UTC",
     };
     const command = [...WITH_DAEMON, "restic", "--quiet", ...cache, ...args];
-    return runProgram(command, { ...options, env, signal: this.#signal });
+    const watch = new StallWatch(this.#clock);
+    const onStart = watch.start.bind(watch);
+    const end = await runProgram(command, {
+      ...options,
+      env,
+      onStart,
+      signal: this.#signal,
+    }).finally(() => watch.stop());
+    if (!watch.hasKilled) return end;
+    const stall = `no progress for ${STALL_MINUTES} minutes: is the bucket full, or its server down?`;
+    return { ...end, stderr: `${stall}\n${end.stderr}` };
   }
 
   /** Without its mount, restic would write to the host's own disk. */

@@ -369,7 +369,8 @@ export class Lifecycle implements NodeLifecycle {
   ): Promise<RestoredCluster> {
     this.#mustBeOut();
     const images = new ImageStore(this.#localEngine().engine, this.#deps);
-    return fetchCluster(access, file => this.restore(request, file, signal), images, signal);
+    const deps = { store: images, clock: this.#deps.clock };
+    return fetchCluster(access, file => this.restore(request, file, signal), deps, signal);
   }
 
   /** Decrypts the keys on disk and starts the manager. */

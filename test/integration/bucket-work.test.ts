@@ -18,6 +18,7 @@ import t, { type Test } from "tap";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
 import { Stills } from "../../src/bucket/host/stills.ts";
 import { Restic } from "../../src/bucket/restic.ts";
+import { STALL_MINUTES } from "../../src/bucket/stall-watch.ts";
 import { CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
 import { repositoryOf } from "../../src/recovery/repositories.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -173,7 +174,7 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
       holder.kill("SIGKILL");
       await once(holder, "exit");
       await backUp();
-      const restic = new Restic(repository, null, signal);
+      const restic = new Restic(repository, null, realClock, signal);
       const tags = ["at=1", "bytes=1", "generation=1"];
       await restic.backUp({ cwd: source, folder: "a" }, 1_000, tags);
       const broken = async (input: NodeJS.WritableStream): Promise<void> => {
@@ -194,26 +195,39 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   await t.rejects(list(), /restic: /, "a missing repository is an error, and not an empty volume");
 });
 
-t.test("a silent bucket is refused within seconds", { skip }, async t => {
-  const server = createServer(socket => socket.on("error", () => undefined).resume()).listen(
-    0,
-    "127.0.0.1",
-  );
-  await once(server, "listening");
-  t.teardown(() => void server.close());
-  const { port } = server.address() as { port: number };
-  const credentials = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key" };
-  const access = { address: `s3:http://127.0.0.1:${port}/backups`, credentials, password: "p" };
-  const clock = new VirtualClock();
-  const work = new BucketWork(
-    { runDir: "", cacheDir: t.testdir(), engineSocket: "" },
-    { engine: world(t).disk.engine, clock },
-  );
-  const opening = work.answers["open-bucket"](
-    { kind: "open-bucket", repository: repositoryOf(access, CLUSTER_BACKUP) },
-    signal,
-  );
-  await once(server, "connection");
-  clock.advance(12_000);
-  await t.rejects(opening, /no valid answer from s3:.* within 12 s/);
-});
+t.test(
+  "a silent bucket is refused within seconds, and holds up no job forever",
+  { skip },
+  async t => {
+    const server = createServer(socket => socket.on("error", () => undefined).resume()).listen(
+      0,
+      "127.0.0.1",
+    );
+    await once(server, "listening");
+    t.teardown(() => void server.close());
+    const { port } = server.address() as { port: number };
+    const credentials = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key" };
+    const access = { address: `s3:http://127.0.0.1:${port}/backups`, credentials, password: "p" };
+    const clock = new VirtualClock();
+    const work = new BucketWork(
+      { runDir: "", cacheDir: t.testdir(), engineSocket: "" },
+      { engine: world(t).disk.engine, clock },
+    );
+    const opening = work.answers["open-bucket"](
+      { kind: "open-bucket", repository: repositoryOf(access, CLUSTER_BACKUP) },
+      signal,
+    );
+    await once(server, "connection");
+    clock.advance(12_000);
+    await t.rejects(opening, /no valid answer from s3:.* within 12 s/);
+
+    const restic = new Restic(repositoryOf(access, CLUSTER_BACKUP), null, clock, signal);
+    const failure = restic.forget(["0"]).catch((error: Error) => error.message);
+    await once(server, "connection");
+    const passTime = (): Promise<unknown> => {
+      clock.advance(STALL_MINUTES * 60_000);
+      return Promise.race([failure, null]);
+    };
+    t.match(await eventually(passTime, { what: "restic ends" }), /no progress for 20 minutes/);
+  },
+);

@@ -120,6 +120,7 @@ export class BucketWork implements BucketWorker {
     const restic = new Restic(
       job.repository,
       job.action === "verify" ? null : this.#cacheDir,
+      this.#deps.clock,
       signal,
     );
     const snapshots = snapshotsIn(await restic.snapshots());
@@ -138,7 +139,7 @@ export class BucketWork implements BucketWorker {
   }
 
   #restic(repository: Repository, signal: AbortSignal): Restic {
-    return new Restic(repository, this.#cacheDir, signal);
+    return new Restic(repository, this.#cacheDir, this.#deps.clock, signal);
   }
 
   async #quickly<T>(

@@ -24,6 +24,7 @@ export interface ProgramOptions {
   readonly write?: (input: Writable) => Promise<void>;
   /** Reads its output, which is then not in the result. */
   readonly read?: (output: Readable) => Promise<void>;
+  readonly onStart?: (pid: number, kill: () => void) => void;
 }
 
 export interface ProgramEnd {
@@ -36,7 +37,7 @@ export interface ProgramEnd {
 /** Resolves when the program has ended, and kills its children. The signal kills it, and then rejects. */
 export async function runProgram(
   [program = "", ...args]: readonly string[],
-  { signal, env, stream, cwd, write, read }: ProgramOptions,
+  { signal, env, stream, cwd, write, read, onStart }: ProgramOptions,
 ): Promise<ProgramEnd> {
   signal.throwIfAborted();
   const child = spawn(program, args, {
@@ -53,6 +54,7 @@ export async function runProgram(
   });
   const kill = (): void => killGroup(child);
   signal.addEventListener("abort", kill);
+  if (child.pid !== undefined) onStart?.(child.pid, kill);
   try {
     const output = Promise.all([textOf(read ? null : child.stdout), textOf(child.stderr)]);
     const pipes = serve(child, { write, read });
