@@ -130,7 +130,8 @@ t.test("an etcd cluster", { skip }, async t => {
   });
 
   await t.test("each member has all writes", async t => {
-    const count = await written();
+    // The file is empty for a moment during each write.
+    const count = await until("a write", written);
     const wanted = Array.from({ length: count }, (_, i) => `k${i + 1}`).sort();
     const read = ["etcdctl", "get", "--prefix", "k", "--keys-only", "--consistency=s"];
     for (const endpoint of ENDPOINTS) {
