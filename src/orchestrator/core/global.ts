@@ -26,6 +26,11 @@ function useOf(fits: NodeTest, node: Node): NodeUse {
   return "run";
 }
 
+/** Whether a global service starts its task on this node. */
+export function runsGlobal(fits: NodeTest, node: Node): boolean {
+  return useOf(fits, node) === "run";
+}
+
 interface NodesOfGlobal {
   /** Ids of the nodes that may get a new task, in order. */
   readonly eligible: ReadonlySet<string>;

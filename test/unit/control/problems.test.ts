@@ -132,6 +132,23 @@ t.test("a program that exits with 0 as soon as it starts is a crash loop too", a
   t.same(restarted(periodic, 500), [], "nor is a program that runs each minute");
 });
 
+t.test("a global service that has given up on a host is missing there", async t => {
+  const global = (): Cluster =>
+    new Cluster({ spec: aSpec("web", { Mode: { Global: {} } }) }).add({ slot: 0, nodeId: "m1" });
+  const givenUp = (): Cluster => global().addFailed({ slot: 0 }).after(11);
+  t.same(givenUp().lines(), ["warning: web has 1 of 2 tasks: exit code 3"]);
+  const drained = { spec: { Role: "worker", Availability: "drain" } } as const;
+  t.same(givenUp().setNode("w1", drained).lines(), []);
+  t.same(givenUp().add({ slot: 0 }).lines(), []);
+  t.same(
+    global()
+      .addFailed({ slot: 0, status: aStatus("complete") })
+      .after(11)
+      .lines(),
+    [],
+  );
+});
+
 t.test("a step that has completed and is not restarted is not missing", async t => {
   const ended = (ranMs: number): readonly string[] => {
     const cluster = new Cluster();

@@ -1,11 +1,13 @@
 import { groupBy } from "../../../base/group-by.ts";
 import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isServing, isSilent } from "../../../model/state/serving.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
+import { runsGlobal } from "../../../orchestrator/core/global.ts";
 import { endedByItself, policyOf, ranBriefly } from "../../../orchestrator/core/restart-delay.ts";
 import { isJob, isStuck, serviceStatus } from "../status.ts";
 
@@ -95,7 +97,8 @@ function shortage(view: StateView, service: Service, nowMs: number): Finding | n
     const text = `${plural(stuck.length, "task")} of ${name} without a host`;
     return { kind: "tasks", level: "note", text, detail: stuck[0]?.status.err ?? "", command };
   }
-  const { running, desired } = serviceStatus(view, service);
+  const { running, desired: wanted } = serviceStatus(view, service);
+  const desired = wanted + nodesGivenUp(view, service, tasks);
   if (running + completedSteps(tasks) >= desired) return null;
   const lacking = tasks.filter(task => isLacking(view, task));
   const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
@@ -111,6 +114,17 @@ function shortage(view: StateView, service: Service, nowMs: number): Finding | n
     command,
     ...(cause !== null && { cause }),
   };
+}
+
+/** A global service wants no task where its restart policy has given up, but it is missing there. */
+function nodesGivenUp(view: StateView, { spec }: Service, tasks: readonly Task[]): number {
+  const { mode, placement } = readService(spec);
+  if (mode !== "global") return 0;
+  return [...groupBy(tasks, task => task.nodeId)].filter(([nodeId, own]) => {
+    const node = view.table("nodes").get(nodeId);
+    if (node === undefined || !runsGlobal(placement.meets, node)) return false;
+    return !own.some(task => isWanted(task.desiredState));
+  }).length;
 }
 
 /**
