@@ -1,6 +1,7 @@
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import t from "tap";
+import { isPrepared, NEWEST_RELEASE } from "../lab/engines.ts";
 import { importProgram } from "../lab/programs.ts";
 import type { RunResult } from "../lab/run.ts";
 import {
@@ -34,12 +35,42 @@ volumes: { notes: {} }
 secrets: { token: { file: token } }
 `;
 
+/** The deploying machine then is like Docker Desktop: BuildKit builds into containerd's store. */
+const HAS_BUILDKIT = isPrepared(NEWEST_RELEASE);
+
+/** Only BuildKit can build this. */
+const BUILT = `services:
+  base:
+    build:
+      dockerfile_inline: |
+        FROM busybox
+        ARG GREETING
+        RUN --mount=type=secret,id=npm --mount=type=cache,target=/cache <<END
+        echo "$$GREETING" >/greeting
+        wc -c </run/secrets/npm >/length
+        END
+      args: { GREETING: "hello, $$USER" }
+      secrets: [npm]
+    profiles: [images]
+  tool:
+    build:
+      dockerfile_inline: |
+        FROM base
+        COPY --link --from=pages index.html /
+      additional_contexts: { base: "service:base", pages: ./app }
+    init: true
+    command: sleep 1d
+    deploy: { mode: global, update_config: { monitor: 1ms } }
+secrets: { npm: { environment: POSTGRES_PASSWORD } }
+`;
+
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
 t.test("a compose project runs on the cluster", { skip }, async t => {
   const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
-  const lab = await startLab(t, "compose", { managers: 1, workers: 2, daemonArgs });
+  const engines = HAS_BUILDKIT ? { w2: `${NEWEST_RELEASE}:29` } : {};
+  const lab = await startLab(t, "compose", { managers: 1, workers: 2, daemonArgs, engines });
   const [m1, w1, ci] = [lab.host("m1"), lab.host("w1"), lab.host("w2")];
   const hosts = [m1, w1];
   await must(ci, "leave");
@@ -163,6 +194,25 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.match(await compose("down"), /Keeping volumes: .*shop_db on/);
     await compose("up", "db");
     t.equal(await sql("SELECT item FROM orders"), "tea\n");
+  });
+
+  const withoutBuildKit = !HAS_BUILDKIT && `npm run lab -- prepare ${NEWEST_RELEASE}`;
+  await t.test("BuildKit gets secrets and other contexts", { skip: withoutBuildKit }, async t => {
+    const built = ["-p", "shop_built", "-f", "built.yaml"];
+    await write("built.yaml", BUILT);
+    await compose(...built, "up");
+    const shown = await compose(
+      ...built,
+      "exec",
+      "tool",
+      "cat",
+      "/greeting",
+      "/length",
+      "/index.html",
+    );
+    t.match(shown, /^hello, \$USER\n[1-9]\d*\nShop, version 3\n$/);
+    t.match(await compose(...built, "up"), /No changes/);
+    await compose(...built, "down");
   });
 
   await t.test("a volume of docker compose is taken over, and written files stay", async t => {

@@ -13,7 +13,7 @@ import { isInstalled } from "./preflight.ts";
 export const NEWEST_RELEASE = "sid";
 export const CACHE = "/var/cache/swarmd-lab";
 const PACKAGES = [
-  ...["docker.io", "docker-cli", "nftables", "iptables", "iproute2", "conntrack"],
+  ...["docker.io", "docker-cli", "docker-buildx", "nftables", "iptables", "iproute2", "conntrack"],
   ...["wireguard-tools", "wireguard-go", "procps", "kmod", "busybox-static"],
   // For tests that run on a host, and for Node.js.
   ...["curl", "openssl", "libstdc++6"],
