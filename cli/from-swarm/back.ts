@@ -16,7 +16,13 @@ import { createdAt } from "./core/slots.ts";
 import type { Choices, OldSwarm } from "./core/swarm.ts";
 import { findingsOfReturn } from "./core/way-back.ts";
 import { removalAdvice } from "./core/words.ts";
-import { holdService, readHeld, releaseHeld, startHeld } from "./held-services.ts";
+import {
+  holdService,
+  readHeld,
+  releaseHeld,
+  returnDataLabels,
+  startHeld,
+} from "./held-services.ts";
 import { idsOf, setAvailability, untilStopped } from "./nodes.ts";
 import { readEngine, readSwarm, readWorkload } from "./read.ts";
 import {
@@ -33,7 +39,7 @@ import {
 const WEB_PORTS = [80, 443];
 const NO_BACKUPS = note(
   "the volumes of the swarm's services are not backed up while the swarm runs them",
-  "Before you switch again, give these services the label swarmd.data=keep in the swarm",
+  "Their backups continue after the next switch",
 );
 
 interface Return {
@@ -139,7 +145,9 @@ async function holdServices(takeover: Takeover, { manager, choices }: Return): P
   for (const { ID } of await manager.get<ApiNode[]>("/nodes"))
     await updateNode(manager, ID, paused);
   const old = await readWorkload(swarmManager(takeover));
-  for (const place of placesOf(old, await readPresent(manager), choices.allowEmpty)) {
+  const present = await readPresent(manager);
+  await returnDataLabels(takeover, old, present);
+  for (const place of placesOf(old, present, choices.allowEmpty)) {
     await holdService(takeover, place.service.ID, holdFor(place, old));
   }
 }

@@ -4,9 +4,10 @@ import { filtersQuery } from "../client.ts";
 import { CliError } from "../errors.ts";
 import { until } from "../hosts/until.ts";
 import type { ApiService, ApiTask } from "../types.ts";
-import { type Hold, hasLimitedRestarts, holdOf, withHold } from "./core/holds.ts";
+import { withDataLabels } from "./core/copies.ts";
+import { type Hold, hasLimitedRestarts, holdOf, namesakeIn, withHold } from "./core/holds.ts";
 import { byService, isLive } from "./core/slots.ts";
-import { settingsOf } from "./core/swarm.ts";
+import { settingsOf, type Workload } from "./core/swarm.ts";
 import { runningTasks, setAvailability, untilRunning } from "./nodes.ts";
 import { swarmManager, type Takeover } from "./takeover.ts";
 
@@ -25,6 +26,19 @@ export function holdService(takeover: Takeover, id: string, hold: Hold): Promise
   return update(takeover, id, Spec =>
     withHold(hasLimitedRestarts({ Spec }) ? restarted(Spec) : Spec, hold),
   );
+}
+
+/** An update would repeat a job. For other services, labels restart nothing. */
+export async function returnDataLabels(
+  takeover: Takeover,
+  old: Workload,
+  present: Workload,
+): Promise<void> {
+  for (const service of old.services.filter(one => !settingsOf(one).isJob)) {
+    const copy = namesakeIn(present, service)?.Spec;
+    if (copy === undefined || withDataLabels(service.Spec, copy) === service.Spec) continue;
+    await update(takeover, service.ID, spec => withDataLabels(spec, copy));
+  }
 }
 
 function isStepwise({ isOrdered, nodes }: Hold): boolean {

@@ -354,19 +354,22 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     /updating/,
   );
 
-  // The way back.
+  // The way back, with a label that only swarmd has so far.
+  await docker("service", "update", "-d", "--label-add", "swarmd.data=keep", "shop_db");
+  const kept = await objects(SWARMD);
+  t.notSame(kept.services, original.services);
   await killAt(/stop the tasks of swarmd/, ...up, "--back");
   t.match(await swarmd(...up, "--yes"), { code: 1, stderr: /add --back/ });
   await killAt(/start the tasks of the swarm/, ...up, "--back");
   await killAt(/move container tool/, ...up, "--back");
   t.match(await succeeds(...up, "--back", "--yes"), /The swarm runs the services again/);
   await swarm.untilReplicas(SHOP_REPLICAS);
-  t.same(await objects([]), original, "the swarm is as it was");
+  t.same(await objects([]), kept, "the swarm is as it was, and has the label");
   await checkData("after the return");
 
   // The second switch, a reboot, and the end.
   await succeeds(...decided, "--yes");
-  t.same(await objects(SWARMD), original, "swarmd has the same objects again");
+  t.same(await objects(SWARMD), kept, "swarmd has the same objects again");
   await checkData("after the second switch");
   await swarm.docker("service", "update", "-d", "--env-add", "LATE=1", "cache");
   const warned = async () =>
@@ -396,7 +399,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   t.match(await succeeds(...up, "--finish", "--yes"), /The swarm has ended/);
   t.same(await onHosts("docker info -f '{{.Swarm.LocalNodeState}}'"), Array(4).fill("inactive\n"));
   t.same(await allContainers(), last, "the same containers run");
-  t.same(await objects(SWARMD), original);
+  t.same(await objects(SWARMD), kept);
   starts = 0;
   await checkData("at the end");
   t.match(await get(`http://${first.addr}:30000/cgi-bin/index.cgi`), /v1/);

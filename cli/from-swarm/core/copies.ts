@@ -1,5 +1,7 @@
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { withTargets } from "../../../src/model/service/edit-spec.ts";
+import { BACKUP_LABELS } from "../../../src/model/service/options/backup.ts";
+import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { PHASE_LABEL } from "../../../src/model/state/old-swarm.ts";
 import { VNI_OPTION } from "../../../src/model/state/overlay.ts";
 import { shownTarget } from "../../../src/model/state/predefined-networks.ts";
@@ -63,4 +65,20 @@ export function serviceCopy(
     ...spec,
     TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...container, Mounts } },
   };
+}
+
+const DATA_LABELS: readonly string[] = [DATA_LABEL, ...BACKUP_LABELS];
+
+/**
+ * The swarm ignores the labels that keep and back up volumes. It stores those of `copy`, so that the next
+ * switch does not drop them.
+ */
+export function withDataLabels(spec: ServiceSpec, copy: ServiceSpec): ServiceSpec {
+  const [own, wanted] = [spec.Labels ?? {}, copy.Labels ?? {}];
+  if (DATA_LABELS.every(key => own[key] === wanted[key])) return spec;
+  const Labels = Object.fromEntries([
+    ...Object.entries(own).filter(([key]) => !DATA_LABELS.includes(key)),
+    ...Object.entries(wanted).filter(([key]) => DATA_LABELS.includes(key)),
+  ]);
+  return { ...spec, Labels };
 }

@@ -5,7 +5,7 @@ import { sameService } from "../../../src/model/service/spec-equality.ts";
 import { FORMER_ID_LABEL } from "../../../src/model/state/old-swarm.ts";
 import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiService, ApiTask } from "../../types.ts";
-import { serviceCopy } from "./copies.ts";
+import { serviceCopy, withDataLabels } from "./copies.ts";
 import { type Finding, note, obstacle } from "./findings.ts";
 import { holdOf, namesakeIn, type Place, type Present, placesOf, withHold } from "./holds.ts";
 import { replicasOf } from "./slots.ts";
@@ -23,9 +23,10 @@ export function findingsOfReturn(
     const copy = namesakeIn(present, service);
     if (holdOf(service.Spec) !== null || choices.without.includes(service.Spec.Name ?? ""))
       return false;
-    return (
-      !copy || !sameService(serviceCopy(service, old, choices), normalizeServiceSpec(copy.Spec))
-    );
+    if (copy === undefined) return true;
+    const own = serviceCopy(service, old, choices);
+    const returned = settingsOf(service).isJob ? own : withDataLabels(own, copy.Spec);
+    return !sameService(returned, normalizeServiceSpec(copy.Spec));
   });
   const names = (services: readonly ApiService[]): string =>
     services.map(({ Spec }) => Spec.Name).join(", ");

@@ -1,5 +1,5 @@
 import t from "tap";
-import { networkCopy, serviceCopy } from "../../../cli/from-swarm/core/copies.ts";
+import { networkCopy, serviceCopy, withDataLabels } from "../../../cli/from-swarm/core/copies.ts";
 import {
   type Finding,
   findingsOf,
@@ -382,6 +382,19 @@ t.test("a hold leaves nothing behind", async t => {
   );
   t.equal(fingerprint(withHold(held, null)), fingerprint(db.Spec));
   t.not(fingerprint(held), fingerprint(db.Spec));
+});
+
+t.test("the labels that protect data go back to the swarm, and no others", async t => {
+  const labelled = (Labels: Record<string, string>) => service("db", {}, {}, { Labels });
+  const inSwarm = labelled({ own: "1", "swarmd.backup": "off" });
+  const kept = labelled({ own: "1", "swarmd.data": "keep" });
+  const other = labelled({ own: "2", "swarmd.data": "keep" });
+  t.same(withDataLabels(inSwarm.Spec, other.Spec), kept.Spec);
+  t.equal(withDataLabels(kept.Spec, other.Spec), kept.Spec);
+  const notes = (copy: ApiService): string =>
+    JSON.stringify(findingsOfReturn(waiting(inSwarm), cluster({ services: [copy] }), NONE));
+  t.notMatch(notes(kept), /were changed/);
+  t.match(notes(other), /were changed/);
 });
 
 t.test("obstacles of the way back", async t => {

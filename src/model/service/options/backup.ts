@@ -49,10 +49,10 @@ const NO_LABELS: BackupLabels = {
   before: null,
   skipped: [],
 };
-const KEYS = [BACKUP_LABEL, KEEP_LABEL, PAUSE_LABEL, BEFORE_LABEL, SKIP_LABEL];
+export const BACKUP_LABELS = [BACKUP_LABEL, KEEP_LABEL, PAUSE_LABEL, BEFORE_LABEL, SKIP_LABEL];
 
 function read(labels: Labels): BackupLabels {
-  if (KEYS.every(key => labels[key] === undefined)) return NO_LABELS;
+  if (BACKUP_LABELS.every(key => labels[key] === undefined)) return NO_LABELS;
   return {
     schedule: labels[BACKUP_LABEL] ?? null,
     keep: parseRetention(labels[KEEP_LABEL] ?? ""),
