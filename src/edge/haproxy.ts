@@ -5,14 +5,8 @@ import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { EdgeSettings, Site } from "../model/state/edge.ts";
 import { AdminSocket } from "./admin-socket.ts";
-import {
-  ADMIN_SOCKET,
-  CONFIG_FILE,
-  configText,
-  OPTIONAL_KEYWORDS,
-  type ProxyHost,
-} from "./core/haproxy.ts";
-import { refusedCertificate, unknownKeywords } from "./core/haproxy-errors.ts";
+import { ADMIN_SOCKET, CONFIG_FILE, configText, type ProxyHost } from "./core/haproxy.ts";
+import { refusedCertificate } from "./core/haproxy-errors.ts";
 import { LOG_NAME } from "./core/request-log.ts";
 import {
   planSites,
@@ -129,28 +123,24 @@ export class Haproxy {
     }
   }
 
-  /** Leaves out what HAProxy refuses, so that a bad certificate concerns only its own name. */
+  /** Leaves out a certificate that HAProxy refuses, so that it concerns only its own name. */
   async #load(settings: EdgeSettings, sites: readonly Site[]): Promise<void> {
     const { thumbprint } = settings;
     const installedMs = await this.#process.installedMs();
-    const keywords = new Set<string>();
     this.#refused.clear();
     for (;;) {
       const plan = planSites(settings, sites, this.#refused);
-      const config = configText(this.#host, thumbprint, keywords);
+      const config = configText(this.#host, thumbprint);
       await this.#files.writeAll(
         new Map([...siteFiles(this.#host.dir, plan), [CONFIG_FILE, config]]),
       );
       try {
         await this.#process.check();
       } catch (error) {
-        const message = errorMessage(error);
-        const host = basename(refusedCertificate(message), ".pem");
+        const host = basename(refusedCertificate(errorMessage(error)), ".pem");
         const pem = plan.certificates.get(host);
-        const lacking = unknownKeywords(message).filter(one => OPTIONAL_KEYWORDS.includes(one));
-        if (lacking.some(one => !keywords.has(one))) for (const one of lacking) keywords.add(one);
-        else if (pem !== undefined) this.#refused.set(host, pem);
-        else throw error;
+        if (pem === undefined) throw error;
+        this.#refused.set(host, pem);
         continue;
       }
       this.#loaded = { pid: await this.#process.load(), installedMs, thumbprint, plan };

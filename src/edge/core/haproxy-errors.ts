@@ -5,11 +5,6 @@ export function refusedCertificate(message: string): string {
   return /'([^']+[.]pem)'/.exec(message)?.[1] ?? "";
 }
 
-/** The keywords that this version of HAProxy lacks. */
-export function unknownKeywords(message: string): readonly string[] {
-  return [...message.matchAll(/unknown keyword '([^']+)'/g)].map(([, keyword = ""]) => keyword);
-}
-
 /** Before each message. It has the number of the process, so the same message would look like a new one. */
 const PREFIX = /\[(ALERT|WARNING)\] +(\S+ +)?\(\d+\) : /g;
 

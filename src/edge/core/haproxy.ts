@@ -1,3 +1,4 @@
+import { NO_VALUE } from "./maps.ts";
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
 import { RequestRules, route } from "./request-rules.ts";
 import { TRAFFIC_SECTION } from "./traffic.ts";
@@ -6,7 +7,7 @@ import { TRAFFIC_SECTION } from "./traffic.ts";
  * Writes the configuration of HAProxy (2.4 and newer). It names no site and no task: maps lead from a
  * name to a service's port, and the kernel's rules from there to a task that is ready.
  *
- * A request passes HAProxy twice. The front speaks with visitors and logs; the back speaks with tasks.
+ * The front speaks with visitors and logs; the back speaks with tasks. Only plain reads skip the back.
  * docs/adr/0012-haproxy-for-host-names.md has the reasons.
  */
 
@@ -25,17 +26,6 @@ export const CHROOT = "jail";
 export const CERTIFICATE_LIST = "certificates.txt";
 const BACK_SOCKET = "back";
 const FAILED_SOCKET = "failed";
-
-/**
- * Older versions serve the names without these. Without the first, a reload closes idle connections of
- * visitors.
- */
-export const OPTIONAL_KEYWORDS: readonly string[] = [
-  "close-spread-time",
-  "srvtcpka-idle",
-  "srvtcpka-intvl",
-  "srvtcpka-cnt",
-];
 
 /** HAProxy reserves memory for each possible connection at its start. */
 const VISITORS_MAX = 50_000;
@@ -60,6 +50,21 @@ const [SHORT, LONG] = ["tcp-ut 5s", "tcp-ut 60s"];
 /** A body of this size fits into the task's socket, whether its program reads or not. */
 const SMALL_BODY_BYTES = 16_384;
 
+const FAILED_SERVER = `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`;
+/** The back would apply no rule of the site. */
+const IS_OPEN_HTTP = `{ ${route("protocol")} -m str http } { ${route("rules")} -m str -- ${NO_VALUE} }`;
+
+const DESTINATION = [
+  `  http-request set-dst ${route("address")}`,
+  `  http-request set-dst-port ${route("port")}`,
+];
+const KEEP_ALIVE = [
+  "  option srvtcpka",
+  "  srvtcpka-idle 3s",
+  "  srvtcpka-intvl 1s",
+  "  srvtcpka-cnt 3",
+];
+
 const REUSE = "  http-reuse always";
 
 /** By the label `swarmd.host.protocol`. */
@@ -79,11 +84,7 @@ const BACKENDS = {
   },
 } as const;
 
-export function configText(
-  host: ProxyHost,
-  thumbprint: string,
-  unknownKeywords: ReadonlySet<string>,
-): string {
+export function configText(host: ProxyHost, thumbprint: string): string {
   const affordable = Math.floor((host.maxOpenFiles - OTHER_FILES) / FILES_PER_VISITOR);
   const visitors = Math.min(VISITORS_MAX, affordable);
   const plainVisitors = Math.floor(visitors / 2);
@@ -96,12 +97,16 @@ export function configText(
     ...wayToBack("to-back", "  option http-server-close", ""),
     ...wayToBack("grpc-to-back", "  option http-keep-alive", " proto h2"),
     ...keptWayToBack(host.dir, visitors),
+    ...since26(...wayToTask()),
     ...back(host.dir, visitors, rules.back()),
     ...TRAFFIC_SECTION,
   ]
-    .filter(line => !unknownKeywords.has(line.trim().split(" ")[0] ?? ""))
     .map(line => `${line}\n`)
     .join("");
+}
+
+function since26(...lines: readonly string[]): readonly string[] {
+  return [".if version_atleast(2.6)", ...lines, ".endif"];
 }
 
 function commonLines(dir: string, maxConnections: number): readonly string[] {
@@ -116,7 +121,7 @@ function commonLines(dir: string, maxConnections: number): readonly string[] {
     "  noreuseport",
     "  # After a reload, the old process serves its connections for this long.",
     "  hard-stop-after 24h",
-    "  close-spread-time infinite",
+    ...since26("  close-spread-time infinite"),
     "  ssl-default-bind-options ssl-min-ver TLSv1.2",
     ...LOG_SECTION,
     "defaults",
@@ -159,7 +164,8 @@ function front(
     ...["content-length", "transfer-encoding", "upgrade"].map(
       name => `  acl body req.hdr(${name}) -m found`,
     ),
-    // After a reload, kept connections would lead to the old back, which has the old routes.
+    // After a reload, this process and the back that it keeps connections to have the old routes.
+    ...since26(`  use_backend to-task if METH_GET !body !{ stopping } ${IS_OPEN_HTTP}`),
     "  use_backend kept-to-back if METH_GET !body !{ stopping }",
     "  default_backend to-back",
   ];
@@ -194,10 +200,34 @@ function keptWayToBack(dir: string, visitors: number): readonly string[] {
     // After a reload, the old process ends only when its idle connections are closed.
     `  server back unix@/${BACK_SOCKET} weight 0 pool-purge-delay 500ms ` +
       `pool-max-conn ${Math.ceil(visitors / IDLE_SHARE)}`,
-    `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`,
+    FAILED_SERVER,
     "frontend failed",
     `  bind unix@${dir}/${CHROOT}/${FAILED_SOCKET} user haproxy mode 600`,
     `  http-request return ${OWN_ANSWER.failure("502")}`,
+  ];
+}
+
+/**
+ * The first attempt goes straight to the task. If it fails, a hash chooses the next server by whether there
+ * was a connection: without one, the back waits for a task; after one, the answer is 502.
+ */
+function wayToTask(): readonly string[] {
+  return [
+    "backend to-task",
+    REUSE,
+    "  retry-on conn-failure empty-response",
+    "  option redispatch 1",
+    "  http-request set-var(txn.connected) int(0)",
+    "  tcp-response content set-var(txn.connected) int(1)",
+    // This hash of 0 is the first server with a weight, and that of 1 the second.
+    "  balance hash var(txn.connected)",
+    "  hash-type map-based sdbm",
+    `  server back unix@/${BACK_SOCKET} pool-max-conn 0`,
+    FAILED_SERVER,
+    ...OWN_ANSWER.failures,
+    ...OWN_ANSWER.noted,
+    ...DESTINATION,
+    ...serverLines(`${SHORT} weight 0`),
   ];
 }
 
@@ -210,8 +240,7 @@ function back(dir: string, maxConnections: number, rules: readonly string[]): re
     "  timeout client 12m",
     "  timeout http-keep-alive 12m",
     ...rules,
-    `  http-request set-dst ${route("address")}`,
-    `  http-request set-dst-port ${route("port")}`,
+    ...DESTINATION,
     `  acl upload req.hdr_val(content-length) gt ${SMALL_BODY_BYTES}`,
     "  acl upload req.hdr(transfer-encoding) -m found",
     "  acl upload req.hdr(upgrade) -m found",
@@ -220,10 +249,6 @@ function back(dir: string, maxConnections: number, rules: readonly string[]): re
     ...Object.entries(BACKENDS).flatMap(([name, { server, rules: own }]) => [
       `backend ${name}`,
       ...own,
-      "  option srvtcpka",
-      "  srvtcpka-idle 3s",
-      "  srvtcpka-intvl 1s",
-      "  srvtcpka-cnt 3",
       ...serverLines(server),
     ]),
   ];
@@ -235,9 +260,10 @@ function back(dir: string, maxConnections: number, rules: readonly string[]): re
  * requests then, and its end closes no connection that a request needs.
  */
 function serverLines(options: string): readonly string[] {
-  return SOURCES.flatMap((source, i) => [
+  const servers = SOURCES.flatMap((source, i) => [
     `  use-server s${i} if { date,mod(${SOURCES.length}) eq ${i} }`,
     // 0.0.0.0 stands for the address of `set-dst`.
     `  server s${i} 0.0.0.0:0 source ${source} pool-purge-delay 200ms ${options}`,
   ]);
+  return [...KEEP_ALIVE, ...servers];
 }

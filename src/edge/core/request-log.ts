@@ -28,7 +28,7 @@ export const LOG_LINES = [
     '%ST %B %Ta %ts %HM %[var(txn.host),url_enc] %[var(txn.path)]"',
 ] as const;
 
-/** The answers that the back of the proxy gives in place of a task, with their reasons. */
+/** The answers that the proxy gives in place of a task, with their reasons. */
 const OWN_ANSWERS = {
   "502":
     "the task closed the connection without a response, or its headers were invalid, above 15 KB " +
@@ -47,16 +47,22 @@ function mark(answer: keyof typeof OWN_ANSWERS): string {
   return ` hdr ${OWN_HEADER} ${answer}`;
 }
 
-/** The back marks its own answers, and the front notes the mark for the log. */
+function failure(status: "502" | "504"): string {
+  return (
+    `status ${status} content-type text/plain string "the service did not answer\\n"${mark(status)} ` +
+    "hdr cache-control no-cache"
+  );
+}
+
+/** The proxy marks its own answers, and the front notes the mark for the log. */
 export const OWN_ANSWER = {
   mark,
-  failure: (status: "502" | "504"): string =>
-    `status ${status} content-type text/plain string "the service did not answer\\n"${mark(status)} ` +
-    "hdr cache-control no-cache",
+  failure,
+  failures: [`  http-error ${failure("502")}`, `  http-error ${failure("504")}`],
   noted: [
     // A program could send anything in this header, and the log has one word for it.
-    `  http-response set-var(txn.own) res.hdr(${OWN_HEADER}),regsub([^a-z0-9],,g)`,
-    `  http-response del-header ${OWN_HEADER}`,
+    `  http-after-response set-var(txn.own) res.hdr(${OWN_HEADER}),regsub([^a-z0-9],,g)`,
+    `  http-after-response del-header ${OWN_HEADER}`,
   ],
 } as const;
 

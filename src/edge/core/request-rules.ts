@@ -82,8 +82,7 @@ export class RequestRules {
       `status 503 content-type "text/html; charset=utf-8" lf-string "%[${page}]" ` +
       `hdr retry-after ${RETRY_AFTER_S} hdr cache-control no-store`;
     return [
-      `  http-error ${OWN_ANSWER.failure("502")}`,
-      `  http-error ${OWN_ANSWER.failure("504")}`,
+      ...OWN_ANSWER.failures,
       `  http-error ${unavailable}${OWN_ANSWER.mark("503")}`,
       ...this.#routeLookup(),
       plainAnswer(404, "no service has this name", `!${isSet("to")} || ${hasRule("missing")}`),

@@ -11,7 +11,7 @@ import * as grpc from "@grpc/grpc-js";
 import t from "tap";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
-import { answers, certificate, ProxyRig, routeTo, visit } from "./proxy-rig.ts";
+import { answers, certificate, ProxyRig, routeTo, visit, visitWithHeaders } from "./proxy-rig.ts";
 
 /** `test/integration/edge-proxy.test.ts` runs these tests in namespaces of their own. */
 
@@ -109,8 +109,29 @@ t.test("a request whose program fails is delivered once, answered and logged", a
   }
 });
 
+t.test("a request waits for a program that does not listen yet", async t => {
+  const late = { ...shop, path: "/late", address: "127.128.0.6" };
+  rig.set(SHOP, PEM, shop, late, { ...blog, path: "/listed" });
+  await answers(`https://${SHOP}/listed`, "blog");
+  const refusals = () =>
+    Number(/^Tcp:(?: -?\d+){6} (\d+)/m.exec(readFileSync("/proc/net/snmp", "utf8"))?.[1]);
+  const before = refusals();
+  const paths = ["/late/read", "/late/write"];
+  const [read, write] = ["GET", "POST"].map((method, i) =>
+    visit(`https://${SHOP}${paths[i]}`, { method }),
+  );
+  await eventually(() => refusals() >= before + 4, { what: "connections are refused" });
+  await routeTo(createServer(program("late")), 6);
+  t.match(await Promise.all([read, write]), [{ text: /^late/ }, { text: /^late/ }]);
+  t.same(delivered.filter(line => line.includes("/late/")).sort(), [
+    "GET /late/read",
+    "POST /late/write",
+  ]);
+});
+
 t.test("what the proxy refuses is logged with the reason", async t => {
-  t.equal((await visit(`https://${SHOP}/cookies`)).status, 502);
+  const { status, headers } = await visitWithHeaders(`https://${SHOP}/cookies`);
+  t.same([status, headers["x-swarmd-own"]], [502, undefined]);
   t.match(await rig.logged(SHOP, ({ path }) => path === "/cookies"), [{ problem: /above 15 KB/ }]);
   await visit(`https://${SHOP}/`, { headers: { Cookie: "x".repeat(20_000) } });
   t.match(await rig.logged(SHOP, ({ problem }) => /^the request/.test(problem)), { length: 1 });

@@ -1,9 +1,5 @@
 import t from "tap";
-import {
-  refusedCertificate,
-  startProblem,
-  unknownKeywords,
-} from "../../../src/edge/core/haproxy-errors.ts";
+import { refusedCertificate, startProblem } from "../../../src/edge/core/haproxy-errors.ts";
 
 const ALERT = "/usr/sbin/haproxy -c -f x: [ALERT]    (42) : ";
 
@@ -28,13 +24,4 @@ t.test("a port in use is named with the way to find its program", async t => {
   const notice = "/usr/sbin/haproxy -c -f x: [NOTICE]   (42) : haproxy version is 2.6.12\n";
   const again = "[ALERT]    (42) : parsing [x:7] : no\n[ALERT] 358/155 (42) : Fatal";
   t.equal(startProblem(notice + again), "parsing [x:7] : no; Fatal", "it is the same each time");
-});
-
-t.test("keywords that an older version lacks are found", async t => {
-  const line = (keyword: string): string =>
-    `[ALERT] : parsing [x:8] : unknown keyword '${keyword}' in 'global' section\n`;
-  t.same(unknownKeywords(ALERT + line("close-spread-time") + line("srvtcpka-cnt")), [
-    "close-spread-time",
-    "srvtcpka-cnt",
-  ]);
 });

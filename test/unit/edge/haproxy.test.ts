@@ -33,20 +33,17 @@ t.test("the proxy gets routes and certificates", async t => {
       ["trusted", "flags", "allowed", "logins", "pages"].map(name => [`${name}.map`, ""]),
     ),
   });
-  t.match(configText(HOST, "thumb", new Set()), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
+  t.match(configText(HOST, "thumb"), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
 });
 
-t.test("what the installed version refuses is left out", async t => {
+t.test("a certificate that the installed version refuses is left out", async t => {
   const served = (refused: string) =>
     planSites(SETTINGS, SITES, new Map([["shop.example.com", refused]])).certificates.size;
   t.same([served(PEM), served("an earlier one")], [0, 1]);
-  const text = configText(HOST, "thumb", new Set(["close-spread-time"]));
-  t.notMatch(text, /close-spread-time/);
-  t.match(text, /srvtcpka-idle/);
 });
 
 t.test("the configuration fits the host", async t => {
-  const text = (host: object) => configText({ ...HOST, ...host }, "thumb", new Set());
+  const text = (host: object) => configText({ ...HOST, ...host }, "thumb");
   t.match(text({}), "bind [::]:443");
   t.notMatch(text({ hasIpv6: false }), "[::]");
   const total = (maxOpenFiles: number) => Number(/maxconn (\d+)/.exec(text({ maxOpenFiles }))?.[1]);
