@@ -14,6 +14,11 @@ const CONTENT_TYPE = "application/vnd.docker.plugins.v1+json";
 /** Whoever may write to the folder could replace the socket. */
 const DIR_MODE = 0o755;
 const MAX_REQUEST_BYTES = 1024 * 1024;
+/**
+ * An idle connection may close just as the Engine uses it. The Engine then repeats its request without
+ * the body, and the container does not start.
+ */
+const NO_TIMEOUTS = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
 
 /** Serves the Engine's plugin protocol on a Unix socket (docs.docker.com, "Plugin API"). */
 export class PluginServer {
@@ -37,7 +42,10 @@ export class PluginServer {
   }
 
   #newServer(): http.Server {
-    return http.createServer((request, response) => void this.#serve(request, response));
+    return http.createServer(
+      NO_TIMEOUTS,
+      (request, response) => void this.#serve(request, response),
+    );
   }
 
   async listen(): Promise<void> {

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import http from "node:http";
 import { tmpdir } from "node:os";
@@ -52,6 +53,19 @@ t.test("errors have the format of network and IPAM drivers", async t => {
     body: { Err: "address 10.0.1.9 is in use", Error: "address 10.0.1.9 is in use" },
   });
   t.match(await post(socketPath, "/IpamDriver.Other"), { status: 404 });
+});
+
+t.test("the Engine's connections stay open while they are idle", async t => {
+  const dir = mkdtempSync(join(tmpdir(), "swarmd-plugin-"));
+  t.teardown(() => rmSync(dir, { recursive: true }));
+  const socketPath = join(dir, "plugin.sock");
+  const server = new PluginServer({ socketPath, methods: {} }, { logger: silentLogger });
+  await server.listen();
+  t.teardown(() => server.close());
+  const agent = new http.Agent({ keepAlive: true });
+  const [response] = await once(http.get({ socketPath, agent }), "response");
+  const { connection, "keep-alive": limit } = response.resume().headers;
+  t.same([connection, limit], ["keep-alive", undefined]);
 });
 
 t.test("an Engine that lost its data has each network once", async t => {
