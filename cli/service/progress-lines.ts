@@ -20,6 +20,8 @@ const STEPS = TASK_STATES.slice(0, TASK_STATES.indexOf("running") + 1);
 export interface Snapshot {
   readonly service: ApiService;
   readonly tasks: readonly ApiTask[];
+  /** The tasks that must end before new ones can start. */
+  readonly outgoing: readonly ApiTask[];
   readonly nodes: readonly ApiNode[];
 }
 
@@ -61,14 +63,14 @@ function isDone({ Spec }: ApiService, { Status: { State, Health = "" } }: ApiTas
 const NAMES_SHOWN = 3;
 
 function problemsOf(
-  { service: { Spec }, nodes }: Snapshot,
+  { service: { Spec }, outgoing, nodes }: Snapshot,
   tasks: readonly LabelledTask[],
   waits: string,
 ): readonly string[] {
   const names = new Map<string, string[]>();
-  for (const [, task] of tasks) {
-    const err = task?.Status.Err ?? "";
-    if (task === undefined || err === "" || err === waits) continue;
+  for (const task of [...tasks.flatMap(([, one]) => one ?? []), ...outgoing]) {
+    const err = task.Status.Err ?? "";
+    if (err === "" || err === waits) continue;
     const { Slot = 0, NodeID = "" } = task;
     const host = nodes.find(({ ID }) => ID === NodeID)?.Description?.Hostname ?? NodeID;
     const name = Slot > 0 ? `${Spec.Name}.${Slot}` : `${Spec.Name}`;

@@ -1,5 +1,5 @@
 import { MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
-import { saysNoImage } from "../../src/model/state/task-state.ts";
+import { isTerminal, saysNoImage } from "../../src/model/state/task-state.ts";
 import {
   laterFailureOf,
   saysUpdatePaused,
@@ -91,16 +91,20 @@ export class ServiceWatch {
 
 /** Null if the service does not exist. */
 async function read(client: ApiClient, serviceId: string): Promise<Snapshot | null> {
-  const filters = filtersQuery([`service=${serviceId}`, "_up-to-date=true"]);
+  const tasksWith = (filter: string): Promise<ApiTask[]> =>
+    client.get("/tasks", { filters: filtersQuery([`service=${serviceId}`, filter]) });
   const service = await orNull(
     client.get<ApiService>(`/services/${serviceId}`, { insertDefaults: false }),
   );
   if (service === null) return null;
   const [tasks, nodes] = await Promise.all([
-    client.get<ApiTask[]>("/tasks", { filters }),
+    tasksWith("_up-to-date=true"),
     client.get<ApiNode[]>("/nodes"),
   ]);
-  return { service, tasks, nodes };
+  const isHeld = tasks.some(({ DesiredState }) => DesiredState === "ready");
+  const stopped = isHeld ? await tasksWith("desired-state=shutdown") : [];
+  const outgoing = stopped.filter(({ Status }) => !isTerminal(Status.State));
+  return { service, tasks, outgoing, nodes };
 }
 
 /** Returns the reason if the service will not reach the wanted state by itself; else nothing. */

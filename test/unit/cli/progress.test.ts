@@ -104,6 +104,24 @@ t.test("an update that continued after failures has not succeeded", async t => {
   t.match(ran.error?.message, /^web has failed: web\.2 on w1: exit/);
 });
 
+t.test("a wait says why an old task does not make way", async t => {
+  const Err = "the Docker Engine of this node does not answer";
+  const old = [aWebTask(1, "running", { Err }), aWebTask(2, "failed", { Err: "long ago" })];
+  const Spec = { Name: "web", Mode: { Replicated: { Replicas: 1 } } };
+  const daemon = await fakeDaemon(t, {
+    "POST /services/create": { ID: "id1" },
+    "GET /services/id1": { ID: "id1", Version: { Index: 7 }, Spec },
+    "GET /tasks": (): object[] =>
+      daemon.seen.at(-1)?.url.includes("shutdown")
+        ? old
+        : [{ ...aWebTask(1, "ready"), DesiredState: "ready" }],
+    "GET /nodes": NODES,
+  });
+  const args = ["service", "create", "--timeout", "1s", "--no-resolve-image", "app:1"];
+  const { out } = await runProgram(daemon.socket, args, addCommands);
+  t.equal(out, `id1\noverall progress: 0 out of 1 tasks\nweb.1 on w1: ${Err}\n`);
+});
+
 t.test("a wait prints each reason once and whole, and ends after --timeout", async t => {
   const Err = `no suitable node (${"insufficient resources on 1 node; ".repeat(6)})`;
   const waiting = [1, 2].map(slot => ({ ...aWebTask(slot, "pending", { Err }), NodeID: "" }));
