@@ -12,7 +12,7 @@ const HOST_POLL_MS = 2_000;
 /** Most tasks wait a moment, for example for an answer about their volumes. */
 const QUIET_MS = 2_000;
 /** As with `docker run`: the container could not run. */
-const EXIT_NOT_RUN = 125;
+export const EXIT_NOT_RUN = 125;
 
 export interface OneOffJob {
   /** The service, whose container waits. */

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { asOneOff, inPhase } from "../../src/model/service/one-off.ts";
-import { attachToJob } from "../container/one-off.ts";
+import { attachToJob, EXIT_NOT_RUN } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, EXIT_USAGE } from "../errors.ts";
+import { CliError, EXIT_USAGE, faultText } from "../errors.ts";
 import { containerOf } from "./fields.ts";
 import { type Flags, isSet, textOf } from "./flags.ts";
 import { change, newService, sendNew } from "./write.ts";
@@ -22,9 +22,14 @@ export async function run(
     throw new CliError("the input device is not a TTY", EXIT_USAGE);
   }
   const name = textOf(flags, "name") ?? `run-${randomBytes(SUFFIX_BYTES).toString("hex")}`;
-  const draft = await newService(context, image, args, flags);
-  containerOf(draft).OpenStdin = interactive;
-  await sendNew(context, asOneOff({ ...draft, Name: name }, isAttached), flags);
+  try {
+    const draft = await newService(context, image, args, flags);
+    containerOf(draft).OpenStdin = interactive;
+    await sendNew(context, asOneOff({ ...draft, Name: name }, isAttached), flags);
+  } catch (error) {
+    // A script could not tell the usual exit code from the container's.
+    throw new CliError(faultText(error), EXIT_NOT_RUN);
+  }
   if (!isAttached) return context.out(`${name}\n`);
   const start = (): Promise<unknown> =>
     change(context.client(), name, job => {

@@ -130,6 +130,8 @@ t.test("containers on a worker, reached from a manager", { skip }, async t => {
       input: "hello\n",
     });
     t.match(piped, { code: 7, stdout: /^HELLO\n$/ });
+    const refused = await swarmd(asked, ["run", "--network", "nowhere", "busybox"]);
+    t.match(refused, { code: 125, stderr: /nowhere/ });
     const shell = new Terminal(asked, `swarmd run -t ${onWorker.join(" ")} busybox tty`);
     t.teardown(() => shell.kill());
     t.equal(await shell.exitCode(), 0);
