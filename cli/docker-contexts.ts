@@ -113,13 +113,23 @@ function ownContexts(): DockerContext[] {
 }
 
 /** The context that `docker` uses. */
-function currentName(): string {
-  const named = process.env["DOCKER_CONTEXT"];
-  if (named) return named;
+interface DockerConfig {
+  readonly currentContext?: string;
+  readonly aliases?: { readonly builder?: string };
+}
+
+function readConfig(): DockerConfig {
   const file = join(dockerFolder(), "config.json");
-  if (!existsSync(file)) return "";
-  const { currentContext } = readJson(file) as { currentContext?: string };
-  return currentContext ?? "";
+  return existsSync(file) ? (readJson(file) as DockerConfig) : {};
+}
+
+function currentName(): string {
+  return process.env["DOCKER_CONTEXT"] || (readConfig().currentContext ?? "");
+}
+
+/** After `docker buildx install`, `docker build` uses the builder of `docker buildx use`. */
+export function isBuildxAlias(): boolean {
+  return readConfig().aliases?.builder === "buildx";
 }
 
 /** Whether the settings of `docker` show that it uses a cluster. Its variable comes before its context. */

@@ -90,6 +90,21 @@ export class LocalDocker {
     if (failure !== null) throw new CliError(`docker cannot tag ${name}: ${failure}`);
   }
 
+  /** Takes one of several names from an image. */
+  async untag(name: string, env: Environment): Promise<void> {
+    const { failure } = await this.#run(["rmi", "--", name], env);
+    if (failure !== null) throw new CliError(`docker cannot untag ${name}: ${failure}`);
+  }
+
+  /** Commands in other copies of a project give their images the same names. */
+  async checkNotReplaced(name: string, { env, found }: LocalImage): Promise<void> {
+    const present = await this.inspect(name, env);
+    if (typeof present !== "string" && present.found.Id === found.Id) return;
+    throw new CliError(
+      `another command has replaced or removed ${name} on this machine meanwhile: try again`,
+    );
+  }
+
   async #isAtCluster(): Promise<boolean> {
     if (isDockerAtCluster()) return true;
     const current = await this.#currentEngine();

@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -6,6 +7,7 @@ import { createInterface } from "node:readline";
 import { stripVTControlCharacters } from "node:util";
 import { errnoOf } from "../../src/base/errors.ts";
 import type { CliContext } from "../context.ts";
+import { isBuildxAlias } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import type { DockerEngine, LocalDocker, LocalImage } from "../local-docker.ts";
 import { dockerfileFlag, mayNeed } from "./core/build-order.ts";
@@ -14,6 +16,9 @@ import type { Build } from "./core/sources.ts";
 const BUILDS_AT_ONCE = 2;
 /** The part of a quiet build's output that is shown after a failure. */
 const LAST_LINES = 30;
+const TAG_BYTES = 6;
+const ON_THE_MANAGER =
+  "No Docker Engine of this machine answers, so the manager builds. That needs the role admin.";
 
 export interface BuildOrder {
   /** The name of the result. */
@@ -38,9 +43,9 @@ export class Builds {
   readonly #context: Pick<CliContext, "warn">;
   readonly #docker: LocalDocker;
   readonly #options: BuildsOptions;
-  readonly #ordered = new Map<Build, Promise<unknown>>();
+  readonly #ordered = new Map<BuildOrder, Promise<LocalImage>>();
   readonly #running = new Set<Promise<void>>();
-  #builder: Promise<DockerEngine> | null = null;
+  #engine: Promise<DockerEngine> | null = null;
 
   constructor(context: Pick<CliContext, "warn">, docker: LocalDocker, options: BuildsOptions) {
     this.#context = context;
@@ -48,16 +53,25 @@ export class Builds {
     this.#options = options;
   }
 
-  builder(): Promise<DockerEngine> {
-    this.#builder ??= this.#docker.builder();
-    return this.#builder;
+  #builder(): Promise<DockerEngine> {
+    this.#engine ??= this.#docker.builder().then(builder => {
+      if (builder.isCluster) this.#context.warn(ON_THE_MANAGER);
+      return builder;
+    });
+    return this.#engine;
   }
 
   build(order: BuildOrder): Promise<LocalImage> {
     const dockerfile = this.#dockerfileOf(order.build);
-    const needed = [...this.#ordered].filter(([other]) => mayNeed(order.build, dockerfile, other));
-    const built = Promise.all(needed.map(([, done]) => done)).then(() => this.#build(order));
-    this.#ordered.set(order.build, built);
+    const needed = [...this.#ordered].filter(([other]) =>
+      mayNeed(order.build, dockerfile, other.build),
+    );
+    const built = Promise.all(needed.map(([, base]) => base)).then(async () => {
+      const image = await this.#build(order);
+      for (const [{ name }, base] of needed) await this.#docker.checkNotReplaced(name, await base);
+      return image;
+    });
+    this.#ordered.set(order, built);
     return built;
   }
 
@@ -74,24 +88,36 @@ export class Builds {
   }
 
   async #build(order: BuildOrder): Promise<LocalImage> {
-    const builder = await this.builder();
+    const builder = await this.#builder();
     while (this.#running.size >= BUILDS_AT_ONCE) await Promise.race(this.#running);
-    const running = this.#run(order, builder);
+    // The usual name may be that of an earlier build, or of one that runs at the same time.
+    const ownTag = `${order.name}-${randomBytes(TAG_BYTES).toString("hex")}`;
+    const running = this.#run(order, argumentsOf(order, builder, ownTag), builder);
     this.#running.add(running);
     await running.finally(() => this.#running.delete(running));
-    const image = await this.#docker.inspect(order.name, builder.env);
-    if (typeof image !== "string") return image;
-    throw new CliError(
-      `docker does not have the image of ${order.title} after its build: ${image}`,
-    );
+    const image = await this.#docker.inspect(ownTag, builder.env);
+    if (typeof image === "string") {
+      throw new CliError(
+        `docker does not have the image of ${order.title} after its build: ${image}`,
+      );
+    }
+    await this.#docker.untag(ownTag, builder.env);
+    return image;
   }
 
-  async #run(order: BuildOrder, builder: DockerEngine): Promise<void> {
+  async #run(order: BuildOrder, args: readonly string[], builder: DockerEngine): Promise<void> {
     const { directory: cwd, quiet, signal } = this.#options;
     signal.throwIfAborted();
-    // Attestations take time, and make each build a new image in containerd's store.
-    const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: "1", ...builder.env, ...order.build.environment };
-    const docker = spawn("docker", argumentsOf(order, builder), { cwd, env, signal });
+    const env = {
+      // Attestations take time, and make each build a new image in containerd's store.
+      BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
+      ...builder.env,
+      // The output goes to a pipe, and the hosts decide the platform.
+      BUILDKIT_PROGRESS: "plain",
+      DOCKER_DEFAULT_PLATFORM: undefined,
+      ...order.build.environment,
+    };
+    const docker = spawn("docker", args, { cwd, env, signal });
     const last: string[] = [];
     for (const input of [docker.stdout, docker.stderr]) {
       createInterface({ input }).on("line", (text: string) => {
@@ -105,26 +131,24 @@ export class Builds {
     docker.stdin.on("error", () => undefined).end(order.build.dockerfile ?? "");
     const [code] = await once(docker, "close");
     if (code === 0) return;
-    const hint = builder.isCluster
-      ? ["No Docker Engine of this machine answers, and only admins may build on a manager."]
-      : [];
-    throw new CliError([...last, `the build of ${order.title} failed`, ...hint].join("\n"));
+    throw new CliError([...last, `the build of ${order.title} failed`].join("\n"));
   }
 }
 
 function argumentsOf(
   { name, build, platform, architecture }: BuildOrder,
   builder: DockerEngine,
+  ownTag: string,
 ): readonly string[] {
   const wanted = platform ?? (architecture === builder.architecture ? "" : `linux/${architecture}`);
   return [
     "build",
     ...build.flags,
-    ...[...new Set([name, ...build.tags])].map(tag => `--tag=${tag}`),
+    ...[...new Set([name, ownTag, ...build.tags])].map(tag => `--tag=${tag}`),
     ...(wanted === "" ? [] : [`--platform=${wanted}`]),
     ...(build.dockerfile === undefined ? [] : ["--file=-"]),
     // Another builder than the Engine's own would keep the result in its cache.
-    ...(builder.env["BUILDX_BUILDER"] ? ["--load"] : []),
+    ...(builder.env["BUILDX_BUILDER"] || isBuildxAlias() ? ["--load"] : []),
     "--",
     build.context,
   ];

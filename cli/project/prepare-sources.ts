@@ -1,4 +1,9 @@
-import { contentDigest, platformsFor, volumesOf } from "../../src/images/content.ts";
+import {
+  contentDigest,
+  type ImageAnswer,
+  platformsFor,
+  volumesOf,
+} from "../../src/images/content.ts";
 import { platformsOf } from "../../src/model/api/raw-spec.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
 import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
@@ -163,14 +168,17 @@ class Preparation {
     const { platform, services } = source;
     const [name, architecture] = [sentName(this.#options.stack, source), this.#architecture];
     const title = unscoped(this.#options.stack, services[0] ?? name);
+    if (
+      platform !== undefined &&
+      !this.#runsOnHosts({ Architecture: architectureOf(platform), Os: "linux" })
+    ) {
+      const present = this.#architectures.join(", ");
+      throw new CliError(
+        `${title} has platform ${platform}, and the hosts have ${present}: change or remove it`,
+      );
+    }
     const local = await this.#builds.build({ name, title, build, platform, architecture });
-    const { isCluster } = await this.#builds.builder();
-    const prepared = await this.#fromDocker(
-      source,
-      name,
-      local,
-      isCluster ? "built on the manager" : "built",
-    );
+    const prepared = await this.#fromDocker(source, name, local, "built");
     const others = platform === undefined ? this.#architectures.slice(1) : [];
     const hosts = `the hosts with ${others.join(", ")}`;
     const mixed = `images are built for ${architecture}, and do not run on ${hosts}`;
@@ -201,7 +209,7 @@ class Preparation {
     const { ready, reason } = await this.#resolve(name, await this.#options.authOf(name));
     if (ready !== null && !isClusterImage(ready.image)) return this.#fromRegistry(source, ready);
     const local = await this.#docker.image(name);
-    const isUsable = typeof local !== "string" && this.#runsOnHosts(local);
+    const isUsable = typeof local !== "string" && this.#runsOnHosts(local.found);
     if (isUsable)
       return this.#fromDocker(
         source,
@@ -253,7 +261,7 @@ class Preparation {
     const send = async (): Promise<ReadyImage> => {
       if (tag !== name) await new LocalDocker(env, this.#signal).tag(found.Id, name);
       await sendImage(this.#context, name, { env, found }, inUse);
-      return this.#arrived(image, name);
+      return this.#arrived(image, name, () => this.#docker.checkNotReplaced(name, { env, found }));
     };
     const ready = { image, platforms, volumes: volumesOf(found) };
     return {
@@ -262,14 +270,24 @@ class Preparation {
     };
   }
 
-  /** The manager's digest counts: an Engine that is not Docker's may show the same image differently. */
-  async #arrived(image: string, name: string): Promise<ReadyImage> {
-    const ready = (await this.#resolve(image)).ready ?? (await this.#resolve(name)).ready;
+  /**
+   * The manager's digest counts: an Engine that is not Docker's may show the same image differently.
+   * `checkSame` rejects if another image may have been sent.
+   */
+  async #arrived(
+    image: string,
+    name: string,
+    checkSame?: () => Promise<void>,
+  ): Promise<ReadyImage> {
+    const { ready: expected } = await this.#resolve(image);
+    if (expected !== null) return expected;
+    await checkSame?.();
+    const { ready } = await this.#resolve(name);
     if (ready !== null) return ready;
     throw new CliError(`the manager does not have ${name} after it was sent: try again`);
   }
 
-  #runsOnHosts({ found }: LocalImage): boolean {
+  #runsOnHosts(found: Pick<ImageAnswer, "Architecture" | "Os">): boolean {
     const platforms = platformsFor({ architecture: found.Architecture, os: found.Os });
     return platforms.some(({ architecture }) => this.#architectures.includes(architecture));
   }

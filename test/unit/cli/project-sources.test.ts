@@ -148,7 +148,8 @@ echo "$*" >> "$CALLS"
 case "$*" in
   version*) echo "$BUILDER" ;;
   build*broken) echo "no such step" >&2; exit 1 ;;
-  build*) echo "step $TOKEN" >&2 ;;
+  build*) echo "step $TOKEN$DOCKER_DEFAULT_PLATFORM" >&2 ;;
+  "image inspect -- $REPLACED") echo '${JSON.stringify([{ ...FOUND, Id: "other" }])}' ;;
   image*nowhere*) echo "No such image" >&2; exit 1 ;;
   image*) echo '${JSON.stringify([FOUND])}' ;;
   save*) printf saved ;;
@@ -168,7 +169,7 @@ const WEB: ImageSource = {
 };
 
 /** A laptop with a fake docker, and a manager that has each image after any load. */
-async function aLaptop(t: Test, machines = ["x86_64"]) {
+async function aLaptop(t: Test, machines = ["x86_64"], variables = {}) {
   const directory = aProject(t, { "conf/a": "abc", calls: "" });
   writeFileSync(join(directory, "docker"), DOCKER, { mode: 0o755 });
   const requests: string[] = [];
@@ -188,7 +189,9 @@ async function aLaptop(t: Test, machines = ["x86_64"]) {
     const Platforms = [{ Architecture: "amd64", OS: "linux" }];
     if (Image === "db:1")
       return answer({ Found: { Image: "db:1@sha256:d", Platforms, Volumes: [] }, Reason: "" });
-    const Found = loaded.has(Image.split("@")[0]) ? { Image, Platforms, Volumes: ["/data"] } : null;
+    const isOther = "REPLACED" in variables && Image.includes("@");
+    const Found =
+      loaded.has(Image.split("@")[0]) && !isOther ? { Image, Platforms, Volumes: ["/data"] } : null;
     return answer({ Found, Reason: "denied", ...(Found && { InUse: { Image, Layers: [] } }) });
   });
   await once(daemon.listen(join(directory, "s")), "listening");
@@ -200,7 +203,7 @@ async function aLaptop(t: Test, machines = ["x86_64"]) {
     for (const name of ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG"]) delete process.env[name];
     Object.assign(process.env, before);
   });
-  const environment = { PATH: directory, CALLS, BUILDER: "amd64" };
+  const environment = { PATH: directory, CALLS, BUILDER: "amd64", ...variables };
   const up = async (sources: Partial<Sources>, more: Partial<PrepareOptions> = {}) => {
     writeFileSync(CALLS, "");
     requests.length = 0;
@@ -264,9 +267,11 @@ t.test("images are built and files are packed first, and sent once", async t => 
   const held = new Map([["shop_web", { name: WEB.name, ready }]]);
   const again = await up({ images: [WEB], files }, { held, quiet: true });
   t.match(again, { err: /^$/, lines: ["web: built, unchanged", "./conf: unchanged"] });
+  const [ownTag] = /shop_web:swarmd-build-\w+/.exec(again.calls[1] ?? "") ?? [];
   t.same(again.calls.slice(1), [
-    `build --build-arg TOKEN --tag=${WEB.name} --tag=shop-web -- web`,
-    `image inspect -- ${WEB.name}`,
+    `build --build-arg TOKEN --tag=${WEB.name} --tag=${ownTag} --tag=shop-web -- web`,
+    `image inspect -- ${ownTag}`,
+    `rmi -- ${ownTag}`,
   ]);
   const kept = await up({ images: [WEB] }, { held, noBuild: true });
   t.match(kept, { sent: { [WEB.name]: ready } });
@@ -281,6 +286,31 @@ t.test("images are built for the commonest architecture", async t => {
     lines: [/built/, "images are built for arm64, and do not run on the hosts with amd64"],
   });
   t.match((await up({ images: [{ ...WEB, platform: "linux/amd64" }] })).calls[1], /=linux\/amd64 /);
+});
+
+t.test("only the hosts and `platform` decide the platform", async t => {
+  const { up } = await aLaptop(t, ["x86_64"], { DOCKER_DEFAULT_PLATFORM: "linux/arm64" });
+  t.equal((await up({ images: [WEB] })).err, "web | step t\n");
+  t.match(await up({ images: [{ ...WEB, platform: "linux/arm64" }] }), {
+    error: { message: /web has platform linux\/arm64, and the hosts have amd64/ },
+    calls: { length: 0 },
+  });
+});
+
+t.test("a builder that keeps its results is told to load them", async t => {
+  const { directory, up } = await aLaptop(t);
+  writeFileSync(join(directory, "config.json"), '{ "aliases": { "builder": "buildx" } }');
+  t.match((await up({ images: [WEB] })).calls[1], " --load ");
+});
+
+t.test("the image of another command with the same name is not deployed", async t => {
+  const { loaded, up } = await aLaptop(t, ["x86_64"], { REPLACED: WEB.name });
+  const replaced = /another command has replaced or removed shop_web:swarmd-build/;
+  const build = { ...BUILD, dockerfile: "FROM shop-web" };
+  const next = { ...WEB, name: "shop_next:swarmd-build", build };
+  t.match((await up({ images: [WEB, next] })).error?.message, replaced, "as a base");
+  t.equal(loaded.size, 0);
+  t.match((await up({ images: [WEB] })).error?.message, replaced);
 });
 
 t.test("a failed build shows its output, and no build starts from it", async t => {
