@@ -178,7 +178,7 @@ class Preparation {
       );
     }
     const local = await this.#builds.build({ name, title, build, platform, architecture });
-    const prepared = await this.#fromDocker(source, name, local, "built");
+    const prepared = await this.#fromDocker(source, local, "built");
     const others = platform === undefined ? this.#architectures.slice(1) : [];
     const hosts = `the hosts with ${others.join(", ")}`;
     const mixed = `images are built for ${architecture}, and do not run on ${hosts}`;
@@ -194,7 +194,7 @@ class Preparation {
     for (const tag of new Set([...tags, name])) {
       const local = await this.#docker.image(tag);
       if (typeof local !== "string")
-        return this.#fromDocker(source, tag, local, `not built, from ${tag}`);
+        return this.#fromDocker(source, local, `not built, from ${tag}`);
     }
     throw new CliError(`${this.#shown(source)} has no image yet: leave out --no-build`);
   }
@@ -211,12 +211,7 @@ class Preparation {
     const local = await this.#docker.image(name);
     const isUsable = typeof local !== "string" && this.#runsOnHosts(local.found);
     if (isUsable)
-      return this.#fromDocker(
-        source,
-        name,
-        local,
-        `${name} of this machine, as no registry gives it`,
-      );
+      return this.#fromDocker(source, local, `${name} of this machine, as no registry gives it`);
     if (ready !== null)
       return this.#described(source, ready, `${name} of the manager, as no registry gives it`);
     const here =
@@ -245,10 +240,8 @@ class Preparation {
     );
   }
 
-  /** @param tag - the image's name in the user's Docker. */
   async #fromDocker(
     source: ImageSource,
-    tag: string,
     { env, found }: LocalImage,
     origin: string,
   ): Promise<Prepared> {
@@ -258,10 +251,15 @@ class Preparation {
     if (there !== null)
       return this.#described(source, there, `${origin}, ${stateOf(image, inUse)}`);
     const platforms = platformsOf(platformsFor({ architecture: found.Architecture, os: found.Os }));
+    const checkSame = (): Promise<void> => this.#docker.checkNotReplaced(name, { env, found });
     const send = async (): Promise<ReadyImage> => {
-      if (tag !== name) await new LocalDocker(env, this.#signal).tag(found.Id, name);
+      // Another command may have taken the name since the build. containerd's store then drops the image.
+      await new LocalDocker(env, this.#signal).tag(found.Id, name).catch(async (error: unknown) => {
+        await checkSame();
+        throw error;
+      });
       await sendImage(this.#context, name, { env, found }, inUse);
-      return this.#arrived(image, name, () => this.#docker.checkNotReplaced(name, { env, found }));
+      return this.#arrived(image, name, checkSame);
     };
     const ready = { image, platforms, volumes: volumesOf(found) };
     return {
