@@ -55,7 +55,7 @@ export class Builds {
 
   #builder(): Promise<DockerEngine> {
     this.#engine ??= this.#docker.builder().then(builder => {
-      if (builder.isCluster) this.#context.warn(ON_THE_MANAGER);
+      if (builder.isCluster && !this.#options.quiet) this.#context.warn(ON_THE_MANAGER);
       return builder;
     });
     return this.#engine;
@@ -131,7 +131,8 @@ export class Builds {
     docker.stdin.on("error", () => undefined).end(order.build.dockerfile ?? "");
     const [code] = await once(docker, "close");
     if (code === 0) return;
-    throw new CliError([...last, `the build of ${order.title} failed`].join("\n"));
+    const hint = builder.isCluster && quiet ? [ON_THE_MANAGER] : [];
+    throw new CliError([...hint, ...last, `the build of ${order.title} failed`].join("\n"));
   }
 }
 

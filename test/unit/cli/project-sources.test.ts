@@ -297,6 +297,15 @@ t.test("only the hosts and `platform` decide the platform", async t => {
   });
 });
 
+t.test("a build on the manager is announced, and a quiet one only if it fails", async t => {
+  const { up } = await aLaptop(t, ["x86_64"], { BUILDER: "amd64\nswarmd" });
+  const broken = { ...WEB, build: { ...BUILD, context: "broken" } };
+  t.match((await up({ images: [WEB] })).err, /^No Docker Engine .* role admin.\nweb \| step/);
+  t.equal((await up({ images: [WEB] }, { quiet: true })).err, "");
+  const { error } = await up({ images: [broken] }, { quiet: true });
+  t.match(error?.message, /^No Docker Engine .*\nno such step\n/);
+});
+
 t.test("a builder that keeps its results is told to load them", async t => {
   const { directory, up } = await aLaptop(t);
   writeFileSync(join(directory, "config.json"), '{ "aliases": { "builder": "buildx" } }');
