@@ -7,6 +7,7 @@ import { replaceFile, syncDir } from "../../src/files/durable.ts";
 import type { BackupView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { type BucketAccess, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
+import { plural } from "../../src/model/text/amounts.ts";
 import { lastCopyMs } from "../../src/model/volumes/moves.ts";
 import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -48,20 +49,23 @@ export async function setBucket(
     await writeFile(path, recoveryText(access), { flag: "wx", mode: 0o600, flush: true });
     await syncDir(dirname(path));
   }
-  try {
-    await context.client().own("POST /swarmd/v1/bucket", { body: bodyOf(access) });
-  } catch (error) {
+  const setting = context.client().own("POST /swarmd/v1/bucket", { body: bodyOf(access) });
+  const { unableNodes } = await setting.catch(async (error: unknown) => {
     // After other errors the cluster may have stored the password.
     const isRefused = error instanceof ApiError && [BAD_REQUEST, 403, 404].includes(error.status);
     if (known === null && isRefused) await rm(path);
     throw error;
-  }
+  });
   if (known !== null) await replaceFile(path, recoveryText(access));
   context.out(`Backups go to ${address}.\n\n`);
   await tellVolumes(context);
   context.out(
     `Nothing can be restored without ${path}. Store it in a password manager, away from these hosts.\n` +
       "The first backups start now. See: swarmd bucket status\n",
+  );
+  if (unableNodes === 0) return;
+  throw new CliError(
+    `the bucket is set, but ${plural(unableNodes, "node")} cannot make backups. Fix that, and run this command again`,
   );
 }
 

@@ -195,9 +195,11 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   const other = alive.find(host => host !== leader);
   if (leader === undefined || other === undefined) throw new Error(`no leader:\n${nodes}`);
   await giveKey(leader);
-  t.match(await setSftp(), { code: 0, stderr: `${other.name} cannot make backups: root must be` });
+  t.match(await setSftp(), { code: 1, stderr: `${other.name} cannot make backups: root must be` });
   await giveKey(other);
-  t.notMatch((await setSftp()).stderr, /cannot make backups/);
+  const complete = await setSftp();
+  t.equal(complete.code, 0);
+  t.notMatch(complete.stderr, /cannot make backups/);
   acknowledged = await transactions();
   await swarmd(...survivor, "bucket", "backup");
   await inDb("sh", "-c", `${pgbench} --initialize --quiet 2>&1`);

@@ -34,7 +34,7 @@ export const BUCKET_ROUTES = [
     args: ({ body }) => accessOf(body),
     help:
       "Sets the bucket: `Address`, `Credentials` (variables for S3) and `Password`. No request returns " +
-      "the last two.",
+      "the last two. `unableNodes` counts the nodes that cannot make backups, and the warnings name them.",
   }),
   operationRoute({
     method: "DELETE",

@@ -63,7 +63,10 @@ function deletions(view: StateView): readonly Change[] {
 }
 
 /** Nothing is stored unless the leader can open the bucket. */
-async function setBucket(ctx: OperationContext, access: BucketAccess): Promise<None> {
+async function setBucket(
+  ctx: OperationContext,
+  access: BucketAccess,
+): Promise<{ readonly unableNodes: number }> {
   const { view, signal } = ctx;
   checkAccess(access);
   const older = managerWithout(view, BUCKET_FEATURE);
@@ -100,7 +103,7 @@ async function setBucket(ctx: OperationContext, access: BucketAccess): Promise<N
   for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
     ctx.warn(`node ${hostOf(view, id)} cannot make backups: ${why}`);
   }
-  return {};
+  return { unableNodes: silent.size };
 }
 
 /** The bucket goes first, so that the leader adds no rows meanwhile. */

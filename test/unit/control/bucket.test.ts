@@ -87,7 +87,7 @@ t.test(
   async t => {
     const rig = await world();
     rig.bucket.hasRestic = false;
-    await rig.client.call("bucket.set", ACCESS, never, rig.warn);
+    t.same(await rig.client.call("bucket.set", ACCESS, never, rig.warn), { unableNodes: 1 });
     t.same(rig.warnings, ["node w2 cannot make backups: restic is not installed"]);
     t.equal(rig.isAwaited(), true, "the same bucket keeps its rows");
     rig.bucket.clusterId = "another";
