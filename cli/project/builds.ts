@@ -44,6 +44,7 @@ export class Builds {
   readonly #docker: LocalDocker;
   readonly #options: BuildsOptions;
   readonly #ordered = new Map<BuildOrder, Promise<LocalImage>>();
+  readonly #bases = new Map<string, Promise<LocalImage>>();
   readonly #running = new Set<Promise<void>>();
   #engine: Promise<DockerEngine> | null = null;
 
@@ -66,13 +67,15 @@ export class Builds {
     const needed = [...this.#ordered].filter(([other]) =>
       mayNeed(order.build, dockerfile, other.build),
     );
-    const built = Promise.all(needed.map(([, base]) => base)).then(async () => {
-      const image = await this.#build(order);
-      for (const [{ name }, base] of needed) await this.#docker.checkNotReplaced(name, await base);
-      return image;
-    });
+    for (const [{ name }, base] of needed) this.#bases.set(name, base);
+    const built = Promise.all(needed.map(([, base]) => base)).then(() => this.#build(order));
     this.#ordered.set(order, built);
     return built;
+  }
+
+  /** After all builds: rejects if one may have started from the image of another command. */
+  async checkBases(): Promise<void> {
+    for (const [name, base] of this.#bases) await this.#docker.checkNotReplaced(name, await base);
   }
 
   #dockerfileOf(build: Build): string | null {

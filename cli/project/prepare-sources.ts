@@ -92,6 +92,7 @@ export async function prepareSources(
     failed.abort();
     throw error;
   });
+  await preparation.checkBases();
   const ready = new Map(all.map(one => [one.source, one.ready]));
   const send = async (): Promise<ReadyImages> => {
     const sent = new Map(ready);
@@ -141,6 +142,10 @@ class Preparation {
     const { build } = source;
     if (build === undefined) return this.#lookUp(source);
     return this.#options.noBuild ? this.#earlierBuild(source, build) : this.#build(source, build);
+  }
+
+  checkBases(): Promise<void> {
+    return this.#builds.checkBases();
   }
 
   async files(source: FileSource): Promise<Prepared> {

@@ -312,6 +312,14 @@ t.test("a builder that keeps its results is told to load them", async t => {
   t.match((await up({ images: [WEB] })).calls[1], " --load ");
 });
 
+t.test("the calls of docker grow no faster than the builds", async t => {
+  const { up } = await aLaptop(t);
+  const build = { ...BUILD, dockerfile: "FROM $BASE" };
+  const images = [1, 2, 3, 4, 5].map(n => ({ ...WEB, name: `shop_${n}:swarmd-build`, build }));
+  const { calls } = await up({ images });
+  t.equal(calls.filter(call => /^image inspect .*swarmd-build$/.test(call)).length, 4);
+});
+
 t.test("the image of another command with the same name is not deployed", async t => {
   const { loaded, up } = await aLaptop(t, ["x86_64"], { REPLACED: WEB.name });
   const replaced = /another command has replaced or removed shop_web:swarmd-build/;
