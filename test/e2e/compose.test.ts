@@ -1,7 +1,7 @@
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import t from "tap";
-import { isPrepared, NEWEST_RELEASE } from "../lab/engines.ts";
+import { hasBuildx, NEWEST_RELEASE } from "../lab/engines.ts";
 import { importProgram } from "../lab/programs.ts";
 import type { RunResult } from "../lab/run.ts";
 import {
@@ -36,7 +36,7 @@ secrets: { token: { file: token } }
 `;
 
 /** The deploying machine then is like Docker Desktop: BuildKit builds into containerd's store. */
-const HAS_BUILDKIT = isPrepared(NEWEST_RELEASE);
+const HAS_BUILDKIT = hasBuildx(NEWEST_RELEASE);
 
 /** Only BuildKit can build this. */
 const BUILT = `services:
@@ -196,7 +196,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.equal(await sql("SELECT item FROM orders"), "tea\n");
   });
 
-  const withoutBuildKit = !HAS_BUILDKIT && `npm run lab -- prepare ${NEWEST_RELEASE}`;
+  const withoutBuildKit = !HAS_BUILDKIT && `no prepared Engine of ${NEWEST_RELEASE} has buildx`;
   await t.test("BuildKit gets secrets and other contexts", { skip: withoutBuildKit }, async t => {
     const built = ["-p", "shop_built", "-f", "built.yaml"];
     await write("built.yaml", BUILT);

@@ -48,6 +48,10 @@ export function isPrepared(release: string): boolean {
   return existsSync(usrOf(release));
 }
 
+export function hasBuildx(release: string): boolean {
+  return existsSync(join(usrOf(release), "libexec/docker/cli-plugins/docker-buildx"));
+}
+
 /** The folder that hosts with this Engine have as `/usr`. */
 export function preparedUsr(engine: string): string {
   if (isPrepared(engine)) return usrOf(engine);
