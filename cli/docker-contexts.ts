@@ -112,7 +112,6 @@ function ownContexts(): DockerContext[] {
   );
 }
 
-/** The context that `docker` uses. */
 interface DockerConfig {
   readonly currentContext?: string;
   readonly aliases?: { readonly builder?: string };
@@ -123,6 +122,7 @@ function readConfig(): DockerConfig {
   return existsSync(file) ? (readJson(file) as DockerConfig) : {};
 }
 
+/** The context that `docker` uses. */
 function currentName(): string {
   return process.env["DOCKER_CONTEXT"] || (readConfig().currentContext ?? "");
 }
