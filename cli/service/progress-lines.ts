@@ -67,19 +67,22 @@ function problemsOf(
   tasks: readonly LabelledTask[],
   waits: string,
 ): readonly string[] {
-  const names = new Map<string, string[]>();
+  const names = new Map<string, Set<string>>();
   for (const task of [...tasks.flatMap(([, one]) => one ?? []), ...outgoing]) {
     const err = task.Status.Err ?? "";
     if (err === "" || err === waits) continue;
     const { Slot = 0, NodeID = "" } = task;
     const host = nodes.find(({ ID }) => ID === NodeID)?.Description?.Hostname ?? NodeID;
     const name = Slot > 0 ? `${Spec.Name}.${Slot}` : `${Spec.Name}`;
-    names.set(err, [...(names.get(err) ?? []), host === "" ? name : `${name} on ${host}`]);
+    names.set(
+      err,
+      (names.get(err) ?? new Set<string>()).add(host === "" ? name : `${name} on ${host}`),
+    );
   }
   return [...names].map(([err, all]) => {
-    const more = all.length - NAMES_SHOWN;
+    const more = all.size - NAMES_SHOWN;
     const rest = more > 0 ? ` and ${more} more` : "";
-    return `${all.slice(0, NAMES_SHOWN).join(", ")}${rest}: ${err}`;
+    return `${[...all].slice(0, NAMES_SHOWN).join(", ")}${rest}: ${err}`;
   });
 }
 

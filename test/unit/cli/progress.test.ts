@@ -106,7 +106,11 @@ t.test("an update that continued after failures has not succeeded", async t => {
 
 t.test("a wait says why an old task does not make way", async t => {
   const Err = "the Docker Engine of this node does not answer";
-  const old = [aWebTask(1, "running", { Err }), aWebTask(2, "failed", { Err: "long ago" })];
+  const old = [
+    aWebTask(1, "running", { Err }),
+    aWebTask(1, "ready", { Err }),
+    aWebTask(2, "failed", { Err: "long ago" }),
+  ];
   const Spec = { Name: "web", Mode: { Replicated: { Replicas: 1 } } };
   const daemon = await fakeDaemon(t, {
     "POST /services/create": { ID: "id1" },
