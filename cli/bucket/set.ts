@@ -65,7 +65,8 @@ export async function setBucket(
   );
   if (unableNodes === 0) return;
   throw new CliError(
-    `the bucket is set, but ${plural(unableNodes, "node")} cannot make backups. Fix that, and run this command again`,
+    `the bucket is set, but ${plural(unableNodes, "node")} cannot make backups. ` +
+      "Fix that, and run this command again",
   );
 }
 

@@ -210,7 +210,9 @@ t.test("an image that one manager has built", { skip }, async t => {
     t.same(await disturbances(lab, before), []);
   });
 
-  await t.test("containerd's store", { skip: !isPrepared(NEWEST_RELEASE) }, async t => {
+  const unprepared =
+    !isPrepared(NEWEST_RELEASE) && `needs \`npm run lab -- prepare ${NEWEST_RELEASE}\``;
+  await t.test("containerd's store", { skip: unprepared }, async t => {
     const host = lab.host("m2");
     await load(host, "both:1", { architecture: OWN }, { architecture: OTHER });
     const deps = { clock: realClock, logger: silentLogger };
