@@ -1,5 +1,6 @@
 import { Cron } from "croner";
 import { errorMessage } from "../base/errors.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../base/units.ts";
 import { refusal } from "../model/api/validate-errors.ts";
 import type { DueTimes, ReadDueTimes } from "../model/service/schedule.ts";
 import { parseDurationMs } from "../model/text/durations.ts";
@@ -22,8 +23,16 @@ export function readDueTimes(text: string, timezone: string): DueTimes {
   if (!FIELDS.test(expression)) throw invalid(expression, "it needs 5 fields, such as 0 3 * * *");
   const cron = parse(expression, timezone);
   if (cron.nextRun(new Date(0)) === null) throw invalid(expression, "it is never due");
+  // The library is slow, and thousands of volumes may ask about the same minute.
+  const stepMs = expression.split(/\s+/).length === 6 ? MS_PER_S : MS_PER_MINUTE;
+  const known = new Map<number, number | null>();
   return {
-    next: ms => cron.nextRun(new Date(ms))?.getTime() ?? null,
+    next: ms => {
+      const step = Math.floor(ms / stepMs);
+      if (known.size >= MAX_KNOWN) known.clear();
+      if (!known.has(step)) known.set(step, cron.nextRun(new Date(ms))?.getTime() ?? null);
+      return known.get(step) ?? null;
+    },
     // The library returns times before the given one.
     latest: ms => cron.previousRuns(1, new Date(ms + 1))[0]?.getTime() ?? null,
   };

@@ -9,6 +9,7 @@ import { type Plan, type PlanNote, type Planner, PlannerCaches } from "../model/
 import type { StateStore } from "../state/ports.ts";
 import { Agenda } from "./agenda.ts";
 import { checkPlan } from "./core/plan-check.ts";
+import { Stalls } from "./stalls.ts";
 
 export interface PlannerLoopOptions {
   /** Time between a change and planning, so that commits close together are planned once. */
@@ -22,6 +23,8 @@ export interface PlannerLoopDeps {
   readonly logger: Logger;
   /** In the order of a task's life: each planner continues the work of the one before. */
   readonly planners: readonly Planner[];
+  /** Those of earlier terms, too. Absent: the loop knows only its own. */
+  readonly stalls?: Stalls;
   readonly onNotes?: (planner: string, notes: readonly PlanNote[]) => void;
 }
 
@@ -40,8 +43,6 @@ const MAX_BATCHES_IN_FLIGHT = 8;
 const MAX_PAUSE_MS = 100;
 /** Other work gets a turn on the event loop after this long. */
 const MAX_SLICE_MS = 20;
-/** A plan that took longer is logged, because it delays the leader's other work. */
-const SLOW_PLAN_MS = 1_000;
 /** Longest sleep. The wall clock may jump, so due times are checked at least this often. */
 const MAX_TIMER_MS = 10_000;
 /** If the wall clock lost more than this since the last look, somebody set it back. */
@@ -78,6 +79,7 @@ export class PlannerLoop {
   readonly #debounceMs: number;
   readonly #deps: PlannerLoopDeps;
   readonly #caches: PlannerCaches;
+  readonly #stalls: Stalls;
   #agenda: Agenda;
   #poke: Deferred<void> | null = null;
   #sliceStartMs = 0;
@@ -89,6 +91,7 @@ export class PlannerLoop {
   constructor(options: PlannerLoopOptions, deps: PlannerLoopDeps) {
     this.#debounceMs = options.debounceMs ?? DEFAULT_DEBOUNCE_MS;
     this.#deps = deps;
+    this.#stalls = deps.stalls ?? new Stalls(deps);
     this.#caches = new PlannerCaches(deps.planners);
     this.#agenda = new Agenda(deps.planners.length);
   }
@@ -192,6 +195,10 @@ export class PlannerLoop {
     for (const [i, planner] of this.#deps.planners.entries()) {
       let batch = new Batch();
       for (const key of this.#agenda.take(i)) {
+        if (this.#stalls.needsPause) {
+          batch = await this.#flush(i, batch, signal);
+          await this.#stalls.pause(signal);
+        }
         const alone = planner.keysAreIndependent !== true || this.#agenda.hasFailed(i, key);
         if (alone) batch = await this.#flush(i, batch, signal);
         batch = await this.#planKey(i, key, batch, signal);
@@ -239,9 +246,20 @@ export class PlannerLoop {
     if (planner === undefined) return null;
     const { store, clock, ids } = this.#deps;
     const startMs = clock.monoMs();
+    const onService = (id: string): void => {
+      const service = store.view.table("services").get(id)?.spec.Name;
+      this.#stalls.planning({ planner: planner.name, key, ...(service && { service }) });
+    };
     try {
+      // The keys of most planners are ids of services.
+      onService(key);
       const isTimeUp = (): boolean => clock.monoMs() - startMs >= MAX_SLICE_MS;
-      const plan = planner.plan(store.view, key, { nowMs: clock.nowMs(), ids, isTimeUp });
+      const plan = planner.plan(store.view, key, {
+        nowMs: clock.nowMs(),
+        ids,
+        isTimeUp,
+        onService,
+      });
       const faults = checkPlan(store.view, plan.changes);
       if (faults.length > 0) {
         this.#report(planner, key, "a plan breaks the rules and is dropped", faults);
@@ -257,9 +275,7 @@ export class PlannerLoop {
     } finally {
       const tookMs = clock.monoMs() - startMs;
       this.#planningMs += tookMs;
-      if (tookMs >= SLOW_PLAN_MS) {
-        this.#deps.logger.warn("a plan took long", { planner: planner.name, key, ms: tookMs });
-      }
+      this.#stalls.planned(tookMs);
     }
   }
 

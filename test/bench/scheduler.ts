@@ -20,6 +20,8 @@ import { SHAPES, type Shape } from "./scheduler/shapes.ts";
  * Small shapes run several times on new states in one process, because a daemon has usually run for
  * long. "first" is the first total, and the other figures are those of the median run. The figures
  * of large shapes, and of the first term of a leader, are those of the first run.
+ *
+ * The number after the last shape stands for the largest requests that are accepted (requests.ts).
  */
 
 /** The number of runs for shapes with fewer nodes and tasks together. */
@@ -46,7 +48,9 @@ async function report(shape: Shape): Promise<string> {
   const size = shape.tasks + shape.nodes;
   // This comes first, because a new leader has not run this code before either.
   const loop = size <= LARGE ? await runInLoop(shape) : null;
-  const runs = Array.from({ length: size <= SMALL ? RUNS_OF_SMALL : 1 }, () => runBare(shape));
+  const runs = Array.from({ length: size <= SMALL && !shape.volumes ? RUNS_OF_SMALL : 1 }, () =>
+    runBare(shape),
+  );
   const run = middleOf(runs);
   const rssMib = process.resourceUsage().maxRSS / KIB_PER_MIB;
   const figures = [
@@ -80,11 +84,16 @@ function inProcess(index: number): Promise<void> {
 
 const CHILD = "--shape";
 const asked = process.argv.slice(process.argv.indexOf("scheduler") + 1).map(Number);
-if (process.argv[2] === CHILD) {
+if (process.argv[2] === CHILD && Number(process.argv[3]) === SHAPES.length) {
+  const { reportRequests } = await import("./scheduler/requests.ts");
+  await reportRequests(line => process.stdout.write(`${line}\n`));
+} else if (process.argv[2] === CHILD) {
   const chosen = SHAPES[Number(process.argv[3])];
   if (chosen === undefined) throw new Error("no such shape");
   process.stdout.write(`${await report(chosen)}\n`);
 } else {
-  const wanted = SHAPES.map((_, i) => i).filter(i => asked.length === 0 || asked.includes(i));
+  const wanted = [...SHAPES.keys(), SHAPES.length].filter(
+    i => asked.length === 0 || asked.includes(i),
+  );
   for (const i of wanted) await inProcess(i);
 }

@@ -1,3 +1,4 @@
+import { addTo, groupBy } from "../../base/group-by.ts";
 import { addressOwner, slotMates } from "../../model/service/stateful.ts";
 import type { RowEvent } from "../../model/state/change.ts";
 import type { PlannerCache } from "../../model/state/planner.ts";
@@ -39,13 +40,17 @@ type Pools = Readonly<Record<IpFamily, AddressPool>>;
  */
 export class AddressBook implements PlannerCache {
   readonly #pools = new Map<string, Pools>();
-  readonly #owners = new Map<string, Held[]>();
+  /** By owner, and then by network. */
+  readonly #owners = new Map<string, Map<string, Held[]>>();
+  /** By network: the addresses that labels reserve. Null after a change: read when needed. */
+  #reserved: ReadonlyMap<string, readonly Reserved[]> | null = null;
   /** Changes that have freed addresses. */
   readonly #freeing = new WeakSet<RowEvent>();
 
   reset(view: StateView): void {
     this.#pools.clear();
     this.#owners.clear();
+    this.#reserved = null;
     for (const service of view.table("services").all()) this.#holdService(view, service);
     const tasks = [...view.table("tasks").all()];
     for (const task of tasks) if (!isTerminal(task.status.state)) this.#holdTask(view, task);
@@ -73,8 +78,10 @@ export class AddressBook implements PlannerCache {
     if (event.table === "services") return this.#observeService(event.before, event.after, view);
     if (event.table === "tasks") return this.#observeTask(event.before, event.after, view);
     // Something may wait for a network that was just created.
-    if (event.table === "networks") this.#pools.delete(event.id);
-    return event.table === "networks";
+    if (event.table !== "networks") return false;
+    this.#pools.delete(event.id);
+    this.#reserved = null;
+    return true;
   }
 
   /**
@@ -124,19 +131,22 @@ export class AddressBook implements PlannerCache {
   }
 
   #keep(owner: string, isKept: (held: Held) => boolean): boolean {
-    const all = this.#owners.get(owner) ?? [];
+    const all = [...(this.#owners.get(owner)?.values() ?? [])].flat();
     const gone = all.filter(held => !isKept(held));
     for (const { networkId, cidr } of gone) {
       this.#pools.get(networkId)?.[familyOf(cidr)].release(cidr, owner);
     }
-    if (gone.length > 0) this.#owners.set(owner, all.filter(isKept));
+    if (gone.length > 0) {
+      this.#owners.set(
+        owner,
+        groupBy(all.filter(isKept), held => held.networkId),
+      );
+    }
     return gone.length > 0;
   }
 
   #known(owner: string, { networkId, family, exactly }: Wish): string | undefined {
-    const own = (this.#owners.get(owner) ?? []).filter(
-      held => held.networkId === networkId && familyOf(held.cidr) === family,
-    );
+    const own = this.#heldOn(owner, networkId).filter(held => familyOf(held.cidr) === family);
     const isIt = (held: Held): boolean => addressOf(held.cidr) === addressOf(exactly ?? "");
     return (exactly === undefined ? own[0] : own.find(isIt))?.cidr;
   }
@@ -155,6 +165,7 @@ export class AddressBook implements PlannerCache {
 
   /** Reserves the addresses in the service's labels, from its creation to its removal. */
   #keepFixed(view: StateView, id: string, service: Service | null): boolean {
+    this.#reserved = null;
     let freed = false;
     for (const pools of this.#pools.values()) {
       for (const family of FAMILIES) freed = pools[family].unkeep(id) || freed;
@@ -193,17 +204,20 @@ export class AddressBook implements PlannerCache {
   }
 
   #hold(view: StateView, owner: string, held: Held): void {
-    const known = this.#owners.get(owner) ?? [];
-    if (known.some(one => one.networkId === held.networkId && one.cidr === held.cidr)) return;
+    if (this.#heldOn(owner, held.networkId).some(({ cidr }) => cidr === held.cidr)) return;
     const network = view.table("networks").get(held.networkId);
     const pool = network && this.#poolsOf(view, network)[familyOf(held.cidr)];
     if (pool?.hold(held.cidr, owner) !== false) this.#note(owner, held);
   }
 
   #note(owner: string, held: Held): void {
-    const known = this.#owners.get(owner);
-    if (known === undefined) this.#owners.set(owner, [held]);
-    else known.push(held);
+    const known = this.#owners.get(owner) ?? new Map<string, Held[]>();
+    addTo(known, held.networkId, held);
+    this.#owners.set(owner, known);
+  }
+
+  #heldOn(owner: string, networkId: string): readonly Held[] {
+    return this.#owners.get(owner)?.get(networkId) ?? [];
   }
 
   #releaseAll(owner: string): boolean {
@@ -219,15 +233,12 @@ export class AddressBook implements PlannerCache {
       ipv4: new AddressPool(network, "ipv4"),
       ipv6: new AddressPool(network, "ipv6"),
     };
-    for (const [owner, all] of this.#owners) {
-      for (const { networkId, cidr } of all) {
-        if (networkId === network.id) pools[familyOf(cidr)].hold(cidr, owner);
-      }
+    for (const [owner, held] of this.#owners) {
+      for (const { cidr } of held.get(network.id) ?? []) pools[familyOf(cidr)].hold(cidr, owner);
     }
-    for (const service of view.table("services").all()) {
-      for (const fixed of keptBy(view, service)) {
-        if (fixed.networkId === network.id) pools[fixed.family].keep(fixed.address, service.id);
-      }
+    this.#reserved ??= reservedIn(view);
+    for (const { family, address, serviceId } of this.#reserved.get(network.id) ?? []) {
+      pools[family].keep(address, serviceId);
     }
     this.#pools.set(network.id, pools);
     return pools;
@@ -263,6 +274,17 @@ function refusal(view: StateView, network: Network, address: string, owner: stri
 /** The addresses that are reserved for the service. A removed one only keeps what its tasks have. */
 function keptBy(view: StateView, service: Service | null): readonly FixedAddress[] {
   return service === null || service.pendingDelete ? [] : fixedOf(view, service.spec);
+}
+
+interface Reserved extends FixedAddress {
+  readonly serviceId: string;
+}
+
+function reservedIn(view: StateView): ReadonlyMap<string, readonly Reserved[]> {
+  const reserved = [...view.table("services").all()].flatMap(service => {
+    return keptBy(view, service).map(fixed => ({ ...fixed, serviceId: service.id }));
+  });
+  return groupBy(reserved, ({ networkId }) => networkId);
 }
 
 /** Whether the owner belongs to a removed service, so that the address will be free soon. */

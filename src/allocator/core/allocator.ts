@@ -1,3 +1,5 @@
+import { groupBy } from "../../base/group-by.ts";
+import { isIn } from "../../base/lookups.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isHeldBack } from "../../model/service/start-order.ts";
 import { addressOwner, slotMates } from "../../model/service/stateful.ts";
@@ -22,7 +24,7 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { canonicalIp, familyOf } from "../../model/text/ip.ts";
 import { AddressBook } from "./address-book.ts";
-import { type FixedAddress, fixedMac, fixedOf } from "./fixed-addresses.ts";
+import { type FixedAddress, fixedMacs, fixedOf, fixedOn } from "./fixed-addresses.ts";
 import {
   type Allocation,
   type Attachment,
@@ -128,12 +130,12 @@ class ServiceAllocator implements Planner {
     const had = service.endpoint.virtualIps;
     this.#book.keepNetworks(service.id, new Set([...ids, ...had.map(vip => vip.networkId)]));
     const fixed = fixedOf(view, service.spec).filter(({ isVip }) => isVip);
-    const value = had.filter(vip => ids.includes(vip.networkId) && isAsFixed(vip, fixed));
+    const value = had.filter(vip => isIn(ids, vip.networkId) && isAsFixed(vip, fixed));
+    const kept = groupBy(value, vip => vip.networkId);
     for (const networkId of ids) {
       for (const family of vipFamiliesOf(view.table("networks").get(networkId))) {
-        const isOf = (one: { readonly networkId: string }): boolean => one.networkId === networkId;
-        if (value.some(vip => isOf(vip) && familyOf(vip.addr) === family)) continue;
-        const exactly = fixed.find(one => isOf(one) && one.family === family)?.address;
+        if (kept.get(networkId)?.some(vip => familyOf(vip.addr) === family)) continue;
+        const exactly = fixedOn(fixed, networkId).find(one => one.family === family)?.address;
         const wish = { networkId, family, exactly, serviceId: service.id };
         const taken = this.#book.take(view, service.id, wish);
         if (!taken.ok) return taken;
@@ -146,9 +148,7 @@ class ServiceAllocator implements Planner {
 
 /** Whether the present address agrees with the labels. Without a label for it, it may stay. */
 function isAsFixed(vip: VirtualIp, fixed: readonly FixedAddress[]): boolean {
-  const rule = fixed.find(
-    one => one.networkId === vip.networkId && one.family === familyOf(vip.addr),
-  );
+  const rule = fixedOn(fixed, vip.networkId).find(one => one.family === familyOf(vip.addr));
   return rule === undefined || canonicalIp(withoutPrefix(vip.addr)) === rule.address;
 }
 
@@ -262,7 +262,7 @@ class TaskAllocator implements Planner {
     for (const other of others) {
       if (other.id === task.id || !isLost(view, other)) continue;
       const isFixed = (networkId: string, cidr: string): boolean =>
-        fixed.some(one => one.networkId === networkId && one.address === withoutPrefix(cidr));
+        fixedOn(fixed, networkId).some(one => one.address === withoutPrefix(cidr));
       const networks = other.networks.map(attachment => ({
         ...attachment,
         addresses: attachment.addresses.filter(cidr => !isFixed(attachment.networkId, cidr)),
@@ -293,19 +293,18 @@ class TaskAllocator implements Planner {
     if (!wanted.ok) return wanted;
     const fixed = fixedOf(view, spec).filter(({ isVip }) => !isVip);
     if (task.stateful === true) this.#leaveNetworks(view, task, wanted.value);
+    const macs = fixedMacs(view, spec);
     const value: NetworkAttachment[] = [];
     for (const { networkId, aliases } of wanted.value) {
       const addresses: string[] = [];
       for (const family of familiesOf(view.table("networks").get(networkId))) {
-        const isIt = (one: FixedAddress): boolean =>
-          one.networkId === networkId && one.family === family;
-        const exactly = fixed.find(isIt)?.address;
+        const exactly = fixedOn(fixed, networkId).find(one => one.family === family)?.address;
         const wish = { networkId, family, exactly, serviceId: task.serviceId };
         const taken = this.#book.take(view, addressOwner(task), wish);
         if (!taken.ok) return taken;
         addresses.push(taken.value);
       }
-      const mac = fixedMac(view, spec, networkId);
+      const mac = macs.get(networkId);
       value.push({ networkId, addresses, aliases, ...(mac !== undefined && { mac }) });
     }
     return { ok: true, value };

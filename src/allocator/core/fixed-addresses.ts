@@ -1,3 +1,4 @@
+import { lookupBy } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { NetworkLabelKind } from "../../model/service/options/fixed-addresses.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -43,16 +44,20 @@ export function fixedOf(view: StateView, spec: ServiceSpec): readonly FixedAddre
   });
 }
 
-/** The MAC address that a label requests on a network. */
-export function fixedMac(
-  view: StateView,
-  spec: ServiceSpec,
-  networkId: string,
-): string | undefined {
+/** Those of the addresses that are on the network. */
+export const fixedOn = lookupBy(({ networkId }: FixedAddress) => networkId);
+
+/** The MAC addresses that labels request, by network id. */
+export function fixedMacs(view: StateView, spec: ServiceSpec): ReadonlyMap<string, string> {
   const labels = readService(spec).fixedAddresses.filter(({ kind }) => kind === "mac");
-  if (labels.length === 0) return undefined;
+  if (labels.length === 0) return new Map();
   const ids = networkIds(view, spec);
-  return labels.find(({ network }) => ids.get(network) === networkId)?.value;
+  const macs = new Map<string, string>();
+  for (const { network, value } of labels) {
+    const id = ids.get(network);
+    if (id !== undefined) macs.set(id, value);
+  }
+  return macs;
 }
 
 /** The keys of labels for networks that the service does not use. */

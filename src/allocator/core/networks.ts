@@ -50,8 +50,10 @@ export function attachmentsOf(
     if (ingress === undefined) return { ok: false, message: waitReason("noIngress", {}) };
     value.push({ networkId: ingress.id, aliases: [] });
   }
+  const seen = new Set(value.map(({ networkId }) => networkId));
   for (const { Target, Aliases } of networks) {
-    if (PREDEFINED.has(Target) || value.some(({ networkId }) => networkId === Target)) continue;
+    if (PREDEFINED.has(Target) || seen.has(Target)) continue;
+    seen.add(Target);
     if (view.table("networks").get(Target) === undefined) {
       return { ok: false, message: waitReason("noNetwork", { network: Target }) };
     }

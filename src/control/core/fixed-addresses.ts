@@ -1,5 +1,5 @@
 import { AddressBook } from "../../allocator/core/address-book.ts";
-import { fixedMac, fixedOf, strayLabels } from "../../allocator/core/fixed-addresses.ts";
+import { fixedMacs, fixedOf, strayLabels } from "../../allocator/core/fixed-addresses.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -29,14 +29,13 @@ export function checkFixedAddresses(view: StateView, spec: ServiceSpec, selfId: 
  * that identify devices by their address would not.
  */
 function checkMacs(view: StateView, spec: ServiceSpec, selfId: string): void {
-  // A spec can name a network several times.
-  for (const Target of new Set(readService(spec).networks.map(one => one.Target))) {
-    const mac = fixedMac(view, spec, Target);
-    if (mac === undefined) continue;
-    for (const other of view.table("services").all()) {
-      if (other.id === selfId || other.pendingDelete) continue;
-      if (fixedMac(view, other.spec, Target) !== mac) continue;
-      const network = view.table("networks").get(Target)?.spec.Name ?? Target;
+  const macs = fixedMacs(view, spec);
+  if (macs.size === 0) return;
+  for (const other of view.table("services").all()) {
+    if (other.id === selfId || other.pendingDelete) continue;
+    for (const [networkId, mac] of fixedMacs(view, other.spec)) {
+      if (macs.get(networkId) !== mac) continue;
+      const network = view.table("networks").get(networkId)?.spec.Name ?? networkId;
       const text = `MAC address ${mac} on network ${network} is in use by service`;
       throw rpcError("invalid_argument", `${text} '${other.spec.Name}'`);
     }

@@ -4,6 +4,7 @@ import { hasSlotVolumes } from "../../model/service/local-volumes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { readVolume } from "../../model/volumes/read-volume.ts";
 import { tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
 import {
   groupOf,
@@ -48,8 +49,9 @@ export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: str
     }
   }
   // Volumes of slots that were scaled down.
-  for (const { name, serviceName, slot, kind } of view.table("volumes").all()) {
-    if (serviceName === spec.Name || kind !== undefined || !wanted.has(name)) continue;
+  for (const volume of [...wanted].flatMap(name => view.volumesNamed(name))) {
+    const { name, serviceName, slot } = volume;
+    if (serviceName === spec.Name || readVolume(volume).owner !== "stateful") continue;
     if (view.serviceByName(serviceName) !== undefined) {
       refuse(name, replicaName(serviceName, slot), spec);
     }
@@ -59,7 +61,7 @@ export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: str
 
 function checkOneNode(view: StateView, spec: ServiceSpec, id: string, slot: number): void {
   // Copies that the service had without the label are sorted out when its task has started.
-  const ties = tiesOf(view, { id, spec }, slot).filter(({ kind }) => kind !== "plain");
+  const ties = tiesOf(view, { id, spec }, slot).filter(tie => readVolume(tie).owner !== "plain");
   const [first, ...others] = ties;
   const other = others.find(({ nodeId, name }) => nodeId !== first?.nodeId && name !== first?.name);
   if (first === undefined || other === undefined) return;

@@ -15,11 +15,13 @@ import type { Cluster, Node } from "../../model/state/rows.ts";
 import { Notifier, type NotifyDeps } from "../../notify/notifier.ts";
 import { runAutoscaler } from "../../orchestrator/autoscaler.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
+import type { Stalls } from "../../orchestrator/stalls.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
 import { VolumeFinder } from "../../volumes/finder.ts";
+import { VolumeMarker } from "../../volumes/marker.ts";
 import { runMoves } from "../../volumes/mover.ts";
 import { followRejoins } from "../../volumes/rejoins.ts";
 import { MeshRotation } from "./mesh-rotation.ts";
@@ -32,9 +34,11 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly store: StateStore;
   readonly raft: RaftNode;
   readonly planners: () => readonly Planner[];
+  readonly stalls?: Stalls;
   /** Carries the questions about volumes. If absent, the sessions of the nodes do. */
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly cluster: ErrandRunDeps["cluster"];
+  readonly catalog: ErrandRunDeps["catalog"];
   readonly engine: OldSwarmDeps["engine"];
   readonly clock: Clock;
   readonly ids: IdSource;
@@ -73,7 +77,7 @@ export class LeaderDuties {
     const mesh = new MeshRotation({ store, newKey: newMeshKey, clock, logger });
     const onNotes = (planner: string, notes: readonly PlanNote[]): void =>
       logNotes(logger, planner, notes);
-    const loop = new PlannerLoop({}, { planners: planners(), store, clock, ids, logger, onNotes });
+    const loop = new PlannerLoop({}, { ...this.#deps, planners: planners(), onNotes });
     const carrier = this.#deps.carrier?.(dispatcher) ?? dispatcher;
     const volumes = { ...options, carrier, store, clock, ids, logger };
     const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
@@ -83,8 +87,10 @@ export class LeaderDuties {
     group.start("planners", inner => loop.run(inner));
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
+    group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
     group.start("moves", inner => runMoves(volumes, inner));
-    const backups = new Backups({ ...volumes, cluster: this.#deps.cluster });
+    const { cluster, catalog } = this.#deps;
+    const backups = new Backups({ ...volumes, cluster, catalog });
     group.start("backups", inner => backups.run(inner));
     group.start("autoscaler", inner => runAutoscaler({ store, carrier, clock, logger }, inner));
     group.start("root rotation", inner => rotation.run(inner));

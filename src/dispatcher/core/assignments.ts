@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type {
   AssignedTask,
@@ -64,9 +65,16 @@ function dependencyKey(kind: DependencyKind, id: string): string {
   return `${kind}:${id}`;
 }
 
-/** Keys of the secrets and configs that a task may read until it ends. */
-function dependenciesOf(task: Task, spec: ServiceSpec): readonly string[] {
-  if (isTerminal(task.status.state) || task.desiredState === "remove") return [];
+type Dependencies = readonly string[];
+
+const NONE: Dependencies = [];
+const dependenciesBySpec = new WeakMap<ServiceSpec, Dependencies>();
+
+/** Keys of the secrets and configs that a task may read until it ends. Tasks of a spec share the list. */
+function dependenciesOf(task: Task, spec: ServiceSpec): Dependencies {
+  if (isTerminal(task.status.state) || task.desiredState === "remove") return NONE;
+  const known = dependenciesBySpec.get(spec);
+  if (known !== undefined) return known;
   const { secrets, configs } = readService(spec);
   const keys = new Set<string>();
   for (const ref of secrets) {
@@ -75,7 +83,9 @@ function dependenciesOf(task: Task, spec: ServiceSpec): readonly string[] {
   for (const ref of configs) {
     if (ref.ConfigID !== undefined) keys.add(dependencyKey("config", ref.ConfigID));
   }
-  return [...keys];
+  const dependencies = [...keys];
+  dependenciesBySpec.set(spec, dependencies);
+  return dependencies;
 }
 
 /**
@@ -138,14 +148,14 @@ export class NodeAssignments {
       }
       const dependencies = dependenciesOf(task, spec.spec);
       for (const key of dependencies) {
-        if (sent?.dependencies.includes(key)) continue;
+        if (sent !== undefined && isIn(sent.dependencies, key)) continue;
         const item = this.#acquire(view, key);
         released.delete(key);
         if (item !== null) dependencyUpdates.push(item);
       }
       if (sent !== undefined) {
         this.#release(
-          sent.dependencies.filter(key => !dependencies.includes(key)),
+          sent.dependencies.filter(key => !isIn(dependencies, key)),
           released,
         );
       }

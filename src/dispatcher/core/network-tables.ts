@@ -1,4 +1,4 @@
-import { addTo } from "../../base/group-by.ts";
+import { addTo, groupBy } from "../../base/group-by.ts";
 import type { PortConfig } from "../../model/api/service-spec.ts";
 import { summarize, type TableSummary } from "../../model/node/data-path.ts";
 import { knownHostname } from "../../model/service/container-hostname.ts";
@@ -254,8 +254,9 @@ export class NetworkTables {
     }));
     const ingress = this.#ingressId;
     if (ports.length > 0 && ingress !== "") targets.push({ networkId: ingress, aliases: [] });
+    const vips = groupBy(endpoint.virtualIps, vip => vip.networkId);
     return targets.flatMap(({ networkId, aliases }) => {
-      const own = endpoint.virtualIps.filter(vip => vip.networkId === networkId);
+      const own = vips.get(networkId) ?? [];
       const { addr: vip, addr6: vip6 } = byFamily(own.map(({ addr }) => addr));
       if (vip === "" && usesVips && networkId !== ingress) return [];
       return {

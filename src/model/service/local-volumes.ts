@@ -26,12 +26,39 @@ function isLocal(mount: Mount, global: readonly string[] | null): boolean {
   return global !== null && !global.some(name => name === driver || name === `${driver}:latest`);
 }
 
+/** The local mounts of a service, and the names that have been computed from them. */
+interface LocalVolumes {
+  readonly mounts: readonly Mount[];
+  readonly hasTemplates: boolean;
+  readonly readsNode: boolean;
+  /** By all that the templates may read. */
+  readonly names: Map<string, readonly string[]>;
+}
+
+/** Planners ask for each task and for each volume, and a service may have thousands of both. */
+const known = new WeakMap<MountSettings, Map<string, LocalVolumes>>();
+/** The names that are kept for one service. Only templates that read the node can make more. */
+const KNOWN_NAMES_MAX = 100_000;
+
+function localVolumes(service: MountSettings, global: readonly string[] | null): LocalVolumes {
+  const byDrivers = known.get(service) ?? new Map<string, LocalVolumes>();
+  const key = global === null ? "unknown" : `[${global.join()}]`;
+  let volumes = byDrivers.get(key);
+  if (volumes === undefined) {
+    const mounts = service.mounts.filter(mount => isLocal(mount, global));
+    const readsNode = mounts.some(({ Source = "" }) => Source.includes(".Node"));
+    volumes = { mounts, hasTemplates: mounts.some(isTemplate), readsNode, names: new Map() };
+    known.set(service, byDrivers.set(key, volumes));
+  }
+  return volumes;
+}
+
 /** `global` lists the drivers whose volumes are available on every node. Null: unknown. */
 export function localMounts(
-  { mounts }: MountSettings,
+  service: MountSettings,
   global: readonly string[] | null,
 ): readonly Mount[] {
-  return mounts.filter(mount => isLocal(mount, global));
+  return service.mounts.length === 0 ? [] : localVolumes(service, global).mounts;
 }
 
 /** Cheaper than `readService`, which reads all settings. */
@@ -59,15 +86,34 @@ const ANY_NODE = { id: "node", hostname: "node", os: "linux", architecture: "x86
 
 /**
  * The names of the local volumes that a task at this place would mount. Without the id of a task, those
- * that depend on it are left out.
+ * that depend on it are left out. The same question gets the same list, which suits `isIn`.
  */
 export function volumeNames(
   service: MountSettings,
   serviceId: string,
   place: VolumePlace,
 ): readonly string[] {
-  const mounts = localMounts(service, place.globalDrivers ?? null);
-  if (!mounts.some(isTemplate)) return mounts.map(({ Source = "" }) => Source);
+  if (service.mounts.length === 0) return [];
+  const { slot, taskId = "", node, globalDrivers = null } = place;
+  const { mounts, hasTemplates, readsNode, names } = localVolumes(service, globalDrivers);
+  const key = hasTemplates
+    ? `${serviceId}/${slot}/${taskId}/${readsNode ? JSON.stringify(node) : ""}`
+    : "";
+  let found = names.get(key);
+  if (found === undefined) {
+    if (names.size * mounts.length > KNOWN_NAMES_MAX && readsNode) names.clear();
+    found = expandedNames(service, serviceId, place, mounts);
+    names.set(key, found);
+  }
+  return found;
+}
+
+function expandedNames(
+  service: MountSettings,
+  serviceId: string,
+  place: VolumePlace,
+  mounts: readonly Mount[],
+): readonly string[] {
   const { name, labels } = service;
   const { slot, taskId = "task", node = ANY_NODE } = place;
   const context = placeholderContext({

@@ -48,3 +48,11 @@ export function replicasWarnings(service: Service, spec: ServiceSpec): readonly 
 export function followsLoadText(name: string): string {
   return `the replicas of ${name} follow its load: change label ${SCALE_LABEL} instead`;
 }
+
+/** The most slots that the spec can have: one for a global service, and for one without replicas. */
+export function mostSlotsOf(spec: Service["spec"]): number {
+  const { mode, replicas, scale, completions, schedule } = readService(spec);
+  const count =
+    mode === "replicated" ? (schedule?.replicas ?? scale?.max ?? replicas) : completions;
+  return Math.max(1, count);
+}

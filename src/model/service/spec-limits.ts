@@ -1,9 +1,11 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { NetworkAttachmentConfig, ServiceSpec } from "../api/service-spec.ts";
 import { refusal } from "../api/validate-errors.ts";
+import { localMounts } from "./local-volumes.ts";
 import { hostRequirements } from "./options/container-options.ts";
 import { AFTER_LABEL } from "./options/start-order.ts";
 import { readService } from "./read-service.ts";
+import { mostSlotsOf } from "./replicas.ts";
 
 /**
  * Limits of lists in the spec of a service. The work or memory for such a list grows with the number
@@ -85,9 +87,48 @@ const LIMITS: readonly ListLimit[] = [
   },
 ];
 
+/** A limit of what all replicas of a service have together. */
+interface TotalLimit {
+  readonly unit: string;
+  readonly max: number;
+  /** Each replica may have so many in any case. */
+  readonly free: number;
+  readonly ofOne: (spec: ServiceSpec) => number;
+}
+
+const TOTAL_LIMITS: readonly TotalLimit[] = [
+  {
+    // Each has a record, and a place in its task.
+    unit: "local volumes",
+    max: 20_000,
+    free: 0,
+    ofOne: spec => localMounts(readService(spec), []).length,
+  },
+  {
+    // Each is an address, of which all nodes of the network learn.
+    unit: "networks",
+    max: 20_000,
+    free: 4,
+    ofOne: spec => attachmentsOf(spec).length,
+  },
+  {
+    // A node gets the spec with each task.
+    unit: "characters in their spec",
+    max: 100_000_000,
+    free: 4_096,
+    ofOne: spec => JSON.stringify(spec).length,
+  },
+];
+
+function exceeds(spec: ServiceSpec, { max, free, ofOne }: TotalLimit): boolean {
+  const size = ofOne(spec);
+  return size > free && size * mostSlotsOf(spec) > max;
+}
+
 /**
  * Refuses a list above its limit. Older releases accepted longer ones. They may stay as they are in
- * `present`, the spec before an update, so that such a service can still be scaled and updated.
+ * `present`, the spec before an update, so that such a service can still be scaled and updated. One
+ * that is above a total already is not held to it.
  * Throws invalid_argument.
  */
 export function checkSpecLimits(spec: ServiceSpec, present?: ServiceSpec): void {
@@ -96,5 +137,13 @@ export function checkSpecLimits(spec: ServiceSpec, present?: ServiceSpec): void 
     if (size <= max) continue;
     if (present !== undefined && deepEqual(listOf(spec), listOf(present))) continue;
     throw refusal(`${what} ${size} ${unit}, at most ${max} are allowed: ${advice}`);
+  }
+  for (const limit of TOTAL_LIMITS) {
+    if (!exceeds(spec, limit) || (present !== undefined && exceeds(present, limit))) continue;
+    const { unit, max, ofOne } = limit;
+    const has = `${mostSlotsOf(spec)} replicas with ${ofOne(spec)} ${unit} each`;
+    throw refusal(
+      `the service has ${has}, at most ${max} are allowed together: use fewer replicas, or several services`,
+    );
   }
 }

@@ -1,3 +1,4 @@
+import { lookupBy } from "../../base/lookups.ts";
 import type { Task } from "../state/rows.ts";
 
 /**
@@ -10,7 +11,9 @@ export function addressOwner(task: Pick<Task, "id" | "serviceId" | "slot" | "sta
   return task.stateful === true ? `${task.serviceId}.${task.slot}` : task.id;
 }
 
+const inSlot = lookupBy(({ slot }: Task) => slot);
+
 /** The other tasks in the slot of this task. */
 export function slotMates(task: Task, ofService: readonly Task[]): readonly Task[] {
-  return ofService.filter(other => other.slot === task.slot && other.id !== task.id);
+  return inSlot(ofService, task.slot).filter(({ id }) => id !== task.id);
 }

@@ -30,6 +30,8 @@ export interface PlanContext {
    * has, and `wakeAtMs` is now. Absent: there is no limit.
    */
   readonly isTimeUp?: () => boolean;
+  /** A plan for several services calls this before each one, so that a slow one can be named. */
+  readonly onService?: (serviceId: string) => void;
 }
 
 /**

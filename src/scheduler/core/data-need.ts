@@ -1,3 +1,5 @@
+import { addTo, groupBy } from "../../base/group-by.ts";
+import { isIn } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
@@ -19,6 +21,7 @@ import {
   keepsData,
   mountedNames,
   namesOfSlot,
+  usersOf,
   type VolumeGroup,
   withCompanions,
 } from "../../model/volumes/users.ts";
@@ -46,11 +49,19 @@ export function dependsOnData(view: StateView, spec: ServiceSpec): boolean {
   return mayHaveLocalVolumes(spec) || companions.some(other => mayHaveLocalVolumes(other.spec));
 }
 
+interface KnownGroup {
+  readonly group: VolumeGroup;
+  /** Those of its volumes that a node has. */
+  readonly housed: readonly string[];
+}
+
 /** Reads the needs of tasks, for one plan. */
 export class DataNeeds {
   readonly traces: VolumeTraces;
   readonly #view: StateView;
   readonly #kept = new Map<string, boolean>();
+  /** By the name of a volume. */
+  readonly #groups = new Map<string, KnownGroup>();
 
   constructor(view: StateView) {
     this.#view = view;
@@ -70,12 +81,13 @@ export class DataNeeds {
       const local = volumesOfSlot(part.spec, task.slot, part.id);
       const isDisposable = readService(labeled.spec).data === "disposable";
       const own = tiesOf(view, part, task.slot);
-      for (const name of [...namesOfSlot(part, task.slot), ...own.map(tie => tie.name)]) {
-        if (isRemote(view, name) || isOfGlobalDriver(view, part, task.slot, name)) continue;
+      const global = ofGlobalDrivers(view, part, task.slot);
+      for (const name of new Set([...namesOfSlot(part, task.slot), ...own.map(tie => tie.name)])) {
+        if (isRemote(view, name) || global.has(name)) continue;
         if (keepsData(labeled) || this.#isKept(name)) kept.add(name);
-        else if (local.includes(name) && !isDisposable) plain.add(name);
+        else if (isIn(local, name) && !isDisposable) plain.add(name);
       }
-      ties.push(...own);
+      for (const tie of own) ties.push(tie);
     }
     const isShared = (name: string): boolean =>
       parts.some(part => mountedNames(part).get(name) === null);
@@ -89,6 +101,12 @@ export class DataNeeds {
     };
   }
 
+  /** Notes a placement of this plan. */
+  placed(nodeId: string, { kept, plain }: DataNeed): void {
+    this.traces.add(nodeId, [...kept, ...plain]);
+    this.#groups.clear();
+  }
+
   #isKept(name: string): boolean {
     const kept = this.#kept.get(name) ?? isKept(this.#view, name);
     this.#kept.set(name, kept);
@@ -100,14 +118,30 @@ export class DataNeeds {
     kept: readonly string[],
     ties: readonly SlotVolume[],
   ): Pick<DataNeed, "homes" | "group"> {
-    const recorded = (name: string): readonly SlotVolume[] => ties.filter(tie => tie.name === name);
-    const homes = this.#homesOf(kept, recorded);
+    const recorded = groupBy(ties, tie => tie.name);
+    const homes = this.#homesOf(kept, name => recorded.get(name) ?? []);
     if (homes.size > 0 || kept.length === 0) return { homes, group: null };
     // A new volume goes where the other volumes of its users are.
-    const group = groupOf(this.#view, kept, name => this.#isKept(name));
-    const others = group.names.filter(name => !kept.includes(name));
+    const { group, housed } = this.#groupOf(kept);
+    const others = housed.filter(name => !isIn(kept, name));
     const ofOthers = this.#homesOf(others, name => homesOf(this.#view, name));
     return { homes: ofOthers, group: ofOthers.size === 0 && task.nodeId === "" ? group : null };
+  }
+
+  /** All replicas may share a group, and wait for a node together. So it is followed once. */
+  #groupOf(kept: readonly string[]): KnownGroup {
+    const view = this.#view;
+    // The volumes of later slots have no known users, and lead nowhere.
+    const start = kept.filter(name => usersOf(view, name).length > 0);
+    const known = this.#groups.get(start[0] ?? "");
+    if (known !== undefined && start.every(name => this.#groups.get(name) === known)) return known;
+    const group = groupOf(view, start, name => this.#isKept(name));
+    const housed = group.names.filter(name => {
+      return homesOf(view, name).length > 0 || this.traces.nodesOf(name).size > 0;
+    });
+    const found = { group, housed };
+    for (const name of start.length === 0 ? [""] : group.names) this.#groups.set(name, found);
+    return found;
   }
 
   #homesOf(
@@ -118,7 +152,7 @@ export class DataNeeds {
     for (const name of names) {
       const ids = recorded(name).map(({ nodeId }) => nodeId);
       for (const id of new Set(ids.length > 0 ? ids : this.traces.nodesOf(name).keys())) {
-        homes.set(id, [...(homes.get(id) ?? []), name]);
+        addTo(homes, id, name);
       }
     }
     return homes;
@@ -128,10 +162,10 @@ export class DataNeeds {
     if (plain.length === 0) return [];
     const view = this.#view;
     const own = view.volumesOfSlot(task.serviceName, task.slot).filter(row => {
-      return isHome(row) && plain.includes(row.name);
+      return isHome(row) && isIn(plain, row.name);
     });
     const last = this.traces.lastRunOf(task);
-    const isUsed = last && volumesOfTask(view, last).some(name => plain.includes(name));
+    const isUsed = last && volumesOfTask(view, last).some(name => isIn(plain, name));
     const ran = last !== undefined && isUsed ? [last.nodeId] : [];
     const owned = own.map(({ nodeId }) => nodeId);
     if (spread) return [...new Set([...ran, ...owned])];
@@ -149,17 +183,17 @@ function runsToEnd(view: StateView, task: Task): boolean {
   return isJob || schedule !== null;
 }
 
-/** The scope of a driver is known when a node has one of its volumes. */
-function isOfGlobalDriver(
+/** The slot's volumes that every node reaches. The scope of a driver is known when a node has one of them. */
+function ofGlobalDrivers(
   view: StateView,
   service: Pick<Service, "id" | "spec">,
   slot: number,
-  name: string,
-): boolean {
-  if (volumesOfSlot(service.spec, slot, service.id).includes(name)) return false;
-  if (!namesOfSlot(service, slot).includes(name)) return false;
-  return view
-    .table("nodes")
-    .unordered()
-    .some(node => !volumesOn(service, slot, node).includes(name));
+): ReadonlySet<string> {
+  const local = volumesOfSlot(service.spec, slot, service.id);
+  const ofPlugins = namesOfSlot(service, slot).filter(name => !isIn(local, name));
+  if (ofPlugins.length === 0) return new Set();
+  const nodes = view.table("nodes").unordered();
+  // Most nodes have the same list.
+  const lists = [...new Set(nodes.map(node => volumesOn(service, slot, node)))];
+  return new Set(ofPlugins.filter(name => lists.some(list => !isIn(list, name))));
 }

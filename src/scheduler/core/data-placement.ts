@@ -8,6 +8,9 @@ import { waitReason } from "../../model/state/wait-reasons.ts";
 import { awaitsRestore, isAwaited } from "../../model/volumes/backups.ts";
 import { isHome, recordOn } from "../../model/volumes/homes.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
+import { readVolume } from "../../model/volumes/read-volume.ts";
+import { doubtText, isInDoubt } from "../../model/volumes/trust.ts";
+import type { VolumeGroup } from "../../model/volumes/users.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { type DataNeed, DataNeeds } from "./data-need.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
@@ -35,6 +38,7 @@ export interface DataPlacementDeps {
 export class DataPlacement {
   readonly #deps: DataPlacementDeps;
   readonly #needs: DataNeeds;
+  #lastWanted: { group: TaskGroup; volumes: VolumeGroup; wanted: TaskGroup } | null = null;
 
   constructor(deps: DataPlacementDeps) {
     this.#deps = deps;
@@ -55,12 +59,16 @@ export class DataPlacement {
       home === "" ? this.#anywhere(group, task, need) : this.#on(home, group, task, need);
     if ("wait" in place) return place;
     const nodeId = place.node.id;
+    const doubted = [...need.kept, ...need.plain]
+      .flatMap(name => recordOn(view, nodeId, name) ?? [])
+      .find(isInDoubt);
+    if (doubted) return { wait: waitReason("doubt", { doubt: doubtText(view, doubted) }) };
     const isThere = (name: string): boolean => {
       const volume = recordOn(view, nodeId, name);
       return volume !== undefined && isHome(volume);
     };
     const volumeNote = volumeNoteOn(view, place.node, need, this.#needs.traces.lastRunOf(task));
-    this.#needs.traces.add(nodeId, [...need.kept, ...need.plain]);
+    this.#needs.placed(nodeId, need);
     // A stateful replica starts with a new volume if somebody has removed its own, and it has no backup.
     const required = need.kept.filter(name => {
       return isThere(name) && (task.stateful !== true || isAwaited(view, name));
@@ -90,8 +98,7 @@ export class DataPlacement {
 
   #anywhere(group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
     const { view, cluster, choose } = this.#deps;
-    const demand = need.group === null ? null : demandOfGroup(need.group, group.demand);
-    const wanted = demand === null ? group : { ...group, demand };
+    const wanted = need.group === null ? group : this.#withUsers(group, need.group);
     for (const nodeId of need.preferred) {
       const info = cluster.get(nodeId);
       if (info === undefined || this.#isCrowded(info, task, need)) continue;
@@ -109,8 +116,18 @@ export class DataPlacement {
     const choice = choose(avoiding(view, wanted, left), task);
     if (!("node" in choice)) return { wait: noSuitableNode(choice), why: choice };
     const copies = need.kept.flatMap(name => recordOn(view, choice.node.id, name) ?? []);
-    const moved = copies.find(copy => !isHome(copy) && copy.lineage);
+    const moved = copies.find(copy => readVolume(copy).state === "moved");
     return moved === undefined ? choice : { wait: oldCopyWait(view, moved) };
+  }
+
+  /** The group with the demand of all users. The scheduler examines the nodes once for each object. */
+  #withUsers(group: TaskGroup, volumes: VolumeGroup): TaskGroup {
+    const last = this.#lastWanted;
+    if (last?.group === group && last.volumes === volumes) return last.wanted;
+    const demand = demandOfGroup(volumes, group.demand);
+    const wanted = demand === group.demand ? group : { ...group, demand };
+    this.#lastWanted = { group, volumes, wanted };
+    return wanted;
   }
 
   /** Replicas that each have a copy still spread: a node is a home for one of them. */
@@ -170,8 +187,9 @@ function avoiding(view: StateView, group: TaskGroup, names: readonly string[]): 
   const copies = names.flatMap(name => view.volumesNamed(name)).filter(copy => !isHome(copy));
   if (copies.length === 0) return group;
   const lastResorts = new Map(group.lastResorts);
-  for (const { nodeId, lineage } of copies) {
-    const rank = Number.MAX_SAFE_INTEGER - Number(!lineage);
+  for (const copy of copies) {
+    const { nodeId } = copy;
+    const rank = Number.MAX_SAFE_INTEGER - Number(readVolume(copy).state !== "moved");
     lastResorts.set(nodeId, Math.max(rank, lastResorts.get(nodeId) ?? 0));
   }
   return { ...group, lastResorts };

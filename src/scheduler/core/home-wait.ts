@@ -8,6 +8,9 @@ import type { DataNeed } from "./data-need.ts";
 
 /** What users read about a task and the nodes of its volumes. */
 
+/** The reason is stored in each waiting task. */
+const NAMES_MAX = 10;
+
 interface Home {
   readonly nodeId: string;
   readonly volumes: readonly string[];
@@ -28,7 +31,8 @@ export function homeWait(view: StateView, task: Task, home: Home, refusal: strin
 }
 
 export function volumesText(names: readonly string[]): string {
-  return `${names.length === 1 ? "volume" : "volumes"} ${names.join(", ")}`;
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";
+  return `${names.length === 1 ? "volume" : "volumes"} ${names.slice(0, NAMES_MAX).join(", ")}${more}`;
 }
 
 function hostOf(view: StateView, { nodeId, volumes: [name = ""] }: Home): string {

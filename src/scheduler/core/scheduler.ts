@@ -1,6 +1,8 @@
 import type { SortedSet } from "../../base/sorted-set.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { fixedHostname } from "../../model/service/container-hostname.ts";
+import { localMounts } from "../../model/service/local-volumes.ts";
+import { readService } from "../../model/service/read-service.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import type {
   Plan,
@@ -45,6 +47,8 @@ const NODE_LOOKS_PER_PLAN_MAX = 10_000;
 const TASK_LOOKS_PER_PLAN_MAX = 100_000;
 /** Reading a task from the state costs as much as examining this many. */
 const LOOKS_PER_TASK_READ = 40;
+/** Each volume of a task costs as much as examining this many tasks. */
+const LOOKS_PER_VOLUME = 10;
 /** Limit of tasks read in one plan while nodes are read from the state. */
 const NODE_TASK_READS_PER_PLAN_MAX = 10_000;
 
@@ -176,6 +180,7 @@ export class Scheduler implements Planner, PlannerCache {
     let unfinished = false;
     try {
       for (const serviceId of neededFirst(view, due)) {
+        ctx.onService?.(serviceId);
         const outcome = pass.planService(serviceId, this.#pending.queueOf(serviceId));
         this.#pending.planned(serviceId, outcome);
         left -= 1;
@@ -304,13 +309,16 @@ class Pass {
   /** Each of these tasks may need another node, so they are placed one by one. */
   #planByData(group: TaskGroup, spec: ServiceSpec, tasks: readonly Task[]): void {
     const changesBefore = this.changes.length;
-    for (const task of tasks) {
-      // Tasks that go on waiting must not keep the later ones from their turn.
-      this.#unfinished = this.changes.length > changesBefore && this.exhausted;
+    const volumes = localMounts(readService(spec), []).length;
+    for (const [examined, task] of tasks.entries()) {
+      // The next plan examines those that still wait again. That must not be most of its work.
+      const changed = this.changes.length - changesBefore;
+      this.#unfinished = changed > examined - changed && this.exhausted;
       if (this.#unfinished || this.#room === 0) return;
       // If its node is gone, another planner handles the task.
       if (task.nodeId !== "" && this.#cluster.get(task.nodeId) === undefined) continue;
       this.#nodeLooks += 1;
+      this.#taskLooks += LOOKS_PER_VOLUME * volumes;
       const decision = this.#data.decide(group, task, spec);
       if ("wait" in decision) this.#refuse(task, decision.wait, decision.why, EXPLAIN_REFRESH_MS);
       else {

@@ -73,6 +73,7 @@ async function start(order: Extract<ManagerOrder, { do: "start" }>): Promise<voi
   const opened = await Manager.open(
     {
       dataDir: dir,
+      runDir: dir,
       clusterId: identity.clusterId,
       self,
       listenAddr: self.addr,

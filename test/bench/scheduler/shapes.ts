@@ -11,6 +11,8 @@ export interface Shape {
   readonly constrained: boolean;
   /** Each service but the first has this rule about an earlier one. */
   readonly affinity?: "near" | "apart";
+  /** Each task has so many kept volumes of its own. */
+  readonly volumes?: number;
 }
 
 /** The number of tasks of each service, unless a shape says otherwise. */
@@ -39,6 +41,7 @@ export const SHAPES: readonly Shape[] = [
   { ...shape(100, K), services: K, affinity: "near", name: "the same, each near another" },
   shape(10 * K, K * K),
   { ...shape(K, 100 * K), services: 1, name: "100k tasks of 1 service, 1k nodes" },
+  { ...shape(100, 5 * K), services: 1, volumes: 2, name: "5k tasks, 2 kept volumes each" },
 ];
 
 /**
@@ -57,10 +60,20 @@ export function* rowsOf(shape: Shape, ids: IdSource): Generator<Change> {
 function* serviceOf(shape: Shape, number: number, ids: IdSource): Generator<Change> {
   const Name = `service-${number}`;
   const other = `service-${Math.floor(number / 10)}`;
-  const Labels = shape.affinity && number > 0 ? { [`swarmd.${shape.affinity}`]: other } : {};
+  const Labels = {
+    ...(shape.affinity && number > 0 && { [`swarmd.${shape.affinity}`]: other }),
+    ...(shape.volumes && { "swarmd.data": "keep" }),
+  };
+  const Mounts = Array.from({ length: shape.volumes ?? 0 }, (_, i) => {
+    return { Source: `${Name}-{{.Task.Slot}}-${i}`, Target: `/${i}` };
+  });
   const id = ids.newId();
   const Placement = { Constraints: shape.constrained ? ["node.labels.zone==3"] : [] };
-  const TaskTemplate = { Resources: { Reservations: RESERVED }, Placement };
+  const TaskTemplate = {
+    Resources: { Reservations: RESERVED },
+    Placement,
+    ...(shape.volumes && { ContainerSpec: { Mounts } }),
+  };
   yield* createService(aService({ id, spec: { Name, Labels, TaskTemplate } }));
   for (let slot = 1; slot <= shape.tasks / shape.services; slot++) {
     const fields = { serviceId: id, serviceName: Name, slot, status: aStatus("pending") };

@@ -10,7 +10,7 @@ import type { Planner } from "../../../src/model/state/planner.ts";
 import type { RaftNode } from "../../../src/raft/ports.ts";
 import { type Duty, onChanges } from "../../../src/state/on-changes.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { NO_CLUSTER_BACKUP } from "../../support/no-bucket.ts";
+import { NO_CATALOG, NO_CLUSTER_BACKUP } from "../../support/no-bucket.ts";
 import { NO_ENGINE } from "../../support/no-engine.ts";
 import { aCluster, aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -63,6 +63,7 @@ t.test("the duties end if the term was over before all of them had started", asy
     raft,
     planners,
     cluster: NO_CLUSTER_BACKUP,
+    catalog: NO_CATALOG,
     managers: () => [],
     engine: NO_ENGINE,
     call: () => Promise.reject(new Error("there are no receivers")),

@@ -73,6 +73,26 @@ t.test("a service of an older release keeps its long list until the list changes
   );
 });
 
+t.test("what all replicas have together is limited", async t => {
+  const rig = controlRig();
+  const sized = (name: string, Replicas: number, container: object): ServiceSpec =>
+    aSpec(name, {
+      Mode: { Replicated: { Replicas } },
+      TaskTemplate: { ContainerSpec: { Image: "app:1", ...container } },
+    });
+  const Mounts = many(100, i => ({ Type: "volume", Source: `v${i}`, Target: `/m${i}` }));
+  await create(rig, sized("web", 200, { Mounts }));
+  t.equal(
+    await refused(update(rig, "web", sized("web", 201, { Mounts }))),
+    `${INVALID}the service has 201 replicas with 100 local volumes each, at most 20000 are allowed together: use fewer replicas, or several services`,
+  );
+  const Env = [`A=${"a".repeat(100_000)}`];
+  t.match(await refused(create(rig, sized("b", 1_000, { Env }))), /characters in their spec each/);
+  await create(rig, sized("small", 1_000_000, {}));
+  rig.store.put(...createService(aService({ id: "old", spec: sized("old", 300, { Mounts }) })));
+  t.equal(await refused(update(rig, "old", sized("old", 301, { Mounts }))), "done");
+});
+
 /** Reads of nodes' ranks while one node of a tree with this many levels changes. */
 function comparisons(levels: number): number {
   const tree = new SpreadTree("spread");

@@ -1,15 +1,19 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import t from "tap";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
+import { PlanFile } from "../../../src/daemon/leader/plan-file.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { EMPTY_PLAN, type Planner, type PlannerCache } from "../../../src/model/state/planner.ts";
 import type { TaskState } from "../../../src/model/state/task-state.ts";
 import { reaperPlanner } from "../../../src/orchestrator/core/reaper.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { PlannerLoop } from "../../../src/orchestrator/loop.ts";
+import { Stalls } from "../../../src/orchestrator/stalls.ts";
 import { Scheduler } from "../../../src/scheduler/core/scheduler.ts";
 import type { StateStore } from "../../../src/state/ports.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -62,6 +66,7 @@ class Harness {
 
   start(
     planners: readonly Planner[] = [servicePlanner, newAllocators().tasks, reaperPlanner],
+    stalls?: Stalls,
   ): void {
     const logger: Logger = {
       ...silentLogger,
@@ -70,7 +75,10 @@ class Harness {
     };
     const { clock, store } = this;
     const ids = new RngIdSource(new SeededRng(1));
-    const loop = new PlannerLoop({}, { store, clock, ids, logger, planners });
+    const loop = new PlannerLoop(
+      {},
+      { store, clock, ids, logger, planners, ...(stalls && { stalls }) },
+    );
     this.#abort = new AbortController();
     this.#running = loop.run(this.#abort.signal);
   }
@@ -345,6 +353,63 @@ t.test("a planner learns when its time is up, and a slow plan is logged", async 
   t.same(seen, [false, true]);
   t.same(h.warnings, [["a plan took long", { planner: "slow", key: "web", ms: 1_500 }]]);
   await h.stop();
+});
+
+t.test("after a stall, planning pauses, also in the next term", async t => {
+  const h = new Harness();
+  h.memory.put(...createService(aService({ id: "s1", spec: { Name: "web" } })));
+  const logged: unknown[] = [];
+  const logger: Logger = { ...silentLogger, error: (_text, fields) => void logged.push(fields) };
+  const stalls = new Stalls({ clock: h.clock, logger });
+  const startsMs: number[] = [];
+  const slow: Planner = {
+    name: "slow",
+    keysOf: () => [],
+    allKeys: () => ["first", "second"],
+    plan: (_view, _key, { onService }) => {
+      onService?.("s1");
+      startsMs.push(h.clock.monoMs());
+      if (startsMs.length === 1) h.clock.advance(60_000);
+      return EMPTY_PLAN;
+    },
+  };
+  h.start([slow], stalls);
+  await h.until("it pauses", () => logged.length === 1);
+  await h.stop();
+  const termMs = h.clock.monoMs();
+  h.start([slow], stalls);
+  await h.until("it has planned both keys", () => startsMs.length === 3);
+  await h.stop();
+  const fields = { planner: "slow", key: "first", service: "web", pauseMs: 45_000 };
+  t.has(logged, [fields, fields]);
+  t.ok((startsMs[1] ?? 0) >= termMs + 45_000);
+  t.equal(logged.length, 2, "one whole pause is enough");
+});
+
+t.test("a restarted manager knows the plan that it did not finish", async t => {
+  const path = join(t.testdir(), "plan");
+  const clock = new VirtualClock();
+  const restart = (): Stalls => {
+    const marker = new PlanFile(path, silentLogger);
+    t.teardown(() => marker.close());
+    return new Stalls({ clock, logger: silentLogger, marker });
+  };
+  const plan = { planner: "scheduler", key: "cluster", service: "web" };
+  const first = restart();
+  first.planning(plan);
+  first.planned(5);
+  const second = restart();
+  t.notOk(second.needsPause, "the plan had ended");
+  second.planning(plan);
+  clock.advance(120_000);
+  const third = restart();
+  clock.advance(599_000);
+  t.ok(third.needsPause, "the other managers may have hung in turn");
+  clock.advance(1_000);
+  t.notOk(third.needsPause);
+  t.notOk(restart().needsPause, "it is read once");
+  writeFileSync(path, "{");
+  t.notOk(restart().needsPause, "a damaged file does not stop the manager");
 });
 
 t.test("planners share a cache, which is reset when it cannot apply a commit", async t => {

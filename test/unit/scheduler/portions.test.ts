@@ -191,3 +191,18 @@ t.test(
     t.same([...used].sort(), [5, 20, 89_005, 89_020, ...last].map(id));
   },
 );
+
+t.test("tasks that wait for a node with their volumes do not get a plan each", async t => {
+  const world = aWorld({ ...PLAN_LIMITS, taskLooks: 100, plansToWarmUp: 1 });
+  const Mounts = [{ Source: "data-{{.Task.Slot}}", Target: "/data" }];
+  const TaskTemplate = { ContainerSpec: { Mounts } };
+  const spec = { Name: "db", Labels: { "swarmd.data": "keep" }, TaskTemplate };
+  const tasks = Array.from({ length: 100 }, (_, i): Change => {
+    const of = { serviceId: "db", serviceName: "db", slot: i + 1, status: aStatus("pending") };
+    return { op: "create", table: "tasks", row: aTask({ id: ids.newId(), ...of }) };
+  });
+  put(world.store, [...createService(aService({ id: "db", spec })), ...tasks]);
+  const plans = settle(world);
+  t.ok(plans < 50, `${plans} plans`);
+  t.ok(world.store.view.tasksOfService("db").every(({ status }) => status.err !== ""));
+});

@@ -82,10 +82,11 @@ function networkOf(place: string): { readonly base: bigint; readonly prefixBits:
  */
 function outermost(places: readonly string[]): readonly string[] {
   const unique = [...new Set(places)].sort();
-  return unique.filter(place => {
-    const own = networkOf(place);
-    return !unique.some(other => {
-      const outer = networkOf(other);
+  const networks = unique.map(networkOf);
+  return unique.filter((place, i) => {
+    const own = networks[i] ?? null;
+    return !unique.some((other, k) => {
+      const outer = networks[k] ?? null;
       if (other === place || own === null || outer === null) return false;
       if (familyOf(other) !== familyOf(place) || outer.prefixBits >= own.prefixBits) return false;
       return networkContains(outer, own.base);
