@@ -7,6 +7,7 @@ import type { VolumeMove } from "../model/state/volume-rows.ts";
 import { bucketOf } from "../model/volumes/backups.ts";
 import { homesOf } from "../model/volumes/homes.ts";
 import { isUnderWay } from "../model/volumes/moves.ts";
+import { isInDoubt } from "../model/volumes/trust.ts";
 import { heldTasks, type MoveStep, patchMove } from "../orchestrator/core/move-planner.ts";
 import { repositoryOf } from "../recovery/repositories.ts";
 import { untilState } from "../state/on-changes.ts";
@@ -87,7 +88,8 @@ export class MoveRun {
     const bucket = bucketOf(this.#deps.store.view);
     if (bucket === undefined) throw new SwarmError("failed_precondition", "no bucket is set");
     const volumes = names.map((name, i) => {
-      return { name, repository: repositoryOf(bucket, name), snapshot: backups[i]?.snapshot ?? "" };
+      const { snapshot = "", length } = backups[i] ?? {};
+      return { name, repository: repositoryOf(bucket, name), snapshot, length };
     });
     const job = { action: "restore", stageId: this.#id, volumes } as const;
     await this.#jobs.run(this.#toId, job, signal, `${this.#id}-restore`);
@@ -126,18 +128,26 @@ export class MoveRun {
         .submit([{ op: "patch", table: "moves", id: this.#id, fields }], signal)
         .then(() => undefined);
     };
-    for (const name of this.#move.names) {
+    const copyAll = async (names: readonly string[]): Promise<void> => {
+      let sinceMs: number | undefined;
+      for (const name of names) {
+        const round = { move: this.#move, name, flushedAtMs, sinceMs, onProgress };
+        const end = await this.#jobs.copy(round, signal);
+        this.#copiedBytes += end.bytes;
+        sinceMs = end.sinceMs;
+      }
+    };
+    const { names: all } = this.#move;
+    // The last copies of all volumes are one moment, so they are repeated together.
+    for (const names of flushedAtMs === null ? [all] : all.map(name => [name])) {
       for (let attempt = 1; ; attempt += 1) {
         try {
-          this.#copiedBytes += await this.#jobs.copy(
-            { move: this.#move, name, flushedAtMs, onProgress },
-            signal,
-          );
+          await copyAll(names);
           break;
         } catch (error) {
           if (signal.aborted || attempt === ATTEMPTS_MAX) throw error;
-          logger.info("the copy of a volume is repeated", {
-            volume: name,
+          logger.info("the copy of volumes is repeated", {
+            volumes: names,
             error: errorMessage(error),
           });
         }
@@ -181,7 +191,7 @@ export class MoveRun {
     ]);
     // Tasks without a label may have started on other nodes during the copy.
     const isLeft = (name: string): boolean =>
-      !homesOf(view, name).some(({ nodeId }) => nodeId === fromId);
+      !homesOf(view, name).some(home => home.nodeId === fromId && !isInDoubt(home));
     const changed =
       names.find(isLeft) ??
       target.volumes.find(copy => !isReplaceable(view, fromId, toId, copy))?.name;

@@ -27,6 +27,8 @@ export interface Round {
   readonly name: string;
   /** Null if no task runs. */
   readonly flushedAtMs: number | null;
+  /** If no task runs: when the copy of the move's first volume began, on the source's clock. */
+  readonly sinceMs: number | undefined;
   readonly onProgress: (bytes: number) => Promise<void>;
 }
 
@@ -74,33 +76,49 @@ export class NodeJobs {
     }
   }
 
-  /** Returns the number of bytes that were sent. */
-  async copy({ move, name, flushedAtMs, onProgress }: Round, signal: AbortSignal): Promise<number> {
+  /** Returns the number of bytes that were sent, and `sinceMs` for the move's next volume. */
+  async copy(
+    { move, name, flushedAtMs, sinceMs, onProgress }: Round,
+    signal: AbortSignal,
+  ): Promise<{ readonly bytes: number; readonly sinceMs: number | undefined }> {
     const { carrier, ids, view, nodeId: leader } = this.#deps;
     const id = ids.newId();
+    const lists = (nodeId: string): boolean =>
+      view.table("nodes").get(nodeId)?.description?.listsFiles === true;
+    const hasList = lists(move.fromId) && lists(move.toId);
+    const isLast = flushedAtMs === null;
+    const unused = { names: move.names, ...(sinceMs !== undefined && { sinceMs }) };
     const from = {
       nodeId: move.fromId,
-      job: { id, name, action: "send", isLast: flushedAtMs === null },
+      job: { id, name, action: "send", isLast, hasList, ...(isLast && { unused }) },
     } as const;
     const to = {
       nodeId: move.toId,
-      job: { id, name, action: "receive", stageId: move.id, flushedAtMs },
+      job: { id, name, action: "receive", stageId: move.id, flushedAtMs, hasList },
     } as const;
     // All three have a session with this leader before the copy starts, which cannot be asked for twice.
     const probe = { kind: "volume-job", id } as const;
     for (const nodeId of [move.fromId, move.toId]) await this.ask(nodeId, probe, signal);
     const relayId = await this.#relayOf(move, probe, signal);
     await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
-    for (;;) {
-      const { state, error, bytes } = await this.ask(move.toId, probe, signal);
-      if (state === "done") return bytes;
-      if (state !== "running") throw this.#failure(move.toId, error || "its daemon has restarted");
-      // The connections of a host that has lost power stay silent.
-      if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
-        throw this.#failure(relayId, "it passed on the data, and is down");
+    const endOn = async (nodeId: string): Promise<JobReport> => {
+      for (;;) {
+        const report = await this.ask(nodeId, probe, signal);
+        const { state, error, bytes } = report;
+        if (state === "done") return report;
+        if (state !== "running") throw this.#failure(nodeId, error || "its daemon has restarted");
+        // The connections of a host that has lost power stay silent.
+        if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
+          throw this.#failure(relayId, "it passed on the data, and is down");
+        }
+        await onProgress(bytes);
       }
-      await onProgress(bytes);
-    }
+    };
+    const { bytes } = await endOn(move.toId);
+    // Only the source knows whether a container has run meanwhile. COMPAT(0.3): its nodes do not watch.
+    if (!isLast || !lists(move.fromId)) return { bytes, sinceMs };
+    const { startedAtMs } = await endOn(move.fromId);
+    return { bytes, sinceMs: sinceMs ?? startedAtMs };
   }
 
   /**

@@ -24,7 +24,13 @@ import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
-import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
+import {
+  DESCRIBE_FILES,
+  MAKE_BUILD,
+  MAKE_HOLES,
+  MAKE_ODD_FILES,
+  REPLACE_BUILD,
+} from "../support/odd-files.ts";
 
 /** Copies, exports and imports of volumes, with the real rsync and tar. */
 
@@ -35,7 +41,8 @@ t.setTimeout(NO_TIMEOUT);
 const sh = (script: string, dir: string): string =>
   execFileSync("sh", ["-c", script, "sh", dir], { encoding: "latin1", maxBuffer: 2 ** 28 });
 
-function world(t: Test, root = t.testdir()) {
+/** Nodes of release 0.3 have no list of files. */
+function world(t: Test, root = t.testdir(), hasList = true) {
   const stopped = new AbortController();
   const { signal } = stopped;
   const sockets: Socket[] = [];
@@ -78,7 +85,7 @@ function world(t: Test, root = t.testdir()) {
     for (const socket of sockets) socket.destroy();
   });
   const startCopy = async (flushedAtMs: number | null): Promise<string> => {
-    const job = { id: `job${ids++}`, name: "data" };
+    const job = { id: `job${ids++}`, name: "data", hasList };
     const from = {
       nodeId: "a",
       job: { ...job, action: "send", isLast: flushedAtMs === null },
@@ -98,7 +105,10 @@ function world(t: Test, root = t.testdir()) {
     const { startedAtMs } = await a.run({ action: "flush", names: ["data"] });
     const first = await copy(startedAtMs);
     meanwhile();
-    return [first, await copy(null), await install()].map(({ state, error }) => error || state);
+    const last = await startCopy(null);
+    return [first, await b.end(last), await a.end(last), await install()].map(
+      ({ state, error }) => error || state,
+    );
   };
   const unpack = async (archive: Buffer): Promise<JobReport> => {
     const id = `job${ids++}`;
@@ -136,7 +146,7 @@ function inMemory(t: Test, part: string, size: string): string {
   return root;
 }
 
-const DONE = ["done", "done", "done"];
+const DONE = ["done", "done", "done", "done"];
 
 t.test(
   "a move keeps every kind of file, and what changed during the first copy",
@@ -153,6 +163,33 @@ t.test(
     t.match(sh(DESCRIBE_FILES, target()), /sparse: 1/);
   },
 );
+
+t.test("a move works without lists of files", { skip }, async t => {
+  const { source, target, move } = world(t, t.testdir(), false);
+  sh(MAKE_ODD_FILES, source);
+  t.same(await move(() => void sh('echo new >"$1/first"', source)), DONE);
+  t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
+});
+
+t.test("a move finds files with the same size and time, and keeps new holes", { skip }, async t => {
+  const { source, target, move } = world(t);
+  sh(MAKE_BUILD, source);
+  t.same(await move(() => void sh(`${REPLACE_BUILD}\n${MAKE_HOLES}`, source)), DONE);
+  t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
+  t.ok(Number(sh('du -sk "$1" | cut -f1', target())) < 1024);
+});
+
+t.test("the last copy of a move fails if a container has come and gone", { skip }, async t => {
+  const { source, a, startCopy } = world(t);
+  writeFileSync(join(source, "file"), "data");
+  a.disk.onCall = call => {
+    if (call !== "past events") return;
+    a.disk.start("job", ["data"]);
+    a.disk.stop("job");
+  };
+  const report = await a.end(await startCopy(null));
+  t.match(report, { state: "failed", error: "container job used volume data during the copy" });
+});
 
 t.test("a move finds writes through mapped memory, which change no time", { skip }, async t => {
   const { source, target, a, copy, install } = world(t);

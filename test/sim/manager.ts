@@ -23,7 +23,7 @@ import { LevelRaftStorage } from "../../src/raft/storage/level-storage.ts";
 import type { RaftStorage } from "../../src/raft/storage/raft-storage.ts";
 import { plainSealer } from "../../src/raft/storage/sealer.ts";
 import { ReplicatedStore } from "../../src/state/store.ts";
-import { NO_CLUSTER_BACKUP } from "../support/no-bucket.ts";
+import { NO_CATALOG, NO_CLUSTER_BACKUP } from "../support/no-bucket.ts";
 import { NO_ENGINE } from "../support/no-engine.ts";
 import type { SimDisk } from "./disk.ts";
 import type { SimProcess } from "./process.ts";
@@ -103,6 +103,7 @@ export class SimManager {
         onBroken,
         carrier: deps.carrier,
         cluster: NO_CLUSTER_BACKUP,
+        catalog: NO_CATALOG,
         engine: NO_ENGINE,
         managers: () => this.service.status().managers,
         call: () => Promise.reject(new Error("the simulated cluster has no receivers")),
@@ -114,6 +115,7 @@ export class SimManager {
         store,
         raft,
         openAccount: async () => "account",
+        catalog: NO_CATALOG,
         tokens: {
           newJoinToken: role => `token-${role}`,
           newUnlockKey: () => "unlock-key",

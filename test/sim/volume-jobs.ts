@@ -74,6 +74,12 @@ export class VolumeJobs {
     const { volumes, process } = this.#deps;
     if (job.action === "send" && job.isLast) this.#checkUnused();
     const writes = volumes.writesIn(this.#nodeId, job.name);
+    this.#jobs.start({
+      id: job.id,
+      stageId: "",
+      isInterruptible: true,
+      run: async () => undefined,
+    });
     return { writes, isConnected: () => process.alive && isRelayed() };
   }
 

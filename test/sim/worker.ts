@@ -146,6 +146,7 @@ export class WorkerHost {
     if (question.kind === "find-volumes") {
       return { volumes: this.#deps.volumes.find(this.nodeId, question.names) };
     }
+    if (question.kind === "mark-volumes") return {};
     if (question.kind === "measure-volumes") return jobs.measure(question.names);
     if (question.kind === "volume-job") return jobs.ask(question);
     if (question.kind !== "reach") throw new SwarmError("unimplemented", "there is no data path");

@@ -6,6 +6,7 @@ import type { MoveFields } from "../../src/model/state/volume-rows.ts";
 import { newPlanners } from "../../src/orchestrator/core/planners.ts";
 import { releaseChanges } from "../../src/orchestrator/core/slot-release.ts";
 import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
+import { imageOfNewGroup } from "../../src/recovery/core/new-group.ts";
 import { allVolumes } from "../../src/volumes/core/listing.ts";
 import { commitChanges, forgetChanges } from "../../src/volumes/core/move-end.ts";
 import { possibleRejoins, rejoinChanges } from "../../src/volumes/core/rejoin.ts";
@@ -52,14 +53,31 @@ export function dataSpec(Name: string, form: DataForm = {}): ServiceSpec {
   };
 }
 
+/** Above the ids of the saved rows. */
+const RESTORED_IDS = 1_000;
+
 /** A `SimCluster` with all planners of the leader, for tests of where tasks find their data. */
 export class DataCluster extends SimCluster {
   #ids = 0;
 
-  constructor(nodes = 3, seed = 1) {
+  /** @param saved - the rows of an earlier cluster. */
+  constructor(nodes = 3, seed = 1, saved?: readonly Change[]) {
     super(seed, () => newPlanners(newDueTimesReader()));
     this.addNodes(nodes);
-    this.store.put({ op: "create", table: "cluster", row: aCluster() });
+    this.store.put(...(saved ?? [{ op: "create", table: "cluster", row: aCluster() }]));
+    if (saved !== undefined) this.#ids = RESTORED_IDS;
+  }
+
+  /** The rows with which a cluster begins that is restored from a backup of this moment. */
+  saved(): readonly Change[] {
+    const { view } = this.store;
+    const founder = { raftId: 1, nodeId: "", addr: "" };
+    const group = { index: view.index, nowMs: this.clock.nowMs(), founder, isRestored: true };
+    return imageOfNewGroup(view, group).tables.flatMap(([table, rows]) => {
+      return table === "members"
+        ? []
+        : rows.map(row => ({ op: "create", table, row: row as object }) as Change);
+    });
   }
 
   #idOf(name: string): string {

@@ -1,5 +1,6 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { PassThrough } from "node:stream";
 import { SwarmError } from "../../src/base/errors.ts";
 import type { EngineVolume } from "../../src/engine/volumes.ts";
 import type { Engine } from "../../src/volumes/host/folders.ts";
@@ -9,6 +10,11 @@ export class FolderEngine {
   readonly volumes = new Map<string, EngineVolume>();
   /** The volumes of running containers, by their names. */
   readonly containers = new Map<string, readonly string[]>();
+  readonly paused = new Set<string>();
+  /** Called before each question about containers or events. It may throw. */
+  onCall: (call: string) => void = () => undefined;
+  readonly #events: { readonly timeNano: number }[] = [];
+  readonly #streams = new Set<PassThrough>();
   readonly #root: string;
 
   constructor(root: string) {
@@ -23,6 +29,48 @@ export class FolderEngine {
     if (!this.volumes.has(Name))
       this.volumes.set(Name, { Name, Driver: "local", Mountpoint, Labels });
     return Mountpoint;
+  }
+
+  start(name: string, volumes: readonly string[]): void {
+    for (const volume of volumes) this.#log("mount", volume, { container: name });
+    this.containers.set(name, volumes);
+  }
+
+  /** As `docker stop` does, this resumes a container that is paused. */
+  stop(name: string): void {
+    this.#log("kill", name);
+    this.paused.delete(name);
+    this.containers.delete(name);
+  }
+
+  unpause(name: string): void {
+    if (!this.paused.delete(name)) throw new SwarmError("internal", `${name} is not paused`);
+    this.#log("unpause", name);
+  }
+
+  /** Later events push the present ones out of the Engine's memory. */
+  forgetEvents(): void {
+    this.#events.length = 0;
+  }
+
+  endStreams(): void {
+    for (const stream of this.#streams) stream.end();
+    this.#streams.clear();
+  }
+
+  #log(Action: string, ID: string, Attributes = {}): void {
+    const event = { Action, Actor: { ID, Attributes }, timeNano: Date.now() * 1e6 };
+    this.#events.push(event);
+    for (const stream of this.#streams) stream.write(event);
+  }
+
+  #eventsOf({ since, until }: { since: number; until?: number }): PassThrough {
+    this.onCall(until === undefined ? "events" : "past events");
+    const stream = new PassThrough({ objectMode: true });
+    for (const event of this.#events) if (event.timeNano > since * 1e9) stream.write(event);
+    if (until === undefined) this.#streams.add(stream);
+    else stream.end();
+    return stream;
   }
 
   get engine(): Engine {
@@ -43,11 +91,29 @@ export class FolderEngine {
           this.volumes.delete(name);
         },
       }),
-      listContainers: async () =>
-        [...this.containers].map(([name, volumes]) => {
-          return { Names: [`/${name}`], Labels: {}, Mounts: volumes.map(Name => ({ Name })) };
-        }),
+      listContainers: async ({ filters }: { filters?: { volume: string[] } } = {}) =>
+        [...this.containers]
+          .filter(([, volumes]) => filters?.volume.some(name => volumes.includes(name)) ?? true)
+          .map(([Id, volumes]) => {
+            return { Id, Names: [`/${Id}`], Labels: {}, Mounts: volumes.map(Name => ({ Name })) };
+          }),
+      getContainer: (name: string) => ({
+        inspect: async () => {
+          this.onCall("inspect");
+          const State = { Running: this.containers.has(name), Paused: this.paused.has(name) };
+          return { Name: `/${name}`, State };
+        },
+        pause: async () => {
+          this.onCall("pause");
+          if (!this.containers.has(name))
+            throw new SwarmError("already_exists", `${name} is not running`);
+          this.paused.add(name);
+        },
+        unpause: async () => this.unpause(name),
+      }),
+      getEvents: async (query: { since: number; until?: number }) => this.#eventsOf(query),
     };
-    return { docker: () => docker } as unknown as Engine;
+    const messages = (ask: (client: object) => unknown) => ask(docker);
+    return { docker: () => docker, messages } as unknown as Engine;
   }
 }

@@ -17,6 +17,25 @@ setfacl -m u:4321:r-- deep/er/file
 touch -d '2001-02-03 04:05:06.789' setuid
 `;
 
+/** Files with fixed times, as a reproducible build has them. */
+export const MAKE_BUILD = String.raw`set -e
+cd "$1"
+mkdir now next
+echo 1 | tee rewritten replaced now/file "$(printf 'odd\377\nname')" >small
+echo 2 >next/file
+find . -exec touch -d @1 {} +
+`;
+
+/** Gives them other content, and changes no size or time. */
+export const REPLACE_BUILD = `set -e
+cd "$1"
+for file in rewritten odd*; do cp -p next/file "$file"; done
+cp -p next/file new && mv new replaced
+mv now old && mv next now && mv old next
+`;
+
+export const MAKE_HOLES = 'cd "$1"; truncate -s 8M sparse small';
+
 /** Prints all that a copy must keep. */
 export const DESCRIBE_FILES = String.raw`set -e
 cd "$1"

@@ -3,6 +3,7 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import { type Rng, randomInt, SeededRng } from "../../src/base/rng.ts";
 import { nodeRemoval } from "../../src/control/ops/nodes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { FoundVolume } from "../../src/model/node/volume-work.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { nextStartWait, servicesAfter } from "../../src/model/service/start-order.ts";
@@ -11,6 +12,7 @@ import { type Planner, PlannerCaches } from "../../src/model/state/planner.ts";
 import { type Node, specRowId, type Task } from "../../src/model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../src/model/state/task-state.ts";
 import { specOfTask } from "../../src/model/state/view.ts";
+import type { VolumeMark } from "../../src/model/state/volume-rows.ts";
 import { volumesOn } from "../../src/model/volumes/slot-volumes.ts";
 import { Agenda } from "../../src/orchestrator/agenda.ts";
 import { companionPlanner } from "../../src/orchestrator/core/companions.ts";
@@ -75,6 +77,8 @@ export class SimCluster {
   readonly containers = new Map<string, Task>();
   /** The volumes of each node by name, with the time of their last change. They outlive the node. */
   readonly volumes = new Map<string, Map<string, number>>();
+  /** The marks on the disks, by `node id/name`. */
+  readonly marks = new Map<string, VolumeMark>();
   /** Tasks that got a new volume without a note, while another node had one of that name. */
   readonly silentStarts: string[] = [];
   /** Whether only the beginning of some plans is written. Then the leader plans again. */
@@ -189,16 +193,21 @@ export class SimCluster {
     return [...this.store.view.table("tasks").all()].filter(isSeeking);
   }
 
+  /** Those of the volumes that the node has. */
+  find(nodeId: string, names: ReadonlySet<string>): readonly FoundVolume[] {
+    return [...(this.volumes.get(nodeId) ?? [])].flatMap(([name, changedAtMs]) => {
+      const mark = this.marks.get(`${nodeId}/${name}`);
+      return names.has(name) ? { name, changedAtMs, ...(mark && { mark }) } : [];
+    });
+  }
+
   /** Asks all nodes at once, as the leader does. Returns the number of changes. */
   #findVolumes(): number {
     const { view } = this.store;
     const tasks = this.seeking();
     const answers = new Map(
       [...volumeQuestions(view, tasks)].map(([nodeId, asked]) => {
-        const found = [...(this.volumes.get(nodeId) ?? [])]
-          .filter(([name]) => asked.has(name))
-          .map(([name, changedAtMs]) => ({ name, changedAtMs }));
-        return [nodeId, { asked, found }];
+        return [nodeId, { asked, found: this.find(nodeId, asked) }];
       }),
     );
     let count = 0;
@@ -386,6 +395,9 @@ export class SimCluster {
       if (task.nodeId === id) this.containers.delete(taskId);
     }
     this.volumes.set(nextId, this.volumes.get(id) ?? new Map());
+    for (const { name, mark } of this.find(id, new Set(this.volumes.get(id)?.keys()))) {
+      if (mark) this.marks.set(`${nextId}/${name}`, mark);
+    }
     this.volumes.delete(id);
     this.store.put(...nodeRemoval(this.store.view, id, this.clock.nowMs()), {
       op: "create",

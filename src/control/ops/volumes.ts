@@ -19,6 +19,7 @@ import {
   tasksMounting,
 } from "../../model/volumes/homes.ts";
 import { moveOf } from "../../model/volumes/moves.ts";
+import { doubtAbout } from "../../model/volumes/trust.ts";
 import { isKept, keepsData, mountedNames } from "../../model/volumes/users.ts";
 import { holdOf, releaseChanges } from "../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
@@ -175,6 +176,9 @@ async function removeVolume(
     throw rpcError("failed_precondition", text);
   }
   checkNotMoving(view, name);
+  // A copy that is listed as left may have the newest data.
+  const doubt = volume !== undefined && isHome(volume) ? "" : doubtAbout(view, name);
+  if (doubt !== "") throw rpcError("failed_precondition", doubt);
   await submitInParts(ctx, [
     ...endedTasks(view, nodeId, name),
     ...forgetRuns(view, nodeId, [name]),

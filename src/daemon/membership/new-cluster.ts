@@ -83,7 +83,13 @@ export async function readRestorable(
   const state: NodeState = { format: 1, ...addresses, raftId: 0, raftJoined: false, managers };
   const { dataDir } = host;
   return async () => {
-    const options = { dataDir, state, availability: "active" as const, backup };
+    const options = {
+      dataDir,
+      state,
+      availability: "active" as const,
+      backup,
+      access: request.access,
+    };
     const prepared = await prepareRestoredGroup(options, host);
     await adopt(host, prepared);
     return lead(host, host.start(prepared.state), signal);

@@ -7,9 +7,11 @@ import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { NS_PER_MS } from "../../base/units.ts";
+import type { BucketAccess } from "../../model/state/bucket-rows.ts";
 import { externalCaUrls } from "../../model/state/external-ca.ts";
 import type { Availability, Cluster, Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import { signNodeCertificate } from "../../pki/ca.ts";
 import { makeCsr } from "../../pki/csr.ts";
 import { newKeyPair } from "../../pki/keys.ts";
@@ -111,10 +113,11 @@ export async function prepareRestoredGroup(
     readonly state: NodeState;
     readonly availability: Availability;
     readonly backup: LoadedBackup;
+    readonly access?: BucketAccess | undefined;
   },
   deps: RecoverDeps,
 ): Promise<PreparedGroup> {
-  const { dataDir, state, availability, backup } = options;
+  const { dataDir, state, availability, backup, access } = options;
   const { view, header } = backup;
   const cluster = clusterOf(view);
   const nodeId = deps.ids.newId();
@@ -122,7 +125,7 @@ export async function prepareRestoredGroup(
   const row = founderRow({ nodeId, availability, state, credentials }, deps);
   const old = { view, lastIndex: header.index, term: header.term };
   const next = await prepare(
-    { dataDir, clusterId: cluster.id, nodeId, state, old, row, isRestored: true },
+    { dataDir, clusterId: cluster.id, nodeId, state, old, row, isRestored: true, access },
     deps,
   );
   return { credentials, state: next };
@@ -159,15 +162,16 @@ interface Parts {
   readonly old: { readonly view: StateView; readonly lastIndex: number; readonly term: number };
   readonly row: Node | null;
   readonly isRestored?: true;
+  readonly access?: BucketAccess | undefined;
 }
 
 async function prepare(parts: Parts, deps: RecoverDeps): Promise<NodeState> {
-  const { dataDir, clusterId, nodeId, state, old, row, isRestored = false } = parts;
+  const { dataDir, clusterId, nodeId, state, old, row, isRestored = false, access } = parts;
   const raftId = newRaftId(deps.rng);
   const nowMs = deps.clock.nowMs();
   const index = firstIndexOfGroup(old.lastIndex, nowMs);
   const founder = { raftId, nodeId, addr: state.advertiseAddr };
-  const image = imageOfNewGroup(old.view, { index, nowMs, founder, isRestored }, row);
+  const image = imageOfNewGroup(old.view, { index, nowMs, founder, isRestored, access }, row);
   const group = { identity: { raftId, clusterId }, term: old.term + 1, image };
   await prepareNewGroup(dataDir, group, deps);
   return { ...state, raftId, raftJoined: true, managers: [state.advertiseAddr] };
@@ -225,5 +229,11 @@ function founderRow(
     rootGeneration: 0,
   });
   const nowMs = clock.nowMs();
-  return { ...row, version: 0, createdAtMs: nowMs, updatedAtMs: nowMs };
+  return {
+    ...row,
+    stateFeatures: OWN_FEATURES,
+    version: 0,
+    createdAtMs: nowMs,
+    updatedAtMs: nowMs,
+  };
 }

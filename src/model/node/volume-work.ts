@@ -1,5 +1,11 @@
 import { countOf, fieldsOf, itemsOf, textMapOf, textOf, timeOf } from "../api/untrusted.ts";
-import { type BackupResult, type BucketJob, decodeBackupResult } from "./backup-work.ts";
+import type { VolumeMark } from "../state/volume-rows.ts";
+import {
+  type BackupPart,
+  type BackupResult,
+  type BucketJob,
+  decodeBackupResult,
+} from "./backup-work.ts";
 
 /** What managers ask nodes about their volumes, and order them to do (docs/design/volumes.md). */
 
@@ -12,15 +18,24 @@ export interface FoundVolume {
   readonly isGlobal?: true;
   /** Whether its options mount a remote file system, or a tmpfs. */
   readonly isRemote?: true;
+  readonly mark?: VolumeMark;
+}
+
+/** Null if the value is not a mark. */
+export function decodeMark(value: unknown): VolumeMark | null {
+  const { isLeft, index } = fieldsOf(value);
+  return typeof isLeft === "boolean" ? { isLeft, index: countOf(index) } : null;
 }
 
 export function decodeFoundVolume(value: unknown): FoundVolume {
   const { name, changedAtMs, isGlobal, isRemote } = fieldsOf(value);
+  const mark = decodeMark(fieldsOf(value)["mark"]);
   return {
     name: textOf(name),
     changedAtMs: timeOf(changedAtMs),
     ...(isGlobal === true && { isGlobal }),
     ...(isRemote === true && { isRemote }),
+    ...(mark !== null && { mark }),
   };
 }
 
@@ -92,14 +107,24 @@ export function decodeVolumeReport(value: unknown): VolumeReport {
  * and the name. `isLast`: no container may be running on the volume.
  */
 export type StreamJob = { readonly id: string; readonly name: string } & (
-  | { readonly action: "send"; readonly isLast: boolean }
+  | {
+      readonly action: "send";
+      readonly isLast: boolean;
+      /** Of the last copy: no container may have run on any of these volumes, since that time of the node. */
+      readonly unused?: { readonly names: readonly string[]; readonly sinceMs?: number };
+      /** A list of the files precedes the data. COMPAT(0.3): only if both nodes know it. */
+      readonly hasList?: boolean;
+    }
   | {
       readonly action: "receive";
       readonly stageId: string;
       /** Null in the last copy. Else files that changed later are compared again in the next one. */
       readonly flushedAtMs: number | null;
+      readonly hasList?: boolean;
     }
   | { readonly action: "export" }
+  /** Downloads the files into the stage, and exports that. */
+  | { readonly action: "export-backup"; readonly stageId: string; readonly part: BackupPart }
   | { readonly action: "import"; readonly stageId: string }
 );
 

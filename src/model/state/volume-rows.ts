@@ -1,6 +1,6 @@
 import type { RowMeta } from "./row-meta.ts";
 
-/** A local volume on one node. It is the volume's home, unless it was left. */
+/** A local volume on one node, as it is stored. `readVolume` says what the row means. */
 export interface SlotVolume extends RowMeta {
   readonly name: string;
   readonly nodeId: string;
@@ -26,6 +26,20 @@ export interface SlotVolume extends RowMeta {
   readonly hostname?: string;
   /** Moves copy it with the data. A left volume with the lineage of the home is an older state of it. */
   readonly lineage?: string;
+  /** What the leader has last had written on the node's disk, or has read there. */
+  readonly mark?: VolumeMark;
+  /** Of a home that comes from a restored state. It is dropped when a home is chosen. */
+  readonly trust?: "unverified" | "verified" | "outdated";
+  /** Of an outdated home: the id of the node with the newer copy, if that is known. */
+  readonly newerOn?: string;
+}
+
+/** What a copy says about itself on its disk. Unlike the record, it survives the loss of the state. */
+export interface VolumeMark {
+  /** Else it is a home. */
+  readonly isLeft: boolean;
+  /** The index of the state when the mark was written. Indexes also grow across a restore. */
+  readonly index: number;
 }
 
 export type VolumeFields = Omit<SlotVolume, "version" | "createdAtMs" | "updatedAtMs">;
@@ -44,8 +58,12 @@ export interface VolumeMove extends RowMeta {
    * comes from the bucket (`restore`).
    */
   readonly kind: "move" | "use" | "import" | "restore";
-  /** Of a restore, for each name: the id of its snapshot, and the volume that gets the present data. */
-  readonly backups?: readonly { readonly snapshot: string; readonly keptAs: string }[];
+  /** Of a restore, for each name: its snapshot's id and length, and the volume that gets the present data. */
+  readonly backups?: readonly {
+    readonly snapshot: string;
+    readonly length?: number;
+    readonly keptAs: string;
+  }[];
   readonly names: readonly string[];
   /** Empty unless the kind is `move`. */
   readonly fromId: string;

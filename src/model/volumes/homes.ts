@@ -1,15 +1,17 @@
 import { groupBy } from "../../base/group-by.ts";
+import { isIn } from "../../base/lookups.ts";
 import type { Change } from "../state/change.ts";
 import { hostnameOf, type Task } from "../state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../state/task-state.ts";
 import type { StateView } from "../state/view.ts";
 import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
+import { AS_LEFT, readVolume } from "./read-volume.ts";
 import { slotVolumeId, volumesOfTask } from "./slot-volumes.ts";
 
 /** Where a volume is at home, and how that changes. docs/design/volumes.md has the rules. */
 
-export function isHome({ releasedTask, kind }: VolumeFields): boolean {
-  return releasedTask === null && kind !== "remote";
+export function isHome(volume: VolumeFields): boolean {
+  return readVolume(volume).state === "home";
 }
 
 /** The homes of a volume. There are several if replicas each have a copy, or if nobody has chosen. */
@@ -19,6 +21,12 @@ export function homesOf(view: StateView, name: string): readonly SlotVolume[] {
 
 export function recordOn(view: StateView, nodeId: string, name: string): SlotVolume | undefined {
   return view.table("volumes").get(slotVolumeId(nodeId, name));
+}
+
+/** The lineage of the node's copy. Empty if it has none, or is not recorded. */
+export function lineageOn(view: StateView, nodeId: string, name: string): string {
+  const volume = recordOn(view, nodeId, name);
+  return volume === undefined ? "" : readVolume(volume).lineage;
 }
 
 /** The name of the volume's host, also after its node was removed. */
@@ -58,7 +66,10 @@ export function tasksMounting(
   names: readonly string[],
 ): readonly Task[] {
   return view.tasksOfNode(nodeId).filter(task => {
-    return volumesOfTask(view, task).some(name => names.includes(name));
+    const own = volumesOfTask(view, task);
+    return own.length < names.length
+      ? own.some(name => isIn(names, name))
+      : names.some(name => isIn(own, name));
   });
 }
 
@@ -87,7 +98,7 @@ export function leaveChanges(
   fields: Pick<Partial<SlotVolume>, "releasedTask" | "lineage"> = {},
 ): readonly Change[] {
   const { id, version: ifVersion } = volume;
-  const left = { releasedTask: "", ...(volume.lineage && { lineage: "" }), ...fields };
+  const left = { ...AS_LEFT, ...(readVolume(volume).lineage && { lineage: "" }), ...fields };
   return [
     ...forgetRuns(view, volume.nodeId, [volume.name]),
     { op: "patch", table: "volumes", id, fields: left, ifVersion },

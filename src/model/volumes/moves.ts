@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
 import type { Task } from "../state/rows.ts";
@@ -18,7 +19,7 @@ export function isHolding({ phase }: VolumeMove): boolean {
 /** The move of the volume that has not ended. */
 export function moveOf(view: StateView, name: string): VolumeMove | undefined {
   const moves = view.table("moves").unordered();
-  return moves.find(move => isUnderWay(move) && move.names.includes(name));
+  return moves.find(move => isUnderWay(move) && isIn(move.names, name));
 }
 
 /** Whether the task must not run while the move holds its volumes. */
@@ -30,7 +31,7 @@ export function isHeldBy(view: StateView, task: Task, move: VolumeMove): boolean
   // Its copies on other nodes are its own.
   if (readService(spec).isGlobal && !isOnTarget && task.nodeId !== move.fromId) return false;
   return withCompanions(view, { id: task.serviceId, spec }).some(service => {
-    return namesOfSlot(service, task.slot).some(name => move.names.includes(name));
+    return namesOfSlot(service, task.slot).some(name => isIn(move.names, name));
   });
 }
 

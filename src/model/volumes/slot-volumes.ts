@@ -1,9 +1,11 @@
+import { isIn } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { localMounts, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
 import type { Node, Service, Task } from "../state/rows.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
-import type { SlotVolume } from "../state/volume-rows.ts";
+import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
+import { readVolume } from "./read-volume.ts";
 import { namesOfSlot } from "./users.ts";
 
 /** The local volumes of one slot of a service, and the records that lead the slot to their node. */
@@ -59,17 +61,26 @@ export function tiesOf(
   service: Pick<Service, "id" | "spec">,
   slot: number,
 ): readonly SlotVolume[] {
+  const own = view.volumesOfSlot(readService(service.spec).name, slot);
+  const named = namesOfSlot(service, slot).flatMap(name => view.volumesNamed(name));
+  return [...new Set([...own, ...named])].filter(volume => isTie(view, service, slot, volume));
+}
+
+/** Whether the record is one of `tiesOf`. */
+export function isTie(
+  view: StateView,
+  service: Pick<Service, "id" | "spec">,
+  slot: number,
+  volume: VolumeFields,
+): boolean {
+  const { state, owner } = readVolume(volume);
+  if (state !== "home") return false;
   const { name: serviceName, stateful } = readService(service.spec);
-  const names = namesOfSlot(service, slot);
-  const own = view.volumesOfSlot(serviceName, slot);
+  const isOwn = volume.serviceName === serviceName && volume.slot === slot;
+  const isNamed = isIn(namesOfSlot(service, slot), volume.name);
   // A stateful replica takes over the volume of another one only after a search.
-  const others = names
-    .flatMap(name => view.volumesNamed(name))
-    .filter(({ kind }) => !stateful || kind !== undefined);
-  return [...new Set([...own, ...others])].filter(({ nodeId, name, releasedTask, kind }) => {
-    if (releasedTask !== null || kind === "remote") return false;
-    const node = view.table("nodes").get(nodeId);
-    if (node === undefined) return kind === "kept" && names.includes(name);
-    return volumesOn(service, slot, node).includes(name);
-  });
+  if (!isOwn && (!isNamed || (stateful && owner === "stateful"))) return false;
+  const node = view.table("nodes").get(volume.nodeId);
+  if (node === undefined) return owner === "kept" && isNamed;
+  return isIn(volumesOn(service, slot, node), volume.name);
 }

@@ -1,7 +1,10 @@
+import { isIn } from "../../base/lookups.ts";
 import { hasSlotVolumes, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
+import { mostSlotsOf } from "../service/replicas.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
+import { readVolume } from "./read-volume.ts";
 
 /** Which services mount a local volume, and which therefore belong on one node. */
 
@@ -16,12 +19,10 @@ export interface VolumeUser {
   readonly slot: number | null;
 }
 
-/** The slots of the service, up to a limit. One that is scaled to zero still has its first. */
+/** The slots of the service, up to a limit. */
 function slotsOf({ spec }: Mounting): readonly number[] {
-  const { mode, replicas, scale, completions, schedule } = readService(spec);
-  const isNumbered = mode === "replicated";
-  const count = isNumbered ? (schedule?.replicas ?? scale?.max ?? replicas) : completions;
-  const length = Math.min(Math.max(1, count), NAMED_SLOTS_MAX);
+  const isNumbered = readService(spec).mode === "replicated";
+  const length = Math.min(mostSlotsOf(spec), NAMED_SLOTS_MAX);
   return Array.from({ length }, (_, i) => i + Number(isNumbered));
 }
 
@@ -46,7 +47,7 @@ function readNames(service: Mounting): ReadonlyMap<string, number | null> {
   const settings = readService(service.spec);
   const [shared, other] = [namesOfSlot(service, 1), namesOfSlot(service, 2)];
   const names = new Map<string, number | null>();
-  for (const name of shared) if (other.includes(name)) names.set(name, null);
+  for (const name of shared) if (isIn(other, name)) names.set(name, null);
   if (!hasSlotVolumes(settings)) return names;
   for (const slot of slotsOf(service)) {
     for (const name of namesOfSlot(service, slot)) if (!names.has(name)) names.set(name, slot);
@@ -63,7 +64,7 @@ export function usersOf(view: StateView, name: string): readonly VolumeUser[] {
     const service = view.serviceByName(serviceName);
     if (service === undefined || slot <= NAMED_SLOTS_MAX) continue;
     const isListed = users.some(user => user.service === service);
-    if (!isListed && namesOfSlot(service, slot).includes(name)) users.push({ service, slot });
+    if (!isListed && isIn(namesOfSlot(service, slot), name)) users.push({ service, slot });
   }
   return users;
 }
@@ -76,7 +77,7 @@ export function keepsData({ spec }: Pick<Service, "spec">): boolean {
 
 /** Whether the nodes mount the volume from elsewhere, although the services do not say so. */
 export function isRemote(view: StateView, name: string): boolean {
-  return view.volumesNamed(name).some(({ kind }) => kind === "remote");
+  return view.volumesNamed(name).some(volume => readVolume(volume).state === "remote");
 }
 
 /** Whether the volume ties all its users to one node. One user that keeps its data is enough. */
@@ -118,7 +119,8 @@ export function groupOf(
       const key = `${user.service.id}.${user.slot}`;
       if (users.has(key) || readService(user.service.spec).isGlobal) continue;
       users.set(key, user);
-      for (const other of namesOfUser(user)) if (joins(other)) names.add(other);
+      for (const other of namesOfUser(user))
+        if (!names.has(other) && joins(other)) names.add(other);
     }
   }
   const isCovered = ({ service, slot }: VolumeUser): boolean =>

@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -78,7 +79,7 @@ export function volumesOfNext(
   const wanted = node === undefined ? null : volumesOn({ id: service.id, spec }, slot, node);
   const isProven = before.some(task => {
     const had = task.nodeId === home ? volumesOfTask(view, task) : [];
-    return wanted?.every(name => had.includes(name));
+    return wanted?.every(name => isIn(had, name));
   });
   const seeks = !isProven && mayHaveLocalVolumes(spec);
   const had = seeks ? before.flatMap(task => volumesOfTask(view, task)) : [];
@@ -101,7 +102,7 @@ function mustSeek(draft: ServiceDraft, slot: number, spec: ServiceSpec): boolean
   const [last] = lastRuns(own);
   if (last === undefined || nodeOf(view, last.nodeId) === undefined) return homed.length > 0;
   const had = volumesOfTask(view, last);
-  return homed.some(name => !had.includes(name) && homesOf(view, name).length === 0);
+  return homed.some(name => !isIn(had, name) && homesOf(view, name).length === 0);
 }
 
 /** Whether the task was started and has not ended. */

@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
@@ -5,7 +6,7 @@ import { EMPTY_PLAN, type Plan, type Planner } from "../../model/state/planner.t
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
-import type { SlotVolume, VolumeFields } from "../../model/state/volume-rows.ts";
+import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import {
   homesOf,
@@ -16,6 +17,7 @@ import {
   recordOn,
   tasksMounting,
 } from "../../model/volumes/homes.ts";
+import { AS_HOME, type OwnerKind, ownedBy, readVolume } from "../../model/volumes/read-volume.ts";
 import {
   mayHaveLocalVolumes,
   slotVolumeId,
@@ -92,7 +94,8 @@ function runsOf(view: StateView, service: Service): Runs {
   for (const task of last.toSorted((a, b) => a.slot - b.slot)) {
     if (view.table("nodes").get(task.nodeId) === undefined) continue;
     for (const name of recordedNames(view, service, task)) {
-      if (recordOn(view, task.nodeId, name)?.releasedTask === task.id) continue;
+      const known = recordOn(view, task.nodeId, name);
+      if (known !== undefined && readVolume(known).releasedTask === task.id) continue;
       const nodes = runs.get(name) ?? new Map<string, Task>();
       if (!nodes.has(task.nodeId)) runs.set(name, nodes.set(task.nodeId, task));
     }
@@ -113,9 +116,7 @@ function recordedNames(view: StateView, service: Service, task: Task): readonly 
   const mounted = volumesOfTask(view, task);
   if (readService(service.spec).stateful) return mounted;
   const plain = volumesOfSlot(specOfTask(view, task)?.spec ?? {}, task.slot, service.id);
-  return mounted.filter(
-    name => (keepsData(service) || plain.includes(name)) && !isRemote(view, name),
-  );
+  return mounted.filter(name => (keepsData(service) || isIn(plain, name)) && !isRemote(view, name));
 }
 
 function planRecords(view: StateView, id: string): Plan {
@@ -125,7 +126,13 @@ function planRecords(view: StateView, id: string): Plan {
   const isAllowed = managerWithout(view, HOMES_FEATURE) === null;
   if (!stateful && (!isAllowed || !mayHaveLocalVolumes(service.spec))) return EMPTY_PLAN;
   if (isGlobal || data === "disposable") return { ...EMPTY_PLAN, changes: forget(view, service) };
-  const runs = runsOf(view, service);
+  const known = new Map<Service, Runs>();
+  const runsBy = (user: Service): Runs => {
+    const found = known.get(user) ?? runsOf(view, user);
+    known.set(user, found);
+    return found;
+  };
+  const runs = runsBy(service);
   const changes = [...new Set([...runs.keys(), ...mountedNames(service).keys()])].flatMap(name => {
     const nodes = runs.get(name) ?? new Map<string, Task>();
     const isForeign = !keepsData(service) && isKeptElsewhere(view, name, nodes);
@@ -134,7 +141,7 @@ function planRecords(view: StateView, id: string): Plan {
     return [
       ...[...used.values()].flatMap(task => record(view, service, task, name)),
       ...others.flatMap(row => {
-        const isLeft = used.size > 0 && isHome(row) && isBehind(view, service, row, runs);
+        const isLeft = used.size > 0 && isHome(row) && isBehind(view, service, row, runsBy);
         return isLeft ? leaveChanges(view, row) : withKind(view, service, row);
       }),
     ];
@@ -153,7 +160,7 @@ function isKeptElsewhere(view: StateView, name: string, nodes: ReadonlyMap<strin
 function forget(view: StateView, service: Service): readonly Change[] {
   return [...mountedNames(service).keys()]
     .flatMap(name => view.volumesNamed(name))
-    .filter(row => row.serviceName === service.spec.Name && row.kind !== "remote")
+    .filter(row => row.serviceName === service.spec.Name && readVolume(row).state !== "remote")
     .filter(({ name }) => !isKept(view, name))
     .map(({ id, version }) => ({ op: "delete", table: "volumes", id, ifVersion: version }));
 }
@@ -166,9 +173,9 @@ export function rankOf(service: Service): number {
   );
 }
 
-export function kindOf(service: Service): Pick<VolumeFields, "kind"> {
-  if (readService(service.spec).stateful) return {};
-  return { kind: keepsData(service) ? "kept" : "plain" };
+export function kindOf(service: Service): OwnerKind {
+  if (readService(service.spec).stateful) return "stateful";
+  return keepsData(service) ? "kept" : "plain";
 }
 
 function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | undefined {
@@ -180,29 +187,35 @@ function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | 
 function record(view: StateView, service: Service, task: Task, name: string): readonly Change[] {
   const { nodeId, slot } = task;
   const serviceName = service.spec.Name ?? "";
-  const { kind } = kindOf(service);
-  const own = kind === undefined ? {} : { kind, serviceId: service.id };
+  const kind = kindOf(service);
+  const own = kind === "stateful" ? {} : { kind, serviceId: service.id };
   const row = { id: slotVolumeId(nodeId, name), name, nodeId, serviceName, slot, ...own };
   const known = recordOn(view, nodeId, name);
-  if (known === undefined || !isHome(known))
-    return [putVolume(view, { ...row, releasedTask: null })];
+  if (known === undefined || !isHome(known)) return [putVolume(view, { ...row, ...AS_HOME })];
   const owner = ownerOf(view, known);
   const isOwn = known.serviceName === serviceName;
-  if (!isOwn && owner !== undefined && kind !== undefined && rankOf(owner) >= rankOf(service))
+  if (!isOwn && owner !== undefined && kind !== "stateful" && rankOf(owner) >= rankOf(service))
     return [];
-  const isSame = known.slot === slot && known.kind === kind && known.serviceId === row.serviceId;
+  const isSame =
+    known.slot === slot && readVolume(known).owner === kind && known.serviceId === row.serviceId;
   if (isOwn && isSame) return [];
-  const { lineage } = known;
-  return [putVolume(view, { ...row, releasedTask: null, ...(lineage && { lineage }) })];
+  // Only the owner changes. What is known about the data stays.
+  const { version, createdAtMs, updatedAtMs, kind: _kind, serviceId, ...data } = known;
+  return [putVolume(view, { ...data, ...row })];
 }
 
 /** Whether the data of this home is no longer used, now that the service has used a copy elsewhere. */
-function isBehind(view: StateView, service: Service, home: SlotVolume, runs: Runs): boolean {
+function isBehind(
+  view: StateView,
+  service: Service,
+  home: SlotVolume,
+  runsBy: (user: Service) => Runs,
+): boolean {
   const owner = ownerOf(view, home);
   if (keepsData(service) && (owner === undefined || !keepsData(owner))) return true;
   // The owner of a removed service may return to it.
   if (owner === undefined || view.table("nodes").get(home.nodeId) === undefined) return false;
-  const ofOwner = (owner === service ? runs : runsOf(view, owner)).get(home.name);
+  const ofOwner = runsBy(owner).get(home.name);
   if (ofOwner === undefined || ofOwner.has(home.nodeId)) return false;
   return !tasksMounting(view, home.nodeId, [home.name]).some(({ desiredState, status }) => {
     return isWanted(desiredState) && !isTerminal(status.state);
@@ -212,10 +225,11 @@ function isBehind(view: StateView, service: Service, home: SlotVolume, runs: Run
 /** The record follows the labels of its owner, also while no task uses the volume. */
 function withKind(view: StateView, service: Service, volume: SlotVolume): readonly Change[] {
   const { version, createdAtMs, updatedAtMs, kind, ...row } = volume;
-  const isOwn = row.serviceName === service.spec.Name && kind !== "remote";
+  const { state, owner } = readVolume(volume);
+  const isOwn = row.serviceName === service.spec.Name && state !== "remote";
   const isRemoved = view.table("nodes").get(row.nodeId) === undefined;
   // Scripts remove kept volumes that are left, and this one may have the only data.
-  const isLeftBehind = kind === "plain" && !isHome(volume);
-  if (!isOwn || isRemoved || isLeftBehind || kind === kindOf(service).kind) return [];
-  return [putVolume(view, { ...row, ...kindOf(service) })];
+  const isLeftBehind = owner === "plain" && state !== "home";
+  if (!isOwn || isRemoved || isLeftBehind || owner === kindOf(service)) return [];
+  return [putVolume(view, { ...row, ...ownedBy(kindOf(service)) })];
 }

@@ -1,8 +1,11 @@
+import type { BucketAccess } from "../../model/state/bucket-rows.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
-import type { Node, TableName } from "../../model/state/rows.ts";
+import type { Node, TableName, Task } from "../../model/state/rows.ts";
 import { TABLE_NAMES } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
 import type { StateImage } from "../../state/core/snapshot-codec.ts";
+import { RestoredVolumes } from "./restored-volumes.ts";
 
 /**
  * The indexes of the new group begin at least this far above the old ones (etcd's advice for a
@@ -30,10 +33,11 @@ export function firstIndexOfGroup(oldIndex: number, nowMs: number): number {
 type RowEdit = (row: RowMeta) => RowMeta | null;
 
 /**
- * Makes the first state of the new group from that of the old one. Only the membership changes: the
+ * Makes the first state of the new group from that of the old one. Little changes: the
  * founder is the only member, and the other managers become workers. When one of them returns, it
  * learns this at the renewal of its certificate, and can be promoted again. The state of all other
- * nodes is unknown until they connect. All rows get the new index as their version. If the founder
+ * nodes is unknown until they connect, and the homes of volumes are unverified.
+ * All rows get the new index as their version. If the founder
  * is not among the nodes, `founderRow` is added.
  */
 export function imageOfNewGroup(
@@ -44,15 +48,21 @@ export function imageOfNewGroup(
     readonly founder: Founder;
     /** The state is from a backup, and the cluster that wrote it may still use the bucket. */
     readonly isRestored?: boolean;
+    /** What has opened the bucket now. The state may have an earlier address, or keys that were replaced. */
+    readonly access?: BucketAccess | undefined;
   },
   founderRow: Node | null = null,
 ): StateImage {
   const { index, nowMs, founder } = group;
+  const restored = new RestoredVolumes(view, nowMs);
   const edits: Partial<Record<TableName, RowEdit>> = {
     members: () => null,
     nodes: row => nodeInNewGroup(row as Node, founder.nodeId),
+    volumes: row => restored.volume(row as SlotVolume),
+    moves: row => restored.move(row as VolumeMove),
     ...(group.isRestored && {
-      bucket: row => ({ ...row, isPaused: true }),
+      tasks: row => restored.task(row as Task),
+      bucket: row => ({ ...row, ...group.access, isPaused: true, writer: nowMs }),
       backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
     }),
   };

@@ -6,7 +6,8 @@ import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { VolumeFields } from "../../model/state/volume-rows.ts";
 import { hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
-import { slotVolumeId, tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
+import { AS_HOME, AS_LEFT, readVolume } from "../../model/volumes/read-volume.ts";
+import { isTie, slotVolumeId, tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
 import { isKept, isRemote, mountedNames, usersOf } from "../../model/volumes/users.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 
@@ -20,20 +21,21 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
     const { stateful, replicas } = readService(service.spec);
     return stateful && volume.slot > replicas;
   };
-  const ties = owner === undefined || isScaledDown(owner) ? [] : tiesOf(view, owner, volume.slot);
-  if (ties.some(({ id }) => id === volume.id)) return true;
+  if (owner && !isScaledDown(owner) && isTie(view, owner, volume.slot, volume)) return true;
   return usersOf(view, volume.name).some(({ service }) => {
     return service !== owner && !readService(service.spec).isGlobal;
   });
 }
 
-function isKeptRecord(view: StateView, { kind, name }: VolumeFields): boolean {
-  return kind === undefined || kind === "kept" || isKept(view, name);
+function isKeptRecord(view: StateView, volume: VolumeFields): boolean {
+  const { owner } = readVolume(volume);
+  return owner === "stateful" || owner === "kept" || isKept(view, volume.name);
 }
 
 function viewOf(view: StateView, volume: VolumeFields): VolumeView {
-  const { name, nodeId, serviceName: service, slot, lineage } = volume;
-  const isBehind = !isHome(volume) && !lineage && volume.kind === "plain";
+  const { name, nodeId, serviceName: service, slot } = volume;
+  const record = readVolume(volume);
+  const isBehind = record.state === "left" && record.owner === "plain";
   const state = isInUse(view, volume) ? "in use" : isBehind ? "left behind" : "left";
   return { name, nodeId, hostname: hostOfVolume(view, volume), service, slot, state };
 }
@@ -42,8 +44,9 @@ function viewOf(view: StateView, volume: VolumeFields): VolumeView {
 export function keptVolumes(view: StateView): readonly VolumeView[] {
   const all = [...view.table("volumes").all()];
   const listed = all.filter(volume => {
-    const isUnlabeled = volume.kind === "plain" && !isInUse(view, volume);
-    return volume.kind !== "remote" && !isUnlabeled && isKeptRecord(view, volume);
+    const { state, owner } = readVolume(volume);
+    const isUnlabeled = owner === "plain" && !isInUse(view, volume);
+    return state !== "remote" && !isUnlabeled && isKeptRecord(view, volume);
   });
   return listed.map(volume => viewOf(view, volume));
 }
@@ -55,7 +58,7 @@ function mountedNow(view: StateView): ReadonlyMap<string, VolumeFields> {
     const { nodeId, serviceId, serviceName, slot } = task;
     for (const name of volumesOfSlot(specOfTask(view, task)?.spec ?? {}, slot, serviceId)) {
       const id = slotVolumeId(nodeId, name);
-      volumes.set(id, { id, name, nodeId, serviceName, slot, kind: "plain", releasedTask: null });
+      volumes.set(id, { id, name, nodeId, serviceName, slot, kind: "plain", ...AS_HOME });
     }
   }
   return volumes;
@@ -99,7 +102,7 @@ export function allVolumes(
   const sizes = new Map(found.map(({ id, size }) => [id, size]));
   const copies = found.map(({ id, nodeId, name }): VolumeFields => {
     const serviceName = usersOf(view, name)[0]?.service.spec.Name ?? "";
-    return { id, name, nodeId, serviceName, slot: 0, kind: "plain", releasedTask: "" };
+    return { id, name, nodeId, serviceName, slot: 0, kind: "plain", ...AS_LEFT };
   });
   const rows = [...copies, ...mounted.values(), ...view.table("volumes").all()];
   return [...new Map(rows.map(row => [row.id, row])).values()]
@@ -125,7 +128,8 @@ function dataOf(
   volume: VolumeFields,
   users: readonly Service[],
 ): VolumeDetails["data"] {
-  if (isKeptRecord(view, volume)) return volume.kind === undefined ? "stateful" : "kept";
+  if (isKeptRecord(view, volume))
+    return readVolume(volume).owner === "stateful" ? "stateful" : "kept";
   const caring = users.filter(({ spec }) => {
     const { data, isGlobal } = readService(spec);
     return data === "prefer" && !isGlobal;

@@ -6,10 +6,12 @@ import {
   forgetRuns,
   homesOf,
   leaveChanges,
+  lineageOn,
   putVolume,
   recordOn,
 } from "../../model/volumes/homes.ts";
 import { isHeldBy } from "../../model/volumes/moves.ts";
+import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
@@ -22,7 +24,7 @@ import { occupiesNode } from "../../scheduler/core/node-info.ts";
 
 /** The record of the volume on the move's target, with the owner that it has now. */
 function targetRecord(view: StateView, { fromId, toId }: VolumeMove, name: string): VolumeFields {
-  const place = { id: slotVolumeId(toId, name), name, nodeId: toId, releasedTask: null };
+  const place = { id: slotVolumeId(toId, name), name, nodeId: toId, ...AS_HOME };
   const known = recordOn(view, fromId, name) ?? homesOf(view, name)[0];
   if (known !== undefined) {
     const { serviceName, slot, kind, serviceId } = known;
@@ -31,11 +33,11 @@ function targetRecord(view: StateView, { fromId, toId }: VolumeMove, name: strin
   const [user] = usersOf(view, name).toSorted((a, b) => rankOf(b.service) - rankOf(a.service));
   if (user === undefined) return { ...place, serviceName: "", slot: 1, kind: "plain" };
   const serviceName = user.service.spec.Name ?? "";
-  return { ...place, serviceName, slot: user.slot ?? 1, ...kindOf(user.service) };
+  return { ...place, serviceName, slot: user.slot ?? 1, ...ownedBy(kindOf(user.service)) };
 }
 
 function lineageOf(view: StateView, move: VolumeMove, name: string): string {
-  return recordOn(view, move.fromId, name)?.lineage || move.id;
+  return lineageOn(view, move.fromId, name) || move.id;
 }
 
 /**
@@ -45,7 +47,7 @@ function lineageOf(view: StateView, move: VolumeMove, name: string): string {
 export function announceCopies(view: StateView, move: VolumeMove): readonly Change[] {
   const changes = move.names.flatMap((name): readonly Change[] => {
     const lineage = lineageOf(view, move, name);
-    const copy = { ...targetRecord(view, move, name), releasedTask: "", lineage };
+    const copy = { ...targetRecord(view, move, name), ...AS_LEFT, lineage };
     const id = slotVolumeId(move.fromId, name);
     return [{ op: "patch", table: "volumes", id, fields: { lineage } }, putVolume(view, copy)];
   });
@@ -62,7 +64,7 @@ export function announceKept(
     const keptAs = move.backups?.[move.names.indexOf(name)]?.keptAs ?? "";
     const { serviceName, slot, nodeId } = targetRecord(view, move, name);
     const place = { id: slotVolumeId(nodeId, keptAs), name: keptAs, nodeId };
-    return putVolume(view, { ...place, serviceName, slot, kind: "kept", releasedTask: "" });
+    return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...AS_LEFT });
   });
   return [...records, patchMove(move, { phase: move.phase })];
 }

@@ -6,8 +6,9 @@ import { readService } from "../../model/service/read-service.ts";
 import { formatBytes } from "../../model/service/resources.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { homesOf, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { homesOf, isHome, lineageOn, recordOn } from "../../model/volumes/homes.ts";
 import { isUnderWay, moveOf } from "../../model/volumes/moves.ts";
+import { doubtAbout } from "../../model/volumes/trust.ts";
 import {
   groupOf,
   isKept,
@@ -57,6 +58,8 @@ export function obstacleAtSource(
     );
   }
   for (const name of group.names) {
+    const doubt = doubtAbout(view, name);
+    if (doubt !== "") return doubt;
     const volume = report.volumes.find(one => one.name === name);
     if (volume === undefined) return `the node does not have volume ${name} any more`;
     if (volume.obstacle !== "") return `swarmd cannot copy volume ${name}: ${volume.obstacle}`;
@@ -89,10 +92,10 @@ export function isReplaceable(
   toId: string,
   copy: MeasuredVolume,
 ): boolean {
-  const { lineage } = recordOn(view, fromId, copy.name) ?? {};
+  const lineage = lineageOn(view, fromId, copy.name);
   const there = recordOn(view, toId, copy.name);
   if (copy.obstacle !== "" || (there !== undefined && isHome(there))) return false;
-  return copy.isEmpty || (Boolean(lineage) && there?.lineage === lineage);
+  return copy.isEmpty || (lineage !== "" && lineageOn(view, toId, copy.name) === lineage);
 }
 
 /** Chooses or checks the targets of moves from one node. Each choice counts for the next ones. */

@@ -3,6 +3,7 @@ import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { forgetRuns, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { readVolume } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { isKept } from "../../model/volumes/users.ts";
 
@@ -16,8 +17,10 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
   const node = view.table("nodes").get(nodeId);
   const volumes = [...view.table("volumes").all()].filter(row => row.nodeId === nodeId);
   return volumes.map((row): Change => {
-    const { id, kind, name } = row;
-    const stays = isHome(row) && kind !== undefined && (kind === "kept" || isKept(view, name));
+    const { id, name } = row;
+    const { state, owner } = readVolume(row);
+    const stays =
+      state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name));
     if (!stays || node === undefined) return { op: "delete", table: "volumes", id };
     return {
       op: "patch",
@@ -31,7 +34,7 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
 /** The volumes of stateful replicas on the node. They start with new ones if it is removed. */
 export function lostWithNode(view: StateView, nodeId: string): readonly string[] {
   return [...view.table("volumes").all()]
-    .filter(row => row.nodeId === nodeId && row.kind === undefined && isHome(row))
+    .filter(row => row.nodeId === nodeId && readVolume(row).owner === "stateful" && isHome(row))
     .map(({ name }) => name);
 }
 
@@ -47,11 +50,13 @@ export function possibleRejoins(view: StateView): readonly Rejoin[] {
     .table("volumes")
     .unordered()
     .flatMap(volume => {
-      const { nodeId, name, kind, hostname = "" } = volume;
+      const { nodeId, name, hostname = "" } = volume;
       const old = view.table("nodes").get(nodeId);
       const isLost =
         old === undefined ||
-        (old.status.state === "down" && kind === "plain" && !isKept(view, name));
+        (old.status.state === "down" &&
+          readVolume(volume).owner === "plain" &&
+          !isKept(view, name));
       if (!isLost) return [];
       return view
         .nodesByHostname(old === undefined ? hostname : hostnameOf(old))

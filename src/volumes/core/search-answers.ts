@@ -1,9 +1,9 @@
+import { groupBy } from "../../base/group-by.ts";
 import type { FoundVolume } from "../../model/node/volume-work.ts";
-import type { Change } from "../../model/state/change.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
-import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
+import { isHome, recordOn } from "../../model/volumes/homes.ts";
 
 /** The answer of one node. */
 export interface VolumeAnswer {
@@ -23,50 +23,65 @@ export interface VolumeSearch {
   readonly task: Task;
   readonly service: Pick<Service, "id" | "spec">;
   /** The names of the slot's volumes on this node. */
-  readonly namesOn: (node: Node) => readonly string[];
+  readonly namesOn: (node: Node) => ReadonlySet<string>;
   readonly ties: readonly SlotVolume[];
   /** The nodes to ask: those of the recorded volumes, or all if a volume is not recorded. */
   readonly nodes: readonly Node[];
 }
 
-/** Whether the node has the volume. Null if it did not say. */
-export function hasVolume(answers: VolumeAnswers, nodeId: string, name: string): boolean | null {
-  const { asked, found } = answers.get(nodeId) ?? { found: null };
-  if (found === null || !asked?.has(name)) return null;
-  return found.some(volume => volume.name === name);
+/** A volume of the slot on one node. */
+export interface Copy extends FoundVolume {
+  readonly node: Node;
 }
 
-/** The slot's volumes that were found on the node. Those that every node reaches do not count. */
+/** A search whose nodes have answered. */
+export interface Findings extends VolumeSearch {
+  readonly view: StateView;
+  readonly answers: VolumeAnswers;
+  /** Without volumes that every node reaches. */
+  readonly copies: readonly Copy[];
+  readonly copiesOn: (nodeId: string) => readonly Copy[];
+}
+
+/** One answer serves many tasks, so it is indexed once. */
+const indexes = new WeakMap<VolumeAnswer, ReadonlyMap<string, FoundVolume>>();
+
 export function foundOn(
-  { namesOn }: VolumeSearch,
   answers: VolumeAnswers,
-  node: Node,
-): readonly FoundVolume[] {
-  const found = answers.get(node.id)?.found ?? [];
-  if (found.length === 0) return found;
-  const names = namesOn(node);
-  return found.filter(({ name, isGlobal }) => isGlobal !== true && names.includes(name));
-}
-
-/** Whether the slot was released from this volume, so that it does not return to it by itself. */
-export function isReleased(
-  view: StateView,
-  { task, service }: VolumeSearch,
   nodeId: string,
   name: string,
-): boolean {
-  const known = view.table("volumes").get(slotVolumeId(nodeId, name));
-  const isOwn = known?.serviceName === service.spec.Name && known?.slot === task.slot;
-  return isOwn && known.releasedTask !== null;
+): FoundVolume | undefined {
+  const answer = answers.get(nodeId);
+  if (!answer?.found) return undefined;
+  const byName = indexes.get(answer) ?? new Map(answer.found.map(one => [one.name, one]));
+  indexes.set(answer, byName);
+  return byName.get(name);
 }
 
-/** The change after which the task no longer waits for answers. */
-export function searchEnd(
-  task: Task,
-  result: Pick<Partial<Task>, "nodeId" | "knownVolumes" | "volumeNote">,
-): Change {
-  // A new task may wait for other services or for an address, and then says so.
-  const err = task.status.state === "new" ? task.status.err : "";
-  const fields = { ...result, seeksVolumes: false, status: { ...task.status, err } };
-  return { op: "patch", table: "tasks", id: task.id, fields, ifVersion: task.version };
+/** Whether the node has said that it lacks the volume. */
+export function isMissing(answers: VolumeAnswers, { nodeId, name }: SlotVolume): boolean {
+  const answer = answers.get(nodeId);
+  return Boolean(answer?.found && answer.asked.has(name)) && !foundOn(answers, nodeId, name);
+}
+
+export function findingsOf(
+  view: StateView,
+  search: VolumeSearch,
+  answers: VolumeAnswers,
+): Findings {
+  const foundFor = (node: Node): readonly Copy[] =>
+    [...search.namesOn(node)].flatMap(name => {
+      const found = foundOn(answers, node.id, name);
+      return found === undefined || found.isGlobal ? [] : { ...found, node };
+    });
+  const copies = search.nodes.filter(({ id }) => answers.get(id)?.found?.length).flatMap(foundFor);
+  const byNode = groupBy(copies, ({ node }) => node.id);
+  return { ...search, view, answers, copies, copiesOn: id => byNode.get(id) ?? [] };
+}
+
+/** Whether the slot was released from this copy, so that it does not return to it by itself. */
+export function isReleased({ view, task, service }: Findings, { node, name }: Copy): boolean {
+  const known = recordOn(view, node.id, name);
+  const isOwn = known?.serviceName === service.spec.Name && known?.slot === task.slot;
+  return isOwn && !isHome(known);
 }

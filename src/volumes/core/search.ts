@@ -4,30 +4,14 @@ import type { Node, Task } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
-import type { SlotVolume, VolumeFields } from "../../model/state/volume-rows.ts";
-import { awaitsRestore } from "../../model/volumes/backups.ts";
-import { homesOf, putVolume } from "../../model/volumes/homes.ts";
-import {
-  hasSameVolumesOnAllNodes,
-  slotVolumeId,
-  tiesOf,
-  volumesOn,
-} from "../../model/volumes/slot-volumes.ts";
-import { isKept, namesOfSlot, withCompanions } from "../../model/volumes/users.ts";
+import { homesOf, isHome, putVolume } from "../../model/volumes/homes.ts";
+import { hasSameVolumesOnAllNodes, tiesOf, volumesOn } from "../../model/volumes/slot-volumes.ts";
+import type { Mounting } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isUnplaced } from "../../orchestrator/core/free-places.ts";
-import { lastContainer } from "../../orchestrator/core/slot-home.ts";
-import { tasksOfSlot } from "../../orchestrator/core/slot-release.ts";
-import { homeChanges } from "./home-search.ts";
-import {
-  foundOn,
-  hasVolume,
-  isReleased,
-  searchEnd,
-  type VolumeAnswers,
-  type VolumeSearch,
-} from "./search-answers.ts";
+import { findingsOf, type VolumeAnswers, type VolumeSearch } from "./search-answers.ts";
 import { noteOf } from "./search-note.ts";
+import { keptNames, policyOf } from "./search-policy.ts";
 
 /*
  * Finds the node of a slot's volumes by what the Engines have. The leader asks the nodes for
@@ -43,31 +27,34 @@ export function isSeeking(task: Task): boolean {
  * Returns the nodes that can list their volumes. COMPAT(0.1): nodes of release 0.1 cannot; for them, the
  * records in the state decide.
  */
-function answeringNodes(view: StateView): readonly Node[] {
+export function answeringNodes(view: StateView): readonly Node[] {
   return [...view.table("nodes").all()].filter(({ status, description }) => {
     return status.state === "ready" && description?.findsVolumes === true;
   });
 }
 
+function serviceOf(view: StateView, task: Task): Mounting {
+  return { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? {} };
+}
+
 function searchOf(view: StateView, task: Task, answering: readonly Node[]): VolumeSearch {
-  const service = { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? {} };
-  const parts = task.stateful === true ? [service] : withCompanions(view, service);
+  const service = serviceOf(view, task);
+  const parts = policyOf(task).partsOf(view, service);
   const ties = [...new Set(parts.flatMap(part => tiesOf(view, part, task.slot)))];
   const isSame = parts.every(({ spec }) => hasSameVolumesOnAllNodes(spec));
-  let names: readonly string[] | null = null;
-  const namesOn = (node: Node): readonly string[] => {
+  let names: ReadonlySet<string> | null = null;
+  const namesOn = (node: Node): ReadonlySet<string> => {
     if (names === null || !isSame) {
-      names = [...new Set(parts.flatMap(part => volumesOn(part, task.slot, node)))];
+      names = new Set(parts.flatMap(part => volumesOn(part, task.slot, node)));
     }
     return names;
   };
   // The node of a kept volume may have been removed.
   const home = view.table("nodes").get(ties[0]?.nodeId ?? "") ?? (ties[0] && answering[0]);
-  const isRecorded =
-    home !== undefined && namesOn(home).every(name => ties.some(tie => tie.name === name));
-  const nodes = isRecorded
-    ? answering.filter(({ id }) => ties.some(({ nodeId }) => nodeId === id))
-    : answering;
+  const tiedNames = new Set(ties.map(({ name }) => name));
+  const tiedNodes = new Set(ties.map(({ nodeId }) => nodeId));
+  const isRecorded = home !== undefined && [...namesOn(home)].every(name => tiedNames.has(name));
+  const nodes = isRecorded ? answering.filter(({ id }) => tiedNodes.has(id)) : answering;
   return { task, service, namesOn, ties, nodes };
 }
 
@@ -100,21 +87,41 @@ export function volumeChanges(
 ): readonly Change[] {
   const search = searchOf(view, task, answeringNodes(view));
   const isAnswered = search.nodes.every(node => {
-    return search.namesOn(node).every(name => answers.get(node.id)?.asked.has(name));
+    return [...search.namesOn(node)].every(name => answers.get(node.id)?.asked.has(name));
   });
   if (!isAnswered) return [];
-  return (task.stateful === true ? changesOf : homeChanges)(view, search, answers);
+  const policy = policyOf(task);
+  const findings = findingsOf(view, search, answers);
+  const { changes: corrections, asksAgain } = policy.correct(findings);
+  if (asksAgain) return corrections;
+  const added = policy.choose(findings);
+  const homes = [...search.ties, ...added.filter(isHome)];
+  const nodeId = homes[0]?.nodeId ?? (policy.placesTask ? task.nodeId : "");
+  const knownVolumes = homes.filter(home => home.nodeId === nodeId).map(({ name }) => name);
+  const volumeNote = policy.needsNote(findings, homes)
+    ? noteOf(findings, view.table("nodes").get(nodeId), new Set(knownVolumes))
+    : "";
+  return [
+    ...corrections,
+    ...added.map(row => putVolume(view, row)),
+    searchEnd(task, { ...(policy.placesTask && { nodeId, knownVolumes }), volumeNote }),
+  ];
 }
 
-function keptNames(view: StateView, task: Task): readonly string[] {
-  const service = { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? {} };
-  const names = withCompanions(view, service).flatMap(part => namesOfSlot(part, task.slot));
-  return names.filter(name => isKept(view, name));
+/** The change after which the task no longer waits for answers. */
+function searchEnd(
+  task: Task,
+  result: Pick<Partial<Task>, "nodeId" | "knownVolumes" | "volumeNote">,
+): Change {
+  // A new task may wait for other services or for an address, and then says so.
+  const err = task.status.state === "new" ? task.status.err : "";
+  const fields = { ...result, seeksVolumes: false, status: { ...task.status, err } };
+  return { op: "patch", table: "tasks", id: task.id, fields, ifVersion: task.version };
 }
 
 /** Whether the task waits for nodes that are slow to answer. Without a label, volumes delay no task. */
 export function awaitsAllAnswers(view: StateView, task: Task): boolean {
-  return task.stateful === true || keptNames(view, task).length > 0;
+  return task.stateful === true || keptNames(view, serviceOf(view, task), task.slot).length > 0;
 }
 
 /** Clients create the services of a stack one after another, with less time between them. */
@@ -128,7 +135,12 @@ export function settlingMs(view: StateView, task: Task, nowMs: number): number {
   const { labels, isCompose } = readService(specOfTask(view, task)?.spec);
   const stack = stackOf(labels);
   if (stack === "" || isCompose || task.stateful === true) return 0;
-  if (!keptNames(view, task).some(name => homesOf(view, name).length === 0)) return 0;
+  if (
+    !keptNames(view, serviceOf(view, task), task.slot).some(
+      name => homesOf(view, name).length === 0,
+    )
+  )
+    return 0;
   const own = view
     .table("services")
     .unordered()
@@ -137,80 +149,4 @@ export function settlingMs(view: StateView, task: Task, nowMs: number): number {
     (ms, row) => Math.max(ms, STACK_SETTLES_MS - elapsedMs(nowMs, row.createdAtMs)),
     0,
   );
-}
-
-/** The node whose volumes were changed last, among those that meet the service's constraints. */
-function newestHome(view: StateView, search: VolumeSearch, answers: VolumeAnswers): string | null {
-  const fits = readService(search.service.spec).placement.meets;
-  let newest: { readonly id: string; readonly atMs: number } | null = null;
-  for (const node of search.nodes) {
-    const own = foundOn(search, answers, node).filter(
-      ({ name }) => !isReleased(view, search, node.id, name),
-    );
-    if (own.length === 0 || !fits(node)) continue;
-    const atMs = Math.max(...own.map(({ changedAtMs }) => changedAtMs));
-    if (newest === null || atMs > newest.atMs) newest = { id: node.id, atMs };
-  }
-  return newest?.id ?? null;
-}
-
-function changesOf(
-  view: StateView,
-  search: VolumeSearch,
-  answers: VolumeAnswers,
-): readonly Change[] {
-  const { task, service, ties } = search;
-  const { Name: serviceName = "" } = service.spec;
-  const isMissing = ({ nodeId, name }: SlotVolume): boolean =>
-    hasVolume(answers, nodeId, name) === false;
-  const recorded = new Set([...view.volumesOfSlot(serviceName, task.slot), ...ties]);
-  const missing = [...recorded].filter(isMissing);
-  const corrections = missing.flatMap(volume => correctionOf(view, search, volume));
-  const tie = ties.find(volume => !isMissing(volume));
-  if (ties.some(isMissing)) {
-    // Without the wrong records, the next search may have to ask more nodes.
-    return [...corrections, patchOf(task, { nodeId: tie?.nodeId ?? "" })];
-  }
-  const nodeId = tie?.nodeId ?? newestHome(view, search, answers) ?? task.nodeId;
-  const home = view.table("nodes").get(nodeId);
-  const tied = ties.filter(volume => volume.nodeId === nodeId).map(({ name }) => name);
-  const found = home === undefined ? [] : foundOn(search, answers, home).map(({ name }) => name);
-  const added = found.filter(name => !tied.includes(name));
-  const knownVolumes = [...tied, ...added];
-  // The scheduler explains why the task waits.
-  const waits = keptNames(view, task).some(
-    name => awaitsRestore(view, name) && !found.includes(name),
-  );
-  const volumeNote = waits ? "" : noteOf(view, search, answers, { home, has: knownVolumes });
-  return [
-    ...corrections,
-    ...added.map(name => {
-      return recordOf(view, { name, nodeId, serviceName, slot: task.slot, releasedTask: null });
-    }),
-    searchEnd(task, { nodeId, knownVolumes, volumeNote }),
-  ];
-}
-
-/**
- * Deletes the record of a volume that does not exist. If the slot's last container was on the node,
- * the service planner would record the volume again, so the slot is released from it instead.
- */
-function correctionOf(
-  view: StateView,
-  { service, task }: VolumeSearch,
-  { id, nodeId, releasedTask }: SlotVolume,
-): readonly Change[] {
-  const last = lastContainer(tasksOfSlot(view, service, task.slot));
-  if (last?.nodeId !== nodeId) return [{ op: "delete", table: "volumes", id }];
-  if (releasedTask === last.id) return [];
-  return [{ op: "patch", table: "volumes", id, fields: { releasedTask: last.id } }];
-}
-
-/** Records a volume that was found. A removed service may have left it. */
-function recordOf(view: StateView, fields: Omit<VolumeFields, "id">): Change {
-  return putVolume(view, { id: slotVolumeId(fields.nodeId, fields.name), ...fields });
-}
-
-function patchOf({ id, version }: Task, fields: Partial<Omit<Task, "id">>): Change {
-  return { op: "patch", table: "tasks", id, fields, ifVersion: version };
 }

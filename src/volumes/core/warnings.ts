@@ -6,7 +6,7 @@ import { formatBytes } from "../../model/service/resources.ts";
 import { hostnameOf, type Node, type Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { formatDuration } from "../../model/text/quantities.ts";
-import { homesOf, hostOfVolume, recordOn } from "../../model/volumes/homes.ts";
+import { homesOf, hostOfVolume, lineageOn } from "../../model/volumes/homes.ts";
 import { volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
 import {
   groupOf,
@@ -85,7 +85,7 @@ export function copiesWarning(
   nowMs: number,
 ): string | null {
   const isRival = ({ nodeId, size }: VolumeDetails): boolean =>
-    size?.files !== 1 && !recordOn(view, nodeId, name)?.lineage;
+    size?.files !== 1 && lineageOn(view, nodeId, name) === "";
   const copies = volumes.filter(
     one => one.name === name && (one.state === "in use" || isRival(one)),
   );

@@ -5,6 +5,7 @@ import type { Question } from "../../model/node/questions.ts";
 import type { FoundVolume } from "../../model/node/volume-work.ts";
 import { isLocalFileSystem } from "../../model/service/local-volumes.ts";
 import { type Engine, listVolumes } from "./folders.ts";
+import { readMark } from "./marks.ts";
 
 /**
  * Files and folders examined of one volume, from the top. Databases change something near the top
@@ -23,7 +24,8 @@ export async function findVolumes(
     const isGlobal = item.Scope === "global";
     const isRemote = item.Driver === "local" && !isLocalFileSystem(item.Options?.["type"] ?? "");
     const scope = { ...(isGlobal && { isGlobal }), ...(isRemote && { isRemote }) };
-    volumes.push({ name: item.Name, changedAtMs: await changedAt(item), ...scope });
+    const [changedAtMs, mark] = await Promise.all([changedAt(item), readMark(item)]);
+    volumes.push({ name: item.Name, changedAtMs, ...scope, ...(mark && { mark }) });
   }
   return { volumes };
 }

@@ -3,10 +3,11 @@ import { getSystemErrorMap } from "node:util";
 import { SwarmError } from "../../base/errors.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { type EngineVolume, inspectVolume, obstacleOf } from "../../engine/volumes.ts";
+import type { ProgramEnd } from "./programs.ts";
 
 /** The folders in which the Engine keeps volumes. */
 
-export type Engine = Pick<DockerEngine, "docker">;
+export type Engine = Pick<DockerEngine, "docker" | "messages">;
 
 /** Those of the volumes that the Engine has. */
 export async function listVolumes(
@@ -35,9 +36,16 @@ export async function isEmptyFolder(path: string): Promise<boolean> {
   return (await dir.read().finally(() => dir.close())) === null;
 }
 
+/** Whether `find` or `du` has failed only because files vanished while it read the folder. */
+export function hasMetChanges({ code, stderr }: ProgramEnd): boolean {
+  // The last line is empty, or was cut off.
+  const lines = stderr.split("\n").slice(0, -1);
+  return code === 1 && lines.length > 0 && lines.every(line => VANISHED.test(line));
+}
+
+const VANISHED = /: (No such file or directory|Not a directory)$/;
+
 export interface RunningContainer {
-  readonly id: string;
-  readonly isPaused: boolean;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly volumes: readonly string[];
@@ -49,9 +57,7 @@ export async function runningContainers(
   signal: AbortSignal,
 ): Promise<readonly RunningContainer[]> {
   const containers = await engine.docker(signal).listContainers();
-  return containers.map(({ Names: [name = ""], Id, State, Labels, Mounts }) => ({
-    id: Id,
-    isPaused: State === "paused",
+  return containers.map(({ Names: [name = ""], Labels, Mounts }) => ({
     name: name.slice(1),
     labels: Labels,
     volumes: Mounts.flatMap(({ Name }) => Name ?? []),

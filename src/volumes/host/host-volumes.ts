@@ -5,6 +5,7 @@ import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type {
   BackupJob,
+  BackupPart,
   BackupResult,
   RestoreJob,
   UpkeepJob,
@@ -17,12 +18,14 @@ import { joinStreams } from "../../tunnel/stream.ts";
 import { findVolumes } from "./find.ts";
 import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { Jobs } from "./jobs.ts";
+import { writeMarks } from "./marks.ts";
 import { VolumeMeter } from "./measure.ts";
 import { flush } from "./programs.ts";
 import { removeVolume } from "./removal.ts";
-import { receiveFolder, sendFolder } from "./rsync.ts";
+import { receiveFolder, sendFolder, type Transfer } from "./rsync.ts";
 import { Stages } from "./stages.ts";
 import { exportFolder, importFolder } from "./tar.ts";
+import { type UserWatch, watchUsers } from "./volume-users.ts";
 
 /** Stages of moves that nobody has finished are removed this often. */
 const SWEEP_MS = 600_000;
@@ -33,6 +36,7 @@ const STILLS = "stills";
 export interface BucketWorker {
   backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult>;
   restore(job: RestoreJob, signal: AbortSignal): Promise<void>;
+  download(part: BackupPart, dir: string, signal: AbortSignal): Promise<void>;
   maintain(job: UpkeepJob, signal: AbortSignal): Promise<void>;
 }
 
@@ -51,6 +55,7 @@ export interface HostVolumesDeps {
 
 type VolumeQuestion =
   | "find-volumes"
+  | "mark-volumes"
   | "measure-volumes"
   | "remove-volume"
   | "volume-job"
@@ -78,6 +83,7 @@ export class HostVolumes {
     const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
     this.answers = {
       "find-volumes": (question, signal) => findVolumes(question, deps, signal),
+      "mark-volumes": (question, signal) => writeMarks(question, deps, signal),
       "measure-volumes": (question, signal) => meter.report(question, signal),
       "remove-volume": (question, signal) => removeVolume(question, deps, signal),
       "relay-volume": (question, signal) => this.#relay(question, signal),
@@ -112,9 +118,11 @@ export class HostVolumes {
   /** Prepares a job at the end of a tunnel. Rejects with an error for the user. */
   async reach(job: StreamJob, signal: AbortSignal): Promise<TunnelEnd> {
     const { engine } = this.#deps;
-    const isSource = job.action === "send" || job.action === "export";
-    const source = isSource ? await folderOf(engine, job.name, signal) : "";
-    if (job.action === "send" && job.isLast) await checkUnused(engine, [job.name], signal);
+    const readsVolume = job.action === "send" || job.action === "export";
+    const isSource = readsVolume || job.action === "export-backup";
+    const source = readsVolume ? await folderOf(engine, job.name, signal) : "";
+    if (job.action === "send" && job.isLast)
+      await checkUnused(engine, job.unused?.names ?? [job.name], signal);
     const join = (stream: Duplex): void =>
       this.#jobs.start({
         id: job.id,
@@ -124,9 +132,10 @@ export class HostVolumes {
         run: async (inner, startedAtMs) => {
           try {
             if (job.action === "send")
-              await sendFolder({ dir: source, stream, signal: inner }, this.#options.runDir);
+              await this.#send(job, { dir: source, stream, signal: inner });
             else if (job.action === "export")
               await exportFolder({ dir: source, stream, signal: inner }, startedAtMs);
+            else if (job.action === "export-backup") await this.#exportBackup(job, stream, inner);
             else await this.#fill(job, stream, inner);
             // The other side may still have to read the last bytes of a source.
             if (!isSource) stream.destroy();
@@ -139,16 +148,52 @@ export class HostVolumes {
     return { join, abandon: () => undefined };
   }
 
+  async #send(job: Extract<StreamJob, { action: "send" }>, transfer: Transfer): Promise<void> {
+    const { isLast, hasList = false, unused = { names: [job.name] } } = job;
+    const send = (): Promise<void> =>
+      sendFolder(transfer, { isLive: !isLast, hasList }, this.#options.runDir);
+    if (!isLast) return send();
+    const sendAlone = async ({ users: [user], check }: UserWatch): Promise<void> => {
+      if (user !== undefined)
+        throw new SwarmError(
+          "failed_precondition",
+          `container ${user.name} was started: stop it first`,
+        );
+      await send();
+      await check(Number.POSITIVE_INFINITY);
+    };
+    await watchUsers(unused, sendAlone, this.#deps, transfer.signal);
+  }
+
+  async #exportBackup(
+    { stageId, name, part }: Extract<StreamJob, { action: "export-backup" }>,
+    stream: Duplex,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const left = new AbortController();
+    stream.on("error", () => stream.destroy());
+    stream.once("close", () => left.abort(new SwarmError("canceled", "the client has left")));
+    try {
+      const dir = await this.#stages.open(stageId, name, signal);
+      await this.#deps.bucket.download(part, dir, AbortSignal.any([signal, left.signal]));
+      await exportFolder({ dir, stream, signal }, null);
+    } finally {
+      await this.#stages.discard(id => id === stageId, signal);
+    }
+  }
+
   async #fill(
-    job: Extract<StreamJob, { stageId: string }>,
+    job: Extract<StreamJob, { action: "receive" | "import" }>,
     stream: Duplex,
     signal: AbortSignal,
   ): Promise<void> {
     const key = `${job.stageId}/${job.name}`;
     this.#complete.delete(key);
     const dir = await this.#stages.open(job.stageId, job.name, signal);
-    if (job.action === "receive") await receiveFolder({ dir, stream, signal }, job.flushedAtMs);
-    else {
+    if (job.action === "receive") {
+      const { flushedAtMs, hasList = false } = job;
+      await receiveFolder({ dir, stream, signal }, { flushedAtMs, hasList });
+    } else {
       await importFolder({ dir, stream, signal }).catch(async (error: unknown) => {
         // It may have filled the disk.
         await this.#stages.discard(id => id === job.stageId, signal);

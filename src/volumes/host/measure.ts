@@ -14,7 +14,13 @@ import type {
 } from "../../model/node/volume-work.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import { Semaphore } from "../../worker/semaphore.ts";
-import { type Engine, isEmptyFolder, listVolumes, runningContainers } from "./folders.ts";
+import {
+  type Engine,
+  hasMetChanges,
+  isEmptyFolder,
+  listVolumes,
+  runningContainers,
+} from "./folders.ts";
 import { failureOf, runProgram } from "./programs.ts";
 import { hasRsync } from "./rsync.ts";
 
@@ -140,7 +146,7 @@ async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSi
     dir,
     signal,
   );
-  const [files = 0] = await du(["--inodes"], dir, signal);
+  const files = await filesOf(dir, signal);
   return { bytes, files, changedAtMs: changedAtS * 1000 };
 }
 
@@ -150,13 +156,25 @@ export async function bytesOf(dir: string, signal: AbortSignal): Promise<number>
   return bytes;
 }
 
-/** `du` fails if a file vanishes while it counts, but prints its sum. */
+/** The sum of the lengths of its files. That includes their holes. */
+export async function lengthOf(dir: string, signal: AbortSignal): Promise<number> {
+  const [bytes = 0] = await du(["--bytes"], dir, signal);
+  return bytes;
+}
+
+/** With its directories. */
+export async function filesOf(dir: string, signal: AbortSignal): Promise<number> {
+  const [files = 0] = await du(["--inodes"], dir, signal);
+  return files;
+}
+
+/** `du` fails if a file vanishes while it counts, but prints its sum. After other errors that is too low. */
 async function du(
   flags: readonly string[],
   dir: string,
   signal: AbortSignal,
 ): Promise<readonly number[]> {
   const end = await runProgram(["du", "--summarize", ...flags, dir], { signal });
-  if (end.stdout === "") throw failureOf("du", end);
+  if (end.stdout === "" || (end.code !== 0 && !hasMetChanges(end))) throw failureOf("du", end);
   return end.stdout.split("\t").slice(0, -1).map(Number);
 }

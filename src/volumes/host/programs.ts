@@ -11,8 +11,19 @@ const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const OUTPUT_CHARS_MAX = 4_096;
 const QUOTED_LINES_MAX = 3;
 
-/** Before a command: the kernel ends it with the daemon, so that it cannot meet the next daemon's. */
-export const WITH_DAEMON = ["setpriv", "--pdeathsig", "KILL"];
+/** After SIGINT, restic removes its lock in this time. */
+const GRACE_MS = 2_000;
+
+/**
+ * Before a command of `runProgram`: it ends with the daemon, so that it cannot meet the next daemon's. A
+ * shell in its group waits for the end of file descriptor 4. RHEL 8 has no `setpriv --pdeathsig`.
+ */
+export const WITH_DAEMON = [
+  "sh",
+  "-c",
+  '(read _ <&4; kill -s KILL -- -$$) >/dev/null 2>&1 3>&- & exec "$@" 4<&-',
+  "sh",
+];
 
 export interface ProgramOptions {
   readonly signal: AbortSignal;
@@ -34,7 +45,10 @@ export interface ProgramEnd {
   readonly stderr: string;
 }
 
-/** Resolves when the program has ended, and kills its children. The signal kills it, and then rejects. */
+/**
+ * Resolves when the program has ended, and kills its children. The signal interrupts it, kills it if that
+ * does not end it, and then rejects.
+ */
 export async function runProgram(
   [program = "", ...args]: readonly string[],
   { signal, env, stream, cwd, write, read, onStart }: ProgramOptions,
@@ -48,16 +62,24 @@ export async function runProgram(
       "pipe",
       "pipe",
       stream === undefined ? "ignore" : "pipe",
+      "pipe",
     ],
     // A group of its own, so that its children can be killed with it.
     detached: true,
   });
   const kill = (): void => killGroup(child);
-  signal.addEventListener("abort", kill);
+  let grace: AbortSignal | undefined;
+  const interrupt = (): void => {
+    // Not the group: restic needs its ssh to remove the lock.
+    child.kill("SIGINT");
+    grace = AbortSignal.timeout(GRACE_MS);
+    grace.addEventListener("abort", kill);
+  };
+  signal.addEventListener("abort", interrupt);
   if (child.pid !== undefined) onStart?.(child.pid, kill);
   try {
     const output = Promise.all([textOf(read ? null : child.stdout), textOf(child.stderr)]);
-    const pipes = serve(child, { write, read });
+    const pipes = serve(child, { write, read }, signal);
     if (stream !== undefined && child.pid !== undefined)
       joinStreams(stream, child.stdio[3] as Duplex);
     await once(child, "exit");
@@ -74,7 +96,8 @@ export async function runProgram(
     if (error instanceof SwarmError) throw error;
     throw new SwarmError("failed_precondition", `cannot run ${program}: ${errorMessage(error)}`);
   } finally {
-    signal.removeEventListener("abort", kill);
+    signal.removeEventListener("abort", interrupt);
+    grace?.removeEventListener("abort", kill);
   }
 }
 
@@ -82,6 +105,7 @@ export async function runProgram(
 async function serve(
   child: ChildProcess,
   { write, read }: { readonly [K in "write" | "read"]: ProgramOptions[K] },
+  signal: AbortSignal,
 ): Promise<SwarmError | null> {
   const { stdin, stdout } = child;
   try {
@@ -89,13 +113,16 @@ async function serve(
       // The exit code tells if the program has stopped reading.
       stdin.on("error", () => undefined);
       await Promise.race([write(stdin), once(child, "exit")]);
+      // The input may be incomplete, and the program would take its end for success.
+      signal.throwIfAborted();
       stdin.end();
     }
     // Node.js drops what nobody is reading when the program ends.
     if (read && stdout) await read(stdout.pipe(new PassThrough()));
     return null;
   } catch (error) {
-    killGroup(child);
+    // One that was interrupted may clean up, unless it could see the end of its input meanwhile.
+    if (!signal.aborted || stdin?.writable === false) killGroup(child);
     return toSwarmError(error);
   } finally {
     if (read) stdout?.unpipe().resume();

@@ -2,6 +2,8 @@ import { constants } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
+import { MIB } from "../../base/units.ts";
+import { FileLists, LOST_TIME_S, listOfFolder, listOfStream, sendList } from "./file-list.ts";
 import { isEmptyFolder } from "./folders.ts";
 import {
   failureOf,
@@ -40,8 +42,12 @@ const COPY_FLAGS = [
   "--modify-window=-1",
 ];
 
-/** Files have changed or vanished while they were read. */
-const CHANGED_CODES: readonly (number | null)[] = [23, 24];
+/** What a copy may lack, as exit codes of rsync: files have vanished (24) or changed while they were read. */
+const GAPS = { none: [], vanished: [24], any: [23, 24] } as const;
+type Gaps = keyof typeof GAPS;
+
+/** `--sparse` makes rsync much slower, so it is left out if it would save less. */
+const HOLE_BYTES_MIN = MIB;
 
 /** Some file systems round the time of a write down by up to this much. */
 const COARSE_TIME_MS = 2_000;
@@ -53,7 +59,9 @@ export interface Transfer {
 }
 
 export async function hasRsync(signal: AbortSignal): Promise<boolean> {
-  return (await runProgram(["sh", "-c", "command -v rsync"], { signal })).code === 0;
+  const end = await runProgram(["sh", "-c", "command -v rsync"], { signal });
+  if (end.code === null) throw failureOf("the search for rsync", end);
+  return end.code === 0;
 }
 
 async function writeSenderConfig(runDir: string): Promise<string> {
@@ -65,7 +73,12 @@ async function writeSenderConfig(runDir: string): Promise<string> {
 }
 
 /** Lets the other side read the folder, and nothing else. That side learns of errors. */
-export async function sendFolder({ dir, stream, signal }: Transfer, runDir: string): Promise<void> {
+export async function sendFolder(
+  { dir, stream, signal }: Transfer,
+  { isLive, hasList }: { readonly isLive: boolean; readonly hasList: boolean },
+  runDir: string,
+): Promise<void> {
+  if (hasList) await sendList(listOfFolder(dir, isLive, signal), stream, signal);
   const config = await writeSenderConfig(runDir);
   const script = 'exec rsync --daemon --config="$0" <&3 >&3';
   await runProgram(["sh", "-c", script, config], { stream, signal, env: { SWARMD_VOLUME: dir } });
@@ -78,41 +91,107 @@ export async function sendFolder({ dir, stream, signal }: Transfer, runDir: stri
  */
 export async function receiveFolder(
   { dir, stream, signal }: Transfer,
-  flushedAtMs: number | null,
+  { flushedAtMs, hasList }: { readonly flushedAtMs: number | null; readonly hasList: boolean },
 ): Promise<void> {
   const isLive = flushedAtMs !== null;
+  const gaps = isLive ? "any" : "none";
   const options = { stream, signal, env: { RSYNC_CONNECT_PROG: CONNECT } };
-  await fetchInto(dir, isLive ? CHANGED_CODES : [], options);
+  if (hasList)
+    await update(dir, await FileLists.of(dir, listOfStream(stream, signal), signal), gaps, options);
+  // COMPAT(0.3): its nodes send no list.
+  else await fetchInto(dir, { gaps, isSparse: await isEmptyFolder(dir) }, options);
   if (isLive) await prepareNextRound(dir, flushedAtMs, signal);
   await flush(dir, signal);
 }
 
-/** What a copy of a folder that programs write to may lack, as exit codes of rsync. */
-const GAPS = { none: [], vanished: [24], any: CHANGED_CODES } as const;
+/** Two folders of this host. */
+interface LocalCopy {
+  readonly from: string;
+  readonly to: string;
+  readonly runDir: string;
+}
 
-/** Makes `to` equal to `from`, a folder of this host. */
+/** Makes `to` equal to `from`, but for the gaps, while programs may be writing. */
 export async function copyFolder(
-  copy: { readonly from: string; readonly to: string; readonly gaps: keyof typeof GAPS },
-  runDir: string,
+  copy: LocalCopy,
+  gaps: Exclude<Gaps, "none">,
   signal: AbortSignal,
 ): Promise<void> {
-  const env = {
+  const lists = await FileLists.of(copy.to, listOfFolder(copy.from, true, signal), signal);
+  await update(copy.to, lists, gaps, { signal, env: await localSender(copy) });
+}
+
+/**
+ * Makes `to` equal to `from` after `copyFolder` and `prepareNextRound`, while programs wait. So rsync does
+ * not wait for the list of files. It starts again in the rare case that the list would have changed its work.
+ */
+export async function finishCopy(
+  copy: LocalCopy,
+  flushedAtMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const { from, to } = copy;
+  const options = { signal, env: await localSender(copy) };
+  let kill = (): void => undefined;
+  const onStart = (_: number, killIt: () => void): void => {
+    kill = killIt;
+  };
+  const early = fetchInto(to, { gaps: "none", isSparse: false }, { ...options, onStart });
+  const ended = Promise.allSettled([early]).then(() => {
+    // Its process id may be given to another program.
+    kill = () => undefined;
+  });
+  let lists: FileLists;
+  try {
+    lists = await FileLists.of(to, listOfFolder(from, false, signal), signal);
+    let hasOldTime = false;
+    const holes = await lists.visitChanges(({ modifiedAtMs }) => {
+      // With a later time, it has lost its time in the copy.
+      hasOldTime ||= modifiedAtMs <= flushedAtMs - COARSE_TIME_MS;
+    });
+    if (!hasOldTime && holes.added < HOLE_BYTES_MIN) return await early.then(() => lists.accept());
+  } finally {
+    kill();
+    await ended;
+  }
+  await update(to, lists, "none", options);
+}
+
+async function localSender({ from, runDir }: LocalCopy): Promise<Record<string, string>> {
+  return {
     RSYNC_CONNECT_PROG: 'exec rsync --daemon --config="$SWARMD_CONFIG"',
     SWARMD_CONFIG: await writeSenderConfig(runDir),
-    SWARMD_VOLUME: copy.from,
+    SWARMD_VOLUME: from,
   };
-  await fetchInto(copy.to, GAPS[copy.gaps], { signal, env });
+}
+
+async function update(
+  dir: string,
+  lists: FileLists,
+  gaps: Gaps,
+  options: ProgramOptions,
+): Promise<void> {
+  let isSparse = true;
+  if (await isEmptyFolder(dir)) await lists.forget();
+  else {
+    const { all, added } = await lists.markChanges();
+    // Programs wait for the last copy. It keeps the holes that the copy has, except around changes.
+    isSparse = (gaps === "none" ? added : all) >= HOLE_BYTES_MIN;
+  }
+  await fetchInto(dir, { gaps, isSparse }, options);
+  await lists.accept();
 }
 
 async function fetchInto(
   dir: string,
-  tolerated: readonly (number | null)[],
+  { gaps, isSparse }: { readonly gaps: Gaps; readonly isSparse: boolean },
   options: ProgramOptions,
 ): Promise<void> {
-  const flags = (await isEmptyFolder(dir)) ? [...COPY_FLAGS, "--sparse"] : COPY_FLAGS;
+  const flags = isSparse ? [...COPY_FLAGS, "--sparse"] : COPY_FLAGS;
   const command = [...WITH_DAEMON, "rsync", ...flags, "rsync://source/volume/", `${dir}/`];
   const end = await runProgram(command, options);
-  if (end.code !== 0 && !tolerated.includes(end.code)) throw failureOf("rsync", end);
+  const isTolerated = GAPS[gaps].some(code => code === end.code);
+  if (end.code !== 0 && !isTolerated) throw failureOf("rsync", end);
 }
 
 /**
@@ -127,6 +206,17 @@ export async function prepareNextRound(
 ): Promise<void> {
   const since = `@${Math.floor((flushedAtMs - COARSE_TIME_MS) / 1000)}`;
   const links = ["-links", "+1", "-delete"];
-  const recent = ["-newermt", since, "-exec", "touch", "-c", "-m", "-d", "@1", "{}", "+"];
+  const recent = [
+    "-newermt",
+    since,
+    "-exec",
+    "touch",
+    "-c",
+    "-m",
+    "-d",
+    `@${LOST_TIME_S}`,
+    "{}",
+    "+",
+  ];
   await outputOf(["find", dir, "-type", "f", "(", ...links, "-o", ...recent, ")"], signal);
 }

@@ -40,6 +40,7 @@ export class Stages {
       volumes.map(({ name }) => name),
       signal,
     );
+    const swaps: { readonly fresh: string; readonly dir: string }[] = [];
     for (const { name, labels, needsEmpty, keptAs } of volumes) {
       const stage = await inspectVolume(engine, stageName(stageId, name), signal);
       if (stage === null)
@@ -51,9 +52,11 @@ export class Stages {
       }
       const isKept = keptAs !== undefined && !(await isEmptyFolder(dir));
       const fresh = isKept ? await this.#moveTo(keptAs, stage, signal) : stage.Mountpoint;
-      await exchangeFolders(fresh, dir);
-      await syncDir(dirname(dir));
+      swaps.push({ fresh, dir });
     }
+    // The volumes belong together, so none changes before all that can be refused is done.
+    for (const { fresh, dir } of swaps) await exchangeFolders(fresh, dir);
+    for (const { dir } of swaps) await syncDir(dirname(dir));
   }
 
   /** The new data goes there first. So the old data is never in a stage, which may be removed. */

@@ -6,12 +6,21 @@ import type { Transfer } from "./rsync.ts";
 
 /** Writes and reads archives of volumes with GNU tar. */
 
-const ATTRIBUTES = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
-const CREATE = ["--create", "--format=posix", "--sparse", "--warning=no-file-ignored"];
+const ATTRIBUTES = ["--numeric-owner", "--acls", "--xattrs"];
+/** Linux has no others. The tar of macOS adds some to every file, such as `com.apple.provenance`. */
+const XATTR_NAMESPACES = ["user", "security", "trusted", "system"];
+const CREATE = [
+  "--create",
+  "--xattrs-include=*",
+  "--format=posix",
+  "--sparse",
+  "--warning=no-file-ignored",
+];
 const EXTRACT = [
   "--extract",
   "--same-owner",
   "--same-permissions",
+  ...XATTR_NAMESPACES.map(namespace => `--xattrs-include=${namespace}.*`),
   "--warning=no-timestamp",
   "--warning=no-unknown-keyword",
   // Only with this does tar tell whether the archive has its end mark.
@@ -26,16 +35,18 @@ const TICK_MS = 20;
 
 /**
  * Writes the folder as an archive. Fails if anything in it has changed since `startedAtMs`, because a
- * database in such an archive would start with damaged data.
+ * database in such an archive would start with damaged data. Null: no container mounts it.
  */
 export async function exportFolder(
   { dir, stream, signal }: Transfer,
-  startedAtMs: number,
+  startedAtMs: number | null,
 ): Promise<void> {
   await flush(dir, signal);
   const command = ["tar", ...CREATE, ...ATTRIBUTES, "--file=-", "--directory", dir, "."];
   const end = await runProgram(["sh", "-c", 'exec "$@" >&3', "sh", ...command], { stream, signal });
-  if (end.code !== 0 && end.code !== CHANGED_CODE) throw failureOf("tar", end);
+  const mayHaveChanged = startedAtMs !== null && end.code === CHANGED_CODE;
+  if (end.code !== 0 && !mayHaveChanged) throw failureOf("tar", end);
+  if (startedAtMs === null) return;
   const since = `@${((startedAtMs - TICK_MS) / 1000).toFixed(3)}`;
   const newer = ["-ignore_readdir_race", "-newerct", since, "-printf", "/%P", "-quit"];
   const changed = await outputOf(["find", dir, ...newer], signal);

@@ -110,6 +110,22 @@ t.test("a copy with data is named if the one in use is empty, unless a move left
   t.equal(await warning({ lineage: "earlier" }), null);
 });
 
+t.test("after a restore, a copy that may be newer is neither replaced nor removed", async t => {
+  const rig = await world();
+  leaveCopy(rig, { lineage: "earlier" });
+  const id = slotVolumeId("w1", "data");
+  for (const [fields, reason] of [
+    [{ trust: "unverified" }, /not all nodes have said/],
+    [{ trust: "outdated", newerOn: "w2" }, /choose with swarmd volume use w2\/data/],
+  ] as const) {
+    rig.store.put({ op: "patch", table: "volumes", id, fields });
+    t.match(await refusal(rig, "volume.move", MOVE), reason);
+    t.match(await refusal(rig, "volume.remove", { node: "w2", name: "data" }), reason);
+  }
+  const use = { node: "w2", name: "data", id: "use", force: false };
+  t.equal(await refusal(rig, "volume.use", use), "done");
+});
+
 t.test("a move is refused with its reason", async t => {
   const cases: readonly [Record<string, Partial<VolumeReport>>, RegExp][] = [
     [{ w2: { room: { bytes: GIB, files: 1e6 } } }, /w2 has no room: .* needed, 1 ?GiB free/],

@@ -144,6 +144,22 @@ t.test("a new group keeps everything except the members", async t => {
   t.match(fresh.get("nodes")?.[0], { id: "m1", spec: { Role: "worker" } });
 });
 
+t.test("a restored state has the address and the keys that it was read with", async t => {
+  const store = new ReplicatedStore({}, DEPS);
+  const row = {
+    id: "bucket",
+    address: "/old",
+    credentials: { A: "1" },
+    password: "p",
+    isPaused: false,
+  };
+  store.apply({ index: 5, data: transaction([...ROWS, { op: "create", table: "bucket", row }]) });
+  const access = { address: "/copy", credentials: {}, password: "p" };
+  const group = { index: 2_000, nowMs: 3_000, founder: FOUNDER, isRestored: true, access };
+  const [restored] = new Map(imageOfNewGroup(store.view, group).tables).get("bucket") ?? [];
+  t.same(restored, { ...restored, ...access, isPaused: true, writer: 3_000 });
+});
+
 t.test("the log of a member becomes a group with one member, which leads at once", async t => {
   const dir = t.testdir();
   await oldGroup(join(dir, "old"));

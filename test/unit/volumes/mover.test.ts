@@ -3,6 +3,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import type { StreamJob } from "../../../src/model/node/volume-work.ts";
 import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
 import { runMoves } from "../../../src/volumes/mover.ts";
@@ -13,21 +14,26 @@ const LEADER = "n5";
 const SOURCE = { name: "data", obstacle: "", labels: {} };
 
 /** A move from n1 to n2 whose tasks have stopped. The managers are n3, n4 and n5. */
-function aStoppedMove(t: Test) {
-  const sim = new DataCluster(5).deploy("db", { data: "keep", host: "==n1" }).rest();
+function aStoppedMove(t: Test, names = ["data"]) {
+  const sim = new DataCluster(5)
+    .deploy("db", { data: "keep", host: "==n1", volumes: names })
+    .rest();
   for (const raftId of [3, 4, 5]) {
     const row = { id: String(raftId), nodeId: `n${raftId}`, raftId, addr: `n${raftId}:2377` };
     sim.store.put({ op: "create", table: "members", row });
   }
-  const id = sim.hold({ kind: "move", names: ["data"], fromId: "n1", toId: "n2" });
+  const id = sim.hold({ kind: "move", names, fromId: "n1", toId: "n2" });
   sim.rest();
   const move = (): VolumeMove | undefined => sim.store.view.table("moves").get(id);
 
-  /** `onAsk` sees each question before its node, and may throw. */
-  const finish = async (onAsk: (nodeId: string, question: NodeQuestion) => void): Promise<void> => {
+  /** `onAsk` sees each question before its node, and may throw or answer it. */
+  const finish = async (
+    onAsk: (nodeId: string, question: NodeQuestion) => unknown,
+  ): Promise<void> => {
     const started = new Set<string>();
     const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
-      onAsk(nodeId, question);
+      const answer = onAsk(nodeId, question);
+      if (answer instanceof Object) return answer;
       if (question.kind === "measure-volumes") return { volumes: nodeId === "n1" ? [SOURCE] : [] };
       if (question.kind === "relay-volume") started.add(question.to.job.id);
       if (question.kind !== "volume-job") return {};
@@ -65,3 +71,30 @@ for (const [dead, relay] of [
     t.ok(sim.clock.monoMs() - startMs < 1_000, "the stopped tasks do not wait for them");
   });
 }
+
+t.test("the last copies are repeated together if the source saw a container", async t => {
+  const { sim, move, finish } = aStoppedMove(t, ["data", "wal"]);
+  for (const id of ["n1", "n2"]) {
+    const known = sim.store.view.table("nodes").get(id)?.description;
+    const description = known ? { ...known, listsFiles: true as const } : null;
+    sim.store.put({ op: "patch", table: "nodes", id, fields: { description } });
+  }
+  const sent: Extract<StreamJob, { action: "send" }>[] = [];
+  await finish((nodeId, question) => {
+    if (question.kind === "relay-volume" && question.from.job.action === "send")
+      sent.push(question.from.job);
+    if (question.kind !== "volume-job" || nodeId !== "n1" || question.id !== sent.at(-1)?.id)
+      return null;
+    return { state: sent.length === 2 ? "failed" : "done", startedAtMs: sent.length };
+  });
+  t.equal(move()?.phase, "done");
+  t.same(
+    sent.map(({ name, hasList, unused }) => [name, hasList, unused]),
+    [
+      ["data", true, { names: ["data", "wal"] }],
+      ["wal", true, { names: ["data", "wal"], sinceMs: 1 }],
+      ["data", true, { names: ["data", "wal"] }],
+      ["wal", true, { names: ["data", "wal"], sinceMs: 3 }],
+    ],
+  );
+});

@@ -1,0 +1,69 @@
+import type { VolumeFields } from "../state/volume-rows.ts";
+
+/**
+ * What the node's copy is to the cluster:
+ * - `home`: tasks use it.
+ * - `moved`: an older state of the home, left by a move. A later move may replace it.
+ * - `left`: tasks no longer use it, and it may have data that the home lacks.
+ * - `remote`: the node mounts the volume from elsewhere, so no node is its home.
+ */
+export type VolumeState = "home" | "moved" | "left" | "remote";
+
+/** Its owner is stateful, has `swarmd.data=keep` (`kept`), or has no such label (`plain`). */
+export type OwnerKind = "stateful" | "kept" | "plain";
+
+/**
+ * Whether a home has the newest data:
+ * - `certain`: the cluster has chosen it itself. This is also the value of all other states.
+ * - `unverified`: it comes from a restored state, and the nodes are still to be asked.
+ * - `verified`: no node that has answered has a newer copy. Nodes that connect later are asked too.
+ * - `outdated`: it was left after that state was saved, or another copy may be newer.
+ */
+export type Trust = "certain" | "unverified" | "verified" | "outdated";
+
+export interface VolumeRecord {
+  readonly state: VolumeState;
+  /** Null for a remote volume. */
+  readonly owner: OwnerKind | null;
+  /** Copies with the same lineage come from one another by moves. Empty if it has none. */
+  readonly lineage: string;
+  /** The last task of the owner's slot that had a container when the copy was left, or empty. */
+  readonly releasedTask: string;
+  readonly trust: Trust;
+  /** The id of the node with a newer copy than this home. Empty if none is known. */
+  readonly newerOn: string;
+}
+
+/** Reads the row of a volume. Every part of the program learns from here what the row means. */
+export function readVolume(row: VolumeFields): VolumeRecord {
+  const { kind = "stateful", lineage = "", trust = "certain", newerOn = "" } = row;
+  const state = stateOf(row);
+  return {
+    state,
+    owner: kind === "remote" ? null : kind,
+    lineage,
+    releasedTask: row.releasedTask ?? "",
+    trust: state === "home" ? trust : "certain",
+    newerOn: state === "home" ? newerOn : "",
+  };
+}
+
+function stateOf({ kind, releasedTask, lineage }: VolumeFields): VolumeState {
+  if (kind === "remote") return "remote";
+  if (releasedTask === null) return "home";
+  return lineage ? "moved" : "left";
+}
+
+/** The fields of a row in the state `home`. */
+export const AS_HOME = { releasedTask: null } as const;
+
+/** The fields of a row in the state `left`, or `moved` if it has a lineage. */
+export const AS_LEFT = { releasedTask: "" } as const;
+
+/** The fields of a row in the state `remote`. */
+export const AS_REMOTE = { kind: "remote", releasedTask: "" } as const;
+
+/** The fields of a row with such an owner. */
+export function ownedBy(owner: OwnerKind): Pick<VolumeFields, "kind"> {
+  return owner === "stateful" ? {} : { kind: owner };
+}

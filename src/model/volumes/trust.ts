@@ -1,0 +1,47 @@
+import type { StateView } from "../state/view.ts";
+import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
+import { homesOf, hostOfVolume } from "./homes.ts";
+import { readVolume } from "./read-volume.ts";
+
+/** A restored state may name a home that was left since (docs/design/volumes.md). */
+
+/** Whether this is a home that may not have the newest data. No task starts on it. */
+export function isInDoubt(volume: VolumeFields): boolean {
+  const { trust } = readVolume(volume);
+  return trust === "unverified" || trust === "outdated";
+}
+
+/**
+ * Why the home of the volume may not have its newest data, with the remedy. Empty if there is no doubt.
+ * Until then the volume is neither backed up nor moved, and its other copies are not removed.
+ */
+export function doubtAbout(view: StateView, name: string): string {
+  const home = homesOf(view, name).find(isInDoubt);
+  return home === undefined ? "" : doubtText(view, home);
+}
+
+/** The host with a newer copy than this home. Empty if none is known. */
+export function hostOfNewer(view: StateView, home: SlotVolume): string {
+  const { newerOn: nodeId } = readVolume(home);
+  if (!view.table("nodes").get(nodeId)) return "";
+  return hostOfVolume(view, { ...home, nodeId });
+}
+
+export function doubtText(view: StateView, home: SlotVolume): string {
+  const { name } = home;
+  const [host, newer] = [hostOfVolume(view, home), hostOfNewer(view, home)];
+  const use = (on: string): string => `swarmd volume use ${on}/${name}`;
+  if (newer !== "") {
+    return (
+      `node ${newer} has a copy of volume ${name} that may be newer than that of node ${host}: ` +
+      `choose with ${use(newer)}, or ${use(host)}`
+    );
+  }
+  if (readVolume(home).trust === "unverified") {
+    return `not all nodes have said whether they have a newer copy of volume ${name} than node ${host}`;
+  }
+  return (
+    `node ${host} has an old copy of volume ${name}: ` +
+    `connect the host with the newer one, or go back to the old one with ${use(host)}`
+  );
+}
