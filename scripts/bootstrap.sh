@@ -16,7 +16,7 @@ NODE_MIN_MINOR=12
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 POLICY=/usr/sbin/policy-rc.d
 LISTS=/var/lib/apt/lists
-S3_SERVER=/var/cache/swarmd-lab/rclone
+CACHE=/var/cache/swarmd-lab
 
 cd "$(dirname "$0")/.."
 
@@ -153,16 +153,19 @@ install_obstacle() {
   fi
 }
 
-# The S3 server of the tests of backups. Debian 12's rclone is too old to be one.
-prepare_s3_server() {
-  if [ "${CI:-}" != true ] || [ -x "$S3_SERVER/bin/rclone" ] || ! has micromamba; then return; fi
-  say "installing rclone from conda-forge into $S3_SERVER"
-  micromamba create --yes --quiet --prefix "$S3_SERVER" --channel conda-forge rclone >&2 ||
-    die "micromamba could not install rclone"
+# For the tests of backups: Debian 12's rclone is too old to be an S3 server, and its restic is the oldest.
+prepare_bucket_programs() {
+  if [ "${CI:-}" != true ] || ! has micromamba; then return; fi
+  for name in rclone restic; do
+    [ ! -x "$CACHE/$name/bin/$name" ] || continue
+    say "installing $name from conda-forge into $CACHE/$name"
+    micromamba create --yes --quiet --prefix "$CACHE/$name" --channel conda-forge "$name" >&2 ||
+      die "micromamba could not install $name"
+  done
 }
 
 prepare_lab() {
-  prepare_s3_server
+  prepare_bucket_programs
   missing=$(missing_packages)
   [ -n "$missing" ] || return 0
   obstacle=$(install_obstacle)

@@ -7,7 +7,7 @@ import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { formatTable } from "../format/table.ts";
 import { patiently } from "../patience.ts";
-import { dateText } from "./times.ts";
+import { dateText } from "../volume/backup-times.ts";
 
 const POLL_MS = 100;
 
@@ -38,6 +38,11 @@ function columnsAt(nowMs: number): readonly Column<BackupView>[] {
       of: ({ last }) => (last?.pauseMs ? pauseText(last.pauseMs) : ""),
     },
     { name: "Next", title: "NEXT", of: next },
+    {
+      name: "Checked",
+      title: "CHECKED",
+      of: ({ check, last }) => (check ? agoText(check.atMs, nowMs) : last ? "not yet" : ""),
+    },
     { name: "Problem", title: "PROBLEM", of: ({ problem }) => problem },
   ];
 }
@@ -80,8 +85,11 @@ async function follow(
     if (open.size === 0) break;
     await context.sleep(POLL_MS);
   }
-  if (open.size > 0)
-    context.out("The rest continues in the background. See: swarmd bucket status\n");
+  if (open.size > 0) {
+    problems.push(
+      `interrupted. The work on ${[...open].join(", ")} continues: see swarmd bucket status`,
+    );
+  }
   if (problems.length > 0) throw new CliError(problems.join("\n"));
 }
 
@@ -109,12 +117,12 @@ export async function listBackups(context: CliContext, name: string): Promise<vo
   const all = await context
     .client()
     .own("GET /swarmd/v1/bucket/volumes/{name}", { params: { name } });
-  const rows = all.map(({ id, atMs, bytes, isLive }) => [
+  const rows = all.map(({ id, atMs, bytes, isLive, isForeign }) => [
     dateText(atMs),
     agoText(atMs, context.nowMs()),
     formatBytes(bytes),
     isLive ? "no" : "yes",
-    id.slice(0, 8),
+    id.slice(0, 8) + (isForeign ? " (of another cluster)" : ""),
   ]);
   context.out(formatTable(["TIME", "AGE", "SIZE", "PAUSED", "SNAPSHOT"], rows));
 }

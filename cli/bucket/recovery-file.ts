@@ -1,4 +1,6 @@
-import { open, stat } from "node:fs/promises";
+import { open, stat, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { syncDir } from "../../src/files/durable.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -26,14 +28,26 @@ const WORDS = `# Whoever has this file can read and delete all backups, with eve
 #   $ restic --no-lock snapshots
 #   $ restic --no-lock restore latest --target restored
 #
-# The files are then in restored/_data. With repository=cluster, the snapshots of /state are files for
-# \`swarmd restore\`, and those of /image.tar are files for \`docker load\`.
+# The files are then in restored/_data. A snapshot with a tag writer= is complete only if a file in the
+# repository's directory complete/ ends with the number of its tag at=. If not, name an earlier snapshot
+# instead of "latest". With repository=cluster, the snapshots of /state are files for \`swarmd restore\`,
+# and those of /image.tar are files for \`docker load\`.
 `;
 
 export function recoveryText({ address, credentials, password }: BucketAccess): string {
   const variables = { [ADDRESS]: address, [PASSWORD]: password, ...credentials };
   const lines = Object.entries(variables).map(([name, value]) => `export ${name}='${value}'\n`);
   return `${HEADER}\n#\n${WORDS}\n${lines.join("")}`;
+}
+
+/** Never overwrites a file, which may be the only key to another bucket. */
+export async function createRecoveryFile(path: string, access: BucketAccess): Promise<void> {
+  const options = { flag: "wx", mode: 0o600, flush: true };
+  await writeFile(path, recoveryText(access), options).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "EEXIST") throw error;
+    throw new CliError(`${path} exists: name a new file`, EXIT_USAGE);
+  });
+  await syncDir(dirname(path));
 }
 
 /** Reads lines of NAME=VALUE, also with `export` and quotes. Errors quote nothing from the file. */

@@ -5,10 +5,10 @@ import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
+import { dateText, parseAt } from "../volume/backup-times.ts";
 import { followMoves, type MoveFlags } from "../volume/moves.ts";
 import { agoText } from "./backups.ts";
 import { bodyOf } from "./recovery-file.ts";
-import { dateText, parseAt } from "./times.ts";
 
 const RESTORE = "POST /swarmd/v1/bucket/volumes/{name}/restore";
 

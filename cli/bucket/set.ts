@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
-import { dirname } from "node:path";
+import { rm } from "node:fs/promises";
 import { MS_PER_S } from "../../src/base/units.ts";
-import { replaceFile, syncDir } from "../../src/files/durable.ts";
+import { replaceFile } from "../../src/files/durable.ts";
 import type { BackupView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { type BucketAccess, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
@@ -14,7 +13,13 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import type { Volume } from "../volume/lookup.ts";
-import { bodyOf, readRecoveryFile, readVariables, recoveryText } from "./recovery-file.ts";
+import {
+  bodyOf,
+  createRecoveryFile,
+  readRecoveryFile,
+  readVariables,
+  recoveryText,
+} from "./recovery-file.ts";
 
 export interface SetFlags {
   readonly credentialsFile?: string;
@@ -45,10 +50,7 @@ export async function setBucket(
       credentialsFile === undefined ? (known?.credentials ?? {}) : readVariables(credentialsFile),
     password: known?.password ?? randomBytes(PASSWORD_BYTES).toString("base64url"),
   };
-  if (known === null) {
-    await writeFile(path, recoveryText(access), { flag: "wx", mode: 0o600, flush: true });
-    await syncDir(dirname(path));
-  }
+  if (known === null) await createRecoveryFile(path, access);
   const setting = context.client().own("POST /swarmd/v1/bucket", { body: bodyOf(access) });
   const { unableNodes } = await setting.catch(async (error: unknown) => {
     // After other errors the cluster may have stored the password.
@@ -58,10 +60,14 @@ export async function setBucket(
   });
   if (known !== null) await replaceFile(path, recoveryText(access));
   context.out(`Backups go to ${address}.\n\n`);
-  await tellVolumes(context);
+  const { backups, isPaused } = await context.client().own("GET /swarmd/v1/bucket");
+  await tellVolumes(context, backups);
+  const next = isPaused
+    ? "This cluster was restored, and writes nothing before: swarmd bucket resume"
+    : "The first backups start now. See: swarmd bucket status";
   context.out(
     `Nothing can be restored without ${path}. Store it in a password manager, away from these hosts.\n` +
-      "The first backups start now. See: swarmd bucket status\n",
+      `${next}\n`,
   );
   if (unableNodes === 0) return;
   throw new CliError(
@@ -70,11 +76,9 @@ export async function setBucket(
   );
 }
 
-async function tellVolumes(context: CliContext): Promise<void> {
-  const client = context.client();
-  const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true } });
+async function tellVolumes(context: CliContext, backups: readonly BackupView[]): Promise<void> {
+  const all = await context.client().own("GET /swarmd/v1/volumes", { query: { all: true } });
   const used = all.filter(({ state }) => state === "in use");
-  const { backups } = await client.own("GET /swarmd/v1/bucket");
   const rows = backups
     .filter(({ name }) => name !== CLUSTER_BACKUP)
     .map(backup =>

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { backUp, checkBucket, showStatus } from "../bucket/backups.ts";
+import { createRecoveryFile } from "../bucket/recovery-file.ts";
 import { confirmAndRestoreAll } from "../bucket/restore.ts";
 import { type SetFlags, setBucket } from "../bucket/set.ts";
 import type { CliContext } from "../context.ts";
@@ -15,7 +16,7 @@ export function addBucketCommands(program: Command, context: CliContext): void {
     .description("Set the bucket, and back up every kept volume hourly from now on")
     .argument(
       "<address>",
-      "s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, or a directory on every host",
+      "s3:https://HOST/BUCKET, sftp:USER@HOST:PATH, or a directory on every host",
     )
     .requiredOption(
       "--recovery-file <path>",
@@ -48,9 +49,18 @@ export function addBucketCommands(program: Command, context: CliContext): void {
   bucket
     .command("resume")
     .description("Let a restored cluster write to the bucket")
-    .action(async () => {
-      await context.client().own("POST /swarmd/v1/bucket/resume");
+    .option("-f, --force", "also if another cluster has written to it, or backups are gone from it")
+    .action(async ({ force }: { readonly force?: boolean }) => {
+      await context.client().own("POST /swarmd/v1/bucket/resume", { query: { force } });
       context.out("This cluster makes backups. See: swarmd bucket status\n");
+    });
+  bucket
+    .command("recovery-file")
+    .description("Write a lost recovery file again")
+    .argument("<path>", "file to create")
+    .action(async (path: string) => {
+      await createRecoveryFile(path, await context.client().own("GET /swarmd/v1/bucket/keys"));
+      context.out(`Store ${path} in a password manager, away from these hosts.\n`);
     });
   bucket
     .command("unset")

@@ -13,6 +13,8 @@ import { exportVolume, importVolume } from "../volume/archives.ts";
 import { matches, noSuchVolume, onlyOne, placeIn, refOf, type Volume } from "../volume/lookup.ts";
 import { type MoveFlags, moveVolume, progressText, useVolume } from "../volume/moves.ts";
 
+const AT_HELP = "the last backup until then, such as 14:00, '2026-03-01 14:00' or 2h";
+
 const NAME: Column<Volume> = { name: "Name", title: "VOLUME", of: volume => volume.name };
 const NODE: Column<Volume> = { name: "Node", title: "NODE", of: volume => volume.hostname };
 const SERVICE: Column<Volume> = { name: "Service", of: volume => volume.service };
@@ -200,25 +202,28 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
   volume
     .command("restore")
     .description("Restore a volume from the bucket; its present data is kept")
-    .argument("<volume>")
+    .argument("<volume>", "NAME, or NAME,NAME for volumes that belong together")
     .argument("[node]", "by default its own node, or one that the scheduler chooses", "")
-    .option("--at <time>", "the last backup until then, such as 14:00, '2026-03-01 14:00' or 2h")
+    .option("--at <time>", AT_HELP)
     .option("-y, --yes", "do not ask; make sure first that a host that is down is off")
     .option("-d, --detach", "do not wait for the end")
     .action((name: string, node: string, flags) => restoreVolume(context, name, node, flags));
   volume
     .command("export")
-    .description("Write the data of a volume to standard output, as a tar archive")
+    .description("Write a volume or one of its backups to standard output, as a tar archive")
     .argument("<volume>", "NAME or NODE/NAME")
-    .action((ref: string) => exportVolume(context, ref));
+    .argument("[path...]", "with --at: only these files and directories of the volume")
+    .option("--at <time>", AT_HELP)
+    .action((ref: string, paths: string[], flags) => exportVolume(context, ref, paths, flags));
   volume
     .command("import")
-    .description(
-      "Replace the data of an empty or stopped volume with a tar archive from standard input",
-    )
+    .description("Replace the data of an empty or stopped volume with a directory or a tar archive")
     .argument("<volume>", "NAME or NODE/NAME")
+    .argument("[directory]", "of this machine; without it, an archive is read from standard input")
     .option("-f, --force", FORCE_HELP)
-    .action((ref: string, flags) => importVolume(context, ref, flags));
+    .action((ref: string, directory: string | undefined, flags) =>
+      importVolume(context, ref, directory, flags),
+    );
 }
 
 /** `service release`. */

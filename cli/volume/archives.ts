@@ -1,23 +1,35 @@
+import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { type OwnResult, ownRequest } from "../../src/api/own-request.ts";
 import { errorMessage } from "../../src/base/errors.ts";
-import { EXPORT_HEADER } from "../../src/model/api/answer-notes.ts";
+import { BACKUP_TIME_HEADER, EXPORT_HEADER } from "../../src/model/api/answer-notes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, isBrokenOff } from "../errors.ts";
 import type { ApiNode } from "../types.ts";
+import { dateText, parseAt } from "./backup-times.ts";
+import { archiveOf } from "./directory-archive.ts";
 import { findVolume, noSuchVolume, type VolumePlace } from "./lookup.ts";
 import { followMoves } from "./moves.ts";
 
 const ARCHIVE = "PUT /swarmd/v1/volumes/{node}/{name}/archive";
 
 /** `swarmd volume export`. */
-export async function exportVolume(context: CliContext, ref: string): Promise<void> {
+export async function exportVolume(
+  context: CliContext,
+  ref: string,
+  paths: readonly string[],
+  { at }: { readonly at?: string },
+): Promise<void> {
+  if (at === undefined && paths.length > 0) {
+    throw new CliError("paths need --at: for the newest backup, use --at 0s", EXIT_USAGE);
+  }
   if (context.stdoutIsTty) {
     throw new CliError(
       `the archive is written to standard output: swarmd volume export ${ref} > FILE.tar`,
       EXIT_USAGE,
     );
   }
+  if (at !== undefined) return exportBackup(context, ref, paths, parseAt(at, context.nowMs()));
   const client = context.client();
   const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
   const archive = await client.open("GET", ownRequest(ARCHIVE, { params }).path, {
@@ -36,6 +48,23 @@ export async function exportVolume(context: CliContext, ref: string): Promise<vo
   }
 }
 
+async function exportBackup(
+  context: CliContext,
+  name: string,
+  paths: readonly string[],
+  atMs: number,
+): Promise<void> {
+  const query = new URLSearchParams({ at: String(atMs) });
+  for (const path of paths) query.append("path", path);
+  const url = `/swarmd/v1/bucket/volumes/${encodeURIComponent(name)}/archive?${query}`;
+  const archive = await context.client().open("GET", url, { signal: context.interrupt });
+  const time = dateText(Number(archive.headers[BACKUP_TIME_HEADER]));
+  context.warn(`Exporting ${name} as it was at ${time}.`);
+  await pipeline(archive, context.streams.stdout, { end: false }).catch((error: unknown) => {
+    throw new CliError(`the archive is not complete: ${errorMessage(error)}`);
+  });
+}
+
 /** A volume that does not exist yet needs its node, unless the cluster has only one. */
 async function newPlace(context: CliContext, name: string): Promise<VolumePlace> {
   const [node, other] = await context.client().get<ApiNode[]>("/nodes");
@@ -49,10 +78,11 @@ async function newPlace(context: CliContext, name: string): Promise<VolumePlace>
 export async function importVolume(
   context: CliContext,
   ref: string,
+  directory: string | undefined,
   flags: { readonly force?: boolean },
 ): Promise<void> {
   const { stdin } = context.streams;
-  if (stdin.isTTY === true) {
+  if (directory === undefined && stdin.isTTY === true) {
     throw new CliError(
       `the archive is read from standard input: swarmd volume import ${ref} < FILE.tar`,
       EXIT_USAGE,
@@ -61,11 +91,14 @@ export async function importVolume(
   const client = context.client();
   const params = (await findVolume(client, ref)) ?? (await newPlace(context, ref));
   const { method, path } = ownRequest(ARCHIVE, { params, query: { force: flags.force } });
+  const packed = directory === undefined ? null : Readable.from(archiveOf(directory));
   // On a connection of its own, the daemon would close it after a refusal, which a write may then hide.
-  const { id } = await client.call<OwnResult<typeof ARCHIVE>>(method, path, {
-    stream: stdin,
-    headers: { "Content-Type": "application/x-tar" },
-    signal: context.interrupt,
-  });
+  const { id } = await client
+    .call<OwnResult<typeof ARCHIVE>>(method, path, {
+      stream: packed ?? stdin,
+      headers: { "Content-Type": "application/x-tar" },
+      signal: context.interrupt,
+    })
+    .finally(() => packed?.destroy());
   await followMoves(context, [id]);
 }

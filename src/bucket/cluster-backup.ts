@@ -11,14 +11,15 @@ import type { RestoredCluster } from "../model/answers/bucket-views.ts";
 import { loadFailure } from "../model/answers/load-messages.ts";
 import type { Snapshot } from "../model/node/backup-work.ts";
 import { givenName, nameOnNode } from "../model/service/options/cluster-image.ts";
-import { type BucketAccess, CLUSTER_BACKUP } from "../model/state/bucket-rows.ts";
+import { type Bucket, type BucketAccess, CLUSTER_BACKUP } from "../model/state/bucket-rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { loadBackup } from "../recovery/backup.ts";
 import { repositoryOf } from "../recovery/repositories.ts";
 import { checkAccess } from "./core/address.ts";
-import { DEFAULT_POLICY } from "./core/policy.ts";
-import { expired, snapshotsIn, type Tagged, tagsOf, tagValues } from "./core/snapshots.ts";
-import { checkRestic, Restic } from "./restic.ts";
+import { writerOf } from "./core/marks.ts";
+import { type Tagged, tagsOf, tagValues } from "./core/snapshots.ts";
+import { BackupRepository } from "./repository.ts";
+import { checkRestic, type Restic } from "./restic.ts";
 
 /**
  * The repository of the cluster. Each state is a snapshot with the file of `swarmd backup`, and has a
@@ -36,6 +37,13 @@ export interface ClusterBackupDeps {
   readonly logger: Logger;
 }
 
+export interface SavedState {
+  readonly atMs: number;
+  readonly bytes: number;
+  /** Why an image is not in the bucket; empty if all are. The state is of use without them. */
+  readonly fault: string;
+}
+
 /** The leader's work with that repository. Nothing is written to its disk. */
 export class ClusterBackup {
   readonly #options: { readonly clusterId: string; readonly cacheDir: string };
@@ -49,10 +57,9 @@ export class ClusterBackup {
     this.#deps = deps;
   }
 
-  /** Returns the size of the state. It is saved even if an image is not, and then this throws. */
-  async backUp(access: BucketAccess, generation: number, signal: AbortSignal): Promise<number> {
+  async backUp(bucket: Bucket, generation: number, signal: AbortSignal): Promise<SavedState> {
     const { view, takeState, clock } = this.#deps;
-    const restic = await resticOf(access, this.#options.cacheDir, this.#deps.clock, signal);
+    const { restic } = await open(bucket, this.#options.cacheDir, clock, signal);
     const faults: string[] = [];
     const stored = neededImages(view).size === 0 ? [] : await restic.snapshots();
     const known = new Set(stored.flatMap(one => tagValues(one, "image")));
@@ -77,11 +84,10 @@ export class ClusterBackup {
         if (!input.write(chunk)) await once(input, "drain");
       }
     };
-    const own = tagsOf({ atMs, bytes: 0, generation, isLive: false });
+    const own = tagsOf({ atMs, bytes: 0, generation, isLive: false, writer: writerOf(bucket) });
     const tags = [...own, `cluster=${this.#options.clusterId}`, ...needs];
     await restic.backUp({ file: STATE_FILE, write }, atMs, tags);
-    if (faults[0] !== undefined) throw new SwarmError("failed_precondition", faults[0]);
-    return bytes;
+    return { atMs, bytes, fault: faults[0] ?? "" };
   }
 
   async #upload(restic: Restic, image: string, signal: AbortSignal): Promise<void> {
@@ -100,22 +106,9 @@ export class ClusterBackup {
     await restic.backUp({ file: IMAGE_FILE, write }, clock.nowMs(), [`image=${nameOnNode(image)}`]);
   }
 
-  /** Removes old states, and the images that no other state needs. */
-  async expire(access: BucketAccess, signal: AbortSignal): Promise<void> {
-    const restic = await resticOf(access, this.#options.cacheDir, this.#deps.clock, signal);
-    const all = await restic.snapshots();
-    const states = snapshotsIn(all);
-    const old = expired(states, DEFAULT_POLICY.keep);
-    const kept = states.filter(one => !old.includes(one));
-    const needed = new Set(kept.flatMap(one => tagValues(one, "needs")));
-    const unused = all.filter(one => tagValues(one, "image").some(name => !needed.has(name)));
-    await restic.forget([...old, ...unused].map(({ id }) => id));
-  }
-
   /** Reads the newest state and its images. restic compares the checksums of all that it reads. */
   async verify(access: BucketAccess, signal: AbortSignal): Promise<void> {
-    const restic = await resticOf(access, null, this.#deps.clock, signal);
-    const { state, images } = await newestIn(restic);
+    const { restic, state, images } = await newestIn(access, this.#deps.clock, signal);
     await restic.dump(state.id, STATE_FILE, async file => {
       await loadBackup(file, "", this.#deps);
     });
@@ -130,30 +123,34 @@ function writerTo(input: Writable): Writable {
   return new Writable({ write: (chunk, _, done) => void input.write(chunk, done) });
 }
 
-async function resticOf(
+async function open(
   access: BucketAccess,
   cacheDir: string | null,
   clock: Clock,
   signal: AbortSignal,
-): Promise<Restic> {
+): Promise<BackupRepository> {
   await checkRestic(signal);
-  return new Restic(repositoryOf(access, CLUSTER_BACKUP), cacheDir, clock, signal);
+  return new BackupRepository(repositoryOf(access, CLUSTER_BACKUP), cacheDir, clock, signal);
 }
 
 interface Newest {
+  readonly restic: Restic;
   readonly state: Snapshot & Tagged;
   /** By name: the id of the image's snapshot. */
   readonly images: ReadonlyMap<string, string | undefined>;
 }
 
-async function newestIn(restic: Restic): Promise<Newest> {
-  const all = await restic.snapshots();
-  const [state] = snapshotsIn(all);
+/** It reads the bucket, and no cache. */
+async function newestIn(access: BucketAccess, clock: Clock, signal: AbortSignal): Promise<Newest> {
+  const repository = await open(access, null, clock, signal);
+  const { all, complete } = await repository.contents();
+  const [state] = complete;
   if (state === undefined)
     throw new SwarmError("not_found", "the bucket has no backup of a cluster");
   const idOf = (name: string): string | undefined =>
     all.find(one => tagValues(one, "image").includes(name))?.id;
-  return { state, images: new Map(tagValues(state, "needs").map(name => [name, idOf(name)])) };
+  const images = new Map(tagValues(state, "needs").map(name => [name, idOf(name)]));
+  return { restic: repository.restic, state, images };
 }
 
 /**
@@ -167,8 +164,7 @@ export async function fetchCluster(
   signal: AbortSignal,
 ): Promise<RestoredCluster> {
   checkAccess(access);
-  const restic = await resticOf(access, null, clock, signal);
-  const { state, images } = await newestIn(restic);
+  const { restic, state, images } = await newestIn(access, clock, signal);
   const warnings: string[] = [];
   const load = async (archive: Readable): Promise<void> => {
     const failure = (await store.loadAny(archive, signal)).map(loadFailure).find(Boolean);

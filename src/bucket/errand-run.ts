@@ -1,5 +1,5 @@
 import { sleep } from "../base/clock.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { MS_PER_DAY } from "../base/units.ts";
 import type { BackupResult } from "../model/node/backup-work.ts";
 import {
@@ -8,17 +8,20 @@ import {
   type Bucket,
   CLUSTER_BACKUP,
 } from "../model/state/bucket-rows.ts";
-import type { Change } from "../model/state/change.ts";
+import { type Change, STALE_CODES } from "../model/state/change.ts";
 import { backupOf, bucketOf } from "../model/volumes/backups.ts";
 import { repositoryOf } from "../recovery/repositories.ts";
 import type { MoverDeps } from "../volumes/move-run.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
+import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
 import type { Errand } from "./core/agenda.ts";
-import { commandsBefore, policyOf } from "./core/policy.ts";
+import { writerOf } from "./core/marks.ts";
+import { commandsBefore, policyOf, sampleBytes } from "./core/policy.ts";
 
 export interface ErrandRunDeps extends MoverDeps {
-  readonly cluster: Pick<ClusterBackup, "backUp" | "expire" | "verify">;
+  readonly cluster: Pick<ClusterBackup, "backUp" | "verify">;
+  readonly catalog: Pick<Catalog, "prepare" | "complete" | "expire" | "check">;
 }
 
 const RETRY_MS = 1_000;
@@ -48,8 +51,8 @@ export class ErrandRun {
     const { logger, clock } = this.#deps;
     try {
       if (this.#bucket === undefined) return;
-      if (this.#errand.kind === "check") await this.#check(this.#bucket, signal);
-      else await this.#backUp(this.#bucket, signal);
+      if (this.#errand.kind === "backup") await this.#backUp(this.#bucket, signal);
+      else await this.#check(this.#bucket, signal);
     } catch (error) {
       if (signal.aborted) return;
       logger.warn("cannot record a backup", { error: errorMessage(error) });
@@ -82,60 +85,83 @@ export class ErrandRun {
         row.id !== CLUSTER_BACKUP && (row.generation === generation || row.isAwaited);
       return { run: null, failure: null, last, isAwaited };
     }, signal);
-    for (const row of this.#rows) {
-      if (atMs - row.cleanUp.atMs >= MS_PER_DAY) await this.#cleanUp(bucket, row, signal);
+    // A time in the future is from a wrong clock.
+    if (this.#rows.some(({ cleanUp }) => Math.abs(atMs - cleanUp.atMs) >= MS_PER_DAY)) {
+      await this.#cleanUp(bucket, signal);
     }
   }
 
   async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<BackupResult> {
-    const { store, cluster } = this.#deps;
-    const { nodeId, names, obstacle } = this.#errand;
+    const { store, cluster, catalog } = this.#deps;
+    const { nodeId, obstacle } = this.#errand;
+    const names = this.#rows.map(row => row.id);
     const [first] = this.#rows;
-    if (bucket.isPaused) throw new SwarmError("failed_precondition", "backups are paused");
+    if (bucket.isPaused) throw failure("backups are paused");
+    if (obstacle !== "") throw failure(obstacle);
+    const expected = this.#rows.map(row => ({ name: row.id, isRecorded: row.last !== null }));
+    await catalog.prepare(bucket, expected, signal);
+    const record = (order: number): Promise<void> => this.#write(() => ({ order }), signal);
     if (first?.id === CLUSTER_BACKUP) {
-      return { pauseMs: 0, bytes: [await cluster.backUp(bucket, first.generation, signal)] };
+      const { atMs, bytes, fault } = await cluster.backUp(bucket, first.generation, signal);
+      await catalog.complete(bucket, { names, atMs }, record, signal);
+      if (fault !== "") throw failure(fault);
+      return { pauseMs: 0, bytes: [bytes] };
     }
-    const before = obstacle || commandsBefore(store.view, nodeId, names);
-    if (typeof before === "string") throw new SwarmError("failed_precondition", before);
+    const before = commandsBefore(store.view, nodeId, names);
+    if (typeof before === "string") throw failure(before);
     const volumes = this.#rows.map(({ id: name, generation }) => {
       return { name, generation, repository: repositoryOf(bucket, name) };
     });
     const { pauseLimitMs } = policyOf(store.view, first?.id ?? "");
-    const job = { action: "backup", volumes, before, pauseLimitMs } as const;
+    const job = {
+      action: "backup",
+      volumes,
+      before,
+      pauseLimitMs,
+      writer: writerOf(bucket),
+    } as const;
     const { result } = await this.#jobs.run(nodeId, job, signal, id);
-    if (result?.bytes.length === volumes.length) return result;
-    throw new SwarmError("failed_precondition", "the node has backed up other volumes");
+    if (result?.bytes.length !== volumes.length)
+      throw failure("the node has backed up other volumes");
+    const { atMs } = result;
+    if (atMs !== undefined) await catalog.complete(bucket, { names, atMs }, record, signal);
+    return result;
   }
 
-  async #cleanUp(bucket: Bucket, { id, cleanUp }: Backup, signal: AbortSignal): Promise<void> {
-    const { store, cluster, clock, logger } = this.#deps;
-    const { keep } = policyOf(store.view, id);
-    const job = { action: "expire", repository: repositoryOf(bucket, id), keep } as const;
-    const problem = await problemOf(
-      id === CLUSTER_BACKUP
-        ? cluster.expire(bucket, signal)
-        : this.#jobs.run(this.#errand.nodeId, job, signal),
-    );
+  async #cleanUp(bucket: Bucket, signal: AbortSignal): Promise<void> {
+    const { store, catalog, clock, logger } = this.#deps;
+    const volumes = this.#rows.map(({ id }) => ({ name: id, keep: policyOf(store.view, id).keep }));
+    const problem = await problemOf(catalog.expire(bucket, volumes, signal));
     signal.throwIfAborted();
-    if (problem !== "")
-      logger.warn("old backups are removed later", { volume: id, error: problem });
-    const done = { atMs: problem === "" ? clock.nowMs() : cleanUp.atMs, problem };
-    await this.#write(row => (row.id === id ? { cleanUp: done } : {}), signal);
+    if (problem !== "") {
+      logger.warn("old backups are removed later", { volumes: this.#errand.names, error: problem });
+    }
+    await this.#write(({ cleanUp }) => {
+      return { cleanUp: { atMs: problem === "" ? clock.nowMs() : cleanUp.atMs, problem } };
+    }, signal);
+  }
+
+  /** The weekly check reads a sample. One that a user requests also restores the newest backup. */
+  async #check(bucket: Bucket, signal: AbortSignal): Promise<void> {
+    const { store, catalog, clock } = this.#deps;
+    const [name = ""] = this.#errand.names;
+    const isRequested = this.#errand.kind === "check";
+    const atMs = clock.nowMs();
+    const work = async (): Promise<void> => {
+      if (isRequested) await this.#verify(bucket, name, signal);
+      await catalog.check(bucket, name, sampleBytes(store.view), signal);
+    };
+    const check = { atMs, problem: await problemOf(work()) };
+    await this.#write(() => (isRequested ? { check, isCheckRequested: false } : { check }), signal);
   }
 
   /** A volume whose host is gone can be checked too. */
-  async #check(bucket: Bucket, signal: AbortSignal): Promise<void> {
-    const { cluster, clock, ids, nodeId: leader } = this.#deps;
-    const [name = ""] = this.#errand.names;
+  async #verify(bucket: Bucket, name: string, signal: AbortSignal): Promise<void> {
+    const { cluster, ids, nodeId: leader } = this.#deps;
+    if (name === CLUSTER_BACKUP) return cluster.verify(bucket, signal);
     const repository = repositoryOf(bucket, name);
     const job = { action: "verify", stageId: ids.newId(), name, repository } as const;
-    const atMs = clock.nowMs();
-    const problem = await problemOf(
-      name === CLUSTER_BACKUP
-        ? cluster.verify(bucket, signal)
-        : this.#jobs.run(this.#errand.nodeId || leader, job, signal),
-    );
-    await this.#write(() => ({ isCheckRequested: false, check: { atMs, problem } }), signal);
+    await this.#jobs.run(this.#errand.nodeId || leader, job, signal);
   }
 
   /** Skips the rows of a bucket that was replaced meanwhile. */
@@ -147,11 +173,21 @@ export class ErrandRun {
       if (row?.createdAtMs !== createdAtMs) return [];
       return [{ op: "patch", table: "backups", id, fields: edit(row, i), ifVersion: row.version }];
     });
-    if (changes.length > 0) await store.submit(changes, signal);
+    try {
+      if (changes.length > 0) await store.submit(changes, signal);
+    } catch (error) {
+      // A user has requested a backup meanwhile.
+      if (!STALE_CODES.some(code => isSwarmError(error, code))) throw error;
+      await this.#write(edit, signal);
+    }
   }
 }
 
 /** Empty if the work succeeds. */
 function problemOf(work: Promise<unknown>): Promise<string> {
   return work.then(() => "", errorMessage);
+}
+
+function failure(text: string): SwarmError {
+  return new SwarmError("failed_precondition", text);
 }

@@ -1,11 +1,14 @@
 import { existsSync, lstatSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
+import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import type { Clock } from "../base/clock.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
-import { fieldsOf, itemsOf, textOf } from "../model/api/untrusted.ts";
+import { SwarmError } from "../base/errors.ts";
+import { KIB } from "../base/units.ts";
+import { countOf, fieldsOf, itemsOf, textOf } from "../model/api/untrusted.ts";
 import type { Repository } from "../model/node/backup-work.ts";
+import type { DiskAmount } from "../model/node/volume-work.ts";
 import { CLUSTER_PATH } from "../recovery/repositories.ts";
 import {
   type ProgramEnd,
@@ -13,14 +16,18 @@ import {
   runProgram,
   WITH_DAEMON,
 } from "../volumes/host/programs.ts";
+import { withoutKeys } from "./core/address.ts";
 import type { Tagged } from "./core/snapshots.ts";
+import { loginFailure } from "./files/sftp.ts";
 import { STALL_MINUTES, StallWatch } from "./stall-watch.ts";
 
 /** Earlier versions cannot read compressed repositories. */
 const OLDEST_MINOR = 14;
 const SPARSE_MINOR = 15;
-/** A repository that is missing or locked: 1 before restic 0.17, which tells them apart. */
-const MENDABLE_CODES: readonly (number | null)[] = [1, 10, 11];
+const LOCKED = "repository is already locked";
+/** restic only warns of snapshots that it cannot read, and succeeds without them. */
+const UNREAD = /could not load|failed to load|^Ignoring /m;
+const RETRY = /returned error, retrying|operation successful after/;
 const QUOTED_LINES_MAX = 3;
 const NO_SESSION = "unable to start the sftp session";
 
@@ -28,7 +35,8 @@ const NO_SESSION = "unable to start the sftp session";
 export async function checkRestic(signal: AbortSignal): Promise<number> {
   const { code, stdout } = await runProgram(["sh", "-c", "restic version"], { signal });
   const [version = "", major = "", minor = ""] = /(\d+)\.(\d+)\.\d+/.exec(stdout) ?? [];
-  if (code !== 0) throw failure("restic is not installed: run apt install restic");
+  if (code !== 0)
+    throw failure("restic is not installed: install it, for example with apt install restic");
   if (Number(major) > 0) return Number.POSITIVE_INFINITY;
   if (Number(minor) >= OLDEST_MINOR) return Number(minor);
   throw failure(
@@ -62,20 +70,10 @@ export class Restic {
     this.#signal = signal;
   }
 
-  /** Creates the repository if necessary. Returns its snapshots, which proves the password. */
-  async open(): Promise<readonly Tagged[]> {
-    const end = await this.#run(["init"]);
-    if (end.code === 0) return [];
-    if (end.stderr.includes(NO_SESSION)) throw this.#failureOf(end);
-    return this.snapshots().catch((error: unknown) => {
-      this.#signal.throwIfAborted();
-      const [ofReading, ofCreating] = [errorMessage(error), this.#failureOf(end).message];
-      if (ofReading === ofCreating) throw error;
-      throw failure(
-        "check its address, the credentials and the recovery file\n" +
-          `${ofReading}\nIt cannot be created: ${ofCreating}`,
-      );
-    });
+  /** Only after a listing has shown that there is no repository: see `BackupRepository.create`. */
+  async init(): Promise<void> {
+    await checkRestic(this.#signal);
+    await this.#must(["init"]);
   }
 
   /** Rejects unless restic finds the repository. The password may be wrong. */
@@ -84,46 +82,74 @@ export class Restic {
     if (end.code !== 0 && !end.stderr.includes("wrong password")) throw this.#failureOf(end);
   }
 
+  /** Rejects unless it has read all. */
   async snapshots(): Promise<readonly Tagged[]> {
-    let list: unknown;
-    await this.#must(["snapshots", "--no-lock", "--json"], {
-      read: async output => {
-        // After an error the output is empty, and restic's own message says more.
-        list = await json(output).catch(() => undefined);
-      },
-    });
-    if (list === undefined) throw failure("restic: its list of snapshots is not valid JSON");
-    return itemsOf(list, Number.POSITIVE_INFINITY, item => {
+    return itemsOf(await this.#json(["snapshots"]), Number.POSITIVE_INFINITY, item => {
       const { id, tags } = fieldsOf(item);
       return { id: textOf(id), tags: itemsOf(tags, Number.POSITIVE_INFINITY, tag => textOf(tag)) };
     });
   }
 
-  /** The repository is created for the first backup. Locks of processes that have died are removed. */
+  /** The sum of the lengths of a snapshot's files, and their number with directories. */
+  async sizeOf(id: string): Promise<DiskAmount> {
+    const size = fieldsOf(await this.#json(["stats", "--mode", "restore-size", id]));
+    return { bytes: countOf(size["total_size"]), files: countOf(size["total_file_count"]) };
+  }
+
+  /** The sum of the lengths of the files below these paths of a snapshot's `folder`. */
+  async lengthOf(id: string, folder: string, paths: readonly string[]): Promise<number> {
+    let length = 0;
+    const read = async (input: Readable): Promise<void> => {
+      for await (const line of createInterface({ input }))
+        length += countOf(fieldsOf(JSON.parse(line))["size"]);
+    };
+    const wanted = paths.map(path => resolve("/", folder, `./${path}`));
+    await this.#must(["ls", "--no-lock", "--json", "--recursive", id, ...wanted], { read });
+    return length;
+  }
+
+  /** Whether `restore` gives sparse files their holes again. */
+  async keepsHoles(): Promise<boolean> {
+    return (await checkRestic(this.#signal)) >= SPARSE_MINOR;
+  }
+
+  /** Even if this rejects, there may be a snapshot, and it may lack files. */
   async backUp(content: Content, atMs: number, tags: readonly string[]): Promise<void> {
     const time = new Date(atMs).toISOString().slice(0, 19).replace("T", " ");
     const source =
       "file" in content ? ["--stdin", "--stdin-filename", content.file] : [content.folder];
     const flags = ["--host", "swarmd", "--time", time, "--tag", tags.join(",")];
-    const run = (): Promise<ProgramEnd> => this.#run(["backup", ...flags, ...source], content);
-    let end = await run();
-    if (MENDABLE_CODES.includes(end.code)) {
-      const succeeds = async (command: string): Promise<boolean> =>
-        (await this.#run([command])).code === 0;
-      if ((await succeeds("init")) || (await succeeds("unlock"))) end = await run();
-    }
-    if (end.code !== 0) throw this.#failureOf(end);
+    await this.#locking(["backup", ...flags, ...source], content);
   }
 
-  /** Fills `dir` from the folder of the same name. Whatever else another node has put there is left out. */
-  async restore(id: string, dir: string, options: { isVerified: boolean }): Promise<void> {
+  /**
+   * Fills `dir` from the folder of the same name, or only with some `paths` in it. Whatever else another
+   * node has put there is left out.
+   */
+  async restore(
+    id: string,
+    dir: string,
+    { isVerified = false, paths = [] }: { isVerified?: boolean; paths?: readonly string[] } = {},
+  ): Promise<void> {
     const flags = [
-      ...((await checkRestic(this.#signal)) >= SPARSE_MINOR ? ["--sparse"] : []),
-      ...(options.isVerified ? ["--verify"] : []),
+      ...((await this.keepsHoles()) ? ["--sparse"] : []),
+      ...(isVerified ? ["--verify"] : []),
+      ...(paths.length === 0 ? [""] : paths).map(path => {
+        return `--include=${join("/", basename(dir), path).replace(/[\\*?[]/g, "\\$&")}`;
+      }),
     ];
-    const place = ["--target", dirname(dir), "--include", `/${basename(dir)}`];
-    await this.#must(["restore", "--no-lock", id, ...place, ...flags]);
+    await this.#must(["restore", "--no-lock", id, "--target", dirname(dir), ...flags]);
     if (!lstatSync(dir).isDirectory()) throw failure(`snapshot ${id} does not have a directory`);
+    const missing = paths.find(path => !lstatSync(join(dir, path), { throwIfNoEntry: false }));
+    if (missing !== undefined)
+      throw new SwarmError("not_found", `the backup has no file ${missing}`);
+  }
+
+  /** Checks that all snapshots have their data, and reads a random part of about this size. */
+  check(sampleBytes: number): Promise<void> {
+    const sample = `--read-data-subset=${Math.ceil(sampleBytes / KIB)}K`;
+    // With the cache, the lists of files are downloaded only once.
+    return this.#must(["check", "--no-lock", "--with-cache", sample]);
   }
 
   /** Rejects if the file was incomplete, also after `read` has seen its end. */
@@ -134,8 +160,30 @@ export class Restic {
   /** Removes snapshots, and the data that no other one needs. */
   async forget(ids: readonly string[]): Promise<void> {
     if (ids.length === 0) return;
-    await this.#must(["unlock"]);
-    await this.#must(["forget", "--prune", ...ids]);
+    await this.#locking(["forget", "--prune", ...ids]);
+  }
+
+  /** If a lock is in the way, those of processes that have died are removed. */
+  async #locking(args: readonly string[], options: RunOptions = {}): Promise<void> {
+    let end = await this.#run(args, options);
+    if (end.code !== 0 && end.stderr.includes(LOCKED)) {
+      await this.#must(["unlock"]);
+      end = await this.#run(args, options);
+    }
+    if (end.code !== 0) throw this.#failureOf(end);
+  }
+
+  async #json(args: readonly string[]): Promise<unknown> {
+    let answer: unknown;
+    const end = await this.#run([...args, "--no-lock", "--json"], {
+      read: async output => {
+        // After an error the output is empty, and restic's own message says more.
+        answer = await json(output).catch(() => undefined);
+      },
+    });
+    if (end.code !== 0 || UNREAD.test(end.stderr)) throw this.#failureOf(end);
+    if (answer === undefined) throw failure(`restic: the output of ${args[0]} is not valid JSON`);
+    return answer;
   }
 
   async #must(args: readonly string[], options: RunOptions = {}): Promise<void> {
@@ -181,13 +229,14 @@ export class Restic {
   #failureOf({ code, stderr }: ProgramEnd): SwarmError {
     if (stderr.includes(NO_SESSION)) {
       const [, why = "ssh has failed"] = /.*subprocess ssh: ([^\r\n]*)/s.exec(stderr) ?? [];
-      return failure(`root must be able to log in to the sftp server without a question: ${why}`);
+      return loginFailure(why);
     }
     const { credentials, password } = this.#repository;
-    const { AWS_DEFAULT_REGION: _, ...keys } = credentials;
     const lines = [...new Set(stderr.split("\n").filter(line => line.trim() !== ""))];
-    const said = lines.slice(0, QUOTED_LINES_MAX).join("; ") || `exit code ${code}`;
-    const secrets = [...Object.values(keys), password];
-    return failure(`restic: ${secrets.reduce((text, one) => text.replaceAll(one, "***"), said)}`);
+    // The repetitions of a request would hide the result.
+    const last = lines.findLast(line => RETRY.test(line));
+    const told = lines.filter(line => line === last || !RETRY.test(line));
+    const said = told.slice(0, QUOTED_LINES_MAX).join("; ") || `exit code ${code}`;
+    return failure(`restic: ${withoutKeys(said, { ...credentials, password })}`);
   }
 }

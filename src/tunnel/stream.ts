@@ -28,12 +28,17 @@ function pass(from: Duplex, to: Duplex, onLost: () => void): void {
  * before.
  */
 export async function readExactly(stream: Duplex, size: number): Promise<Buffer | null> {
-  for (;;) {
-    const chunk = stream.read(size) as Buffer | null;
-    if (chunk !== null) return chunk.length === size ? chunk : null;
-    if (stream.readableEnded || stream.destroyed) return null;
-    await nextEvent(stream);
+  const parts: Buffer[] = [];
+  for (let left = size; left > 0; ) {
+    // Bytes that stayed in the stream would end each wait at once, and no further ones could arrive.
+    const part = stream.read(Math.min(left, stream.readableLength || left)) as Buffer | null;
+    if (part !== null) {
+      parts.push(part);
+      left -= part.length;
+    } else if (stream.readableEnded || stream.destroyed) return null;
+    else await nextEvent(stream);
   }
+  return Buffer.concat(parts);
 }
 
 const EVENTS = ["readable", "end", "close", "error"] as const;

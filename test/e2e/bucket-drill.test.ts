@@ -122,7 +122,10 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   await startLoad();
   await untilServed(old);
   const files = ["--credentials-file", s3.credentialsFile, "--recovery-file", "shop.recovery"];
-  t.match(await tryTo("bucket", "set", s3.address, ...files), { code: 1, stderr: /x509: cert/ });
+  t.match(await tryTo("bucket", "set", s3.address, ...files), {
+    code: 1,
+    stderr: /self-signed cert/,
+  });
   await trustS3(old);
   await swarmd("bucket", "set", s3.address, ...files);
   let acknowledged = await transactions();

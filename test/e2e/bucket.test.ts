@@ -297,6 +297,27 @@ t.test("backups of databases under load", { skip }, async t => {
     await must(m1, "volume", "rm", `w1/${kept}`);
   });
 
+  await t.test(
+    "files of a backup can be exported, and the recovery file written again",
+    async t => {
+      const exported = (...paths: string[]): Promise<string> =>
+        m1.exec([
+          "bash",
+          "-c",
+          'set -o pipefail; swarmd volume export lite --at 0s "$@" | tar -t',
+          "bash",
+          ...paths,
+        ]);
+      t.equal(await exported("db"), "./\n./db\n");
+      await t.rejects(exported("nothing"), /the backup has no file nothing/);
+      await t.rejects(exported("../x"), /is not a path below the root/);
+      const again = join(lab.dir, "again.recovery");
+      await must(m1, "bucket", "recovery-file", again);
+      t.equal(await readFile(again, "utf8"), await readFile(recoveryFile, "utf8"));
+      t.match(await swarmd(m1, ["bucket", "recovery-file", again]), { code: 2, stderr: /exists/ });
+    },
+  );
+
   await t.test("bucket check finds damage", async t => {
     t.match(await must(m1, "bucket", "check"), /^(?:(?:\(cluster\)|lite): .* complete\n){2}$/);
     await lab.asClient([

@@ -2,6 +2,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   closeSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   openSync,
@@ -15,11 +16,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import koffi from "koffi";
 import t, { type Test } from "tap";
+import { MIB } from "../../src/base/units.ts";
+import { Catalog } from "../../src/bucket/catalog.ts";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
 import { Stills } from "../../src/bucket/host/stills.ts";
 import { Restic } from "../../src/bucket/restic.ts";
 import { STALL_MINUTES } from "../../src/bucket/stall-watch.ts";
-import { CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
+import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
 import { repositoryOf } from "../../src/recovery/repositories.ts";
 import { realClock } from "../../src/system/real.ts";
 import { Stages } from "../../src/volumes/host/stages.ts";
@@ -47,10 +50,10 @@ function world(t: Test, root = t.testdir()) {
   const work = new BucketWork({ runDir, cacheDir: join(root, "cache"), engineSocket: "" }, deps);
   const access = { address: join(root, "bucket"), credentials: {}, password: "p".repeat(32) };
   mkdirSync(access.address);
-  const [cluster, repository] = [
-    repositoryOf(access, CLUSTER_BACKUP),
-    repositoryOf(access, "data"),
-  ];
+  const repository = repositoryOf(access, "data");
+  const times = { version: 1, createdAtMs: 1, updatedAtMs: 1 };
+  const bucket = { ...access, ...times, id: BUCKET_ID, isPaused: false };
+  const catalog = new Catalog(join(root, "cache"), realClock, () => 0);
   const stills = new Stills(runDir, deps);
   return {
     disk,
@@ -59,9 +62,11 @@ function world(t: Test, root = t.testdir()) {
     repository,
     source: disk.folder("data"),
     still: async () => (await stills.take(["data"], 5_000, signal)).folders[0] ?? "",
-    open: () => work.answers["open-bucket"]({ kind: "open-bucket", repository: cluster }, signal),
-    list: async () =>
-      (await work.answers.snapshots({ kind: "snapshots", repository }, signal)).snapshots,
+    bucket,
+    catalog,
+    open: () => catalog.open(access, false, signal),
+    list: () => catalog.list(bucket, "data", signal),
+    /** As a leader of 0.3 orders it. */
     backUp: () => {
       const volumes = [{ name: "data", repository, generation: 1 }];
       return work.backUp({ action: "backup", volumes, before: [], pauseLimitMs: 5_000 }, signal);
@@ -119,23 +124,61 @@ for (const [way, mount, why] of [
   });
 }
 
-t.test("a still is made again if a container has started during the copy", { skip }, async t => {
-  const { engine, still } = world(t);
-  const started = { Id: "c1", Names: ["/late"], State: "running", Mounts: [{ Name: "data" }] };
-  const lists = [[], [started], [], []];
-  Object.assign(engine.docker(signal), { listContainers: async () => lists.shift() });
-  await still();
-  t.same(lists, []);
-});
-
 t.test("a still never fills the disk", { skip }, async t => {
   const { source, still } = world(t, mounted(t, 'mount -t tmpfs -o size=280m tmpfs "$1"'));
   sh('head -c 20M /dev/zero >"$1/big"', source);
   await t.rejects(still(), /not enough disk space for a copy of volume data/);
 });
 
+t.test("neither holes nor a part of a backup fill the disk", { skip }, async t => {
+  const { work, source, repository, open, backUp, list } = world(t);
+  await open();
+  sh(
+    'cd "$1"; mkdir dir; head -c 30M /dev/zero >dir/big; truncate -s 100M holes; echo a >a',
+    source,
+  );
+  await backUp();
+  const [{ id: snapshot = "", bytes = 0, length = 0 } = {}] = await list();
+  t.ok(bytes < 31 * MIB && length > 130 * MIB);
+  const small = world(t, mounted(t, 'mount -t tmpfs -o size=280m tmpfs "$1"'));
+  const part = { repository, snapshot, bytes, length };
+  const download = (path: string) =>
+    work.download({ ...part, paths: [path] }, small.source, signal);
+  await t.rejects(download("dir/"), /not enough disk space for the export/);
+  await download("a");
+  if (await new Restic(repository, null, realClock, signal).keepsHoles()) return;
+  const volumes = [{ ...part, name: "data" }];
+  await t.rejects(
+    small.work.restore({ action: "restore", stageId: "s", volumes }, signal),
+    /not enough disk space for volume data .*holes/,
+  );
+});
+
+t.test("a backup fails if its still loses files before restic reads them", { skip }, async t => {
+  const root = t.testdir({ bin: {} });
+  const { source, open, backUp } = world(t, root);
+  await open();
+  sh('cd "$1"; touch a b', source);
+  const path = process.env["PATH"];
+  const script = `#!/bin/sh\nrm -f _data/b; PATH='${path}' exec restic "$@"`;
+  writeFileSync(join(root, "bin/restic"), script, { mode: 0o755 });
+  process.env["PATH"] = `${root}/bin:${path}`;
+  const failure = backUp().finally(() => Object.assign(process.env, { PATH: path }));
+  await t.rejects(failure, /has lost files during the upload/);
+});
+
+t.test("volumes get their new data all, or none does", { skip }, async t => {
+  const { disk, source } = world(t);
+  const stages = new Stages(disk.engine);
+  writeFileSync(join(source, "old"), "");
+  writeFileSync(join(await stages.open("s", "data", signal), "new"), "");
+  const volumes = ["data", "wal"].map(name => ({ name, labels: {}, needsEmpty: false }));
+  await t.rejects(stages.install("s", volumes, signal), /the new data of volume wal is gone/);
+  t.same(readdirSync(source), ["old"]);
+});
+
 t.test("a backup comes back with its owners, and the present data is kept", { skip }, async t => {
-  const { disk, work, source, repository, open, backUp, list } = world(t);
+  const { disk, work, source, repository, bucket, catalog, open, backUp, list } = world(t);
   await t.rejects(backUp(), /does not have the bucket: mount it/);
   await open();
   sh(
@@ -144,6 +187,7 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   );
   const described = sh(DESCRIBE_FILES, source);
   await backUp();
+  t.match(await list(), [{ isForeign: false }], "a backup of 0.3 names no writer, and is its own");
   writeFileSync(join(source, "later"), "later");
   const volumes = [{ name: "data", repository, snapshot: (await list())[0]?.id ?? "" }];
   await work.restore({ action: "restore", stageId: "s", volumes }, signal);
@@ -156,6 +200,14 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   await stages.discard(() => true, signal);
   t.equal(sh(DESCRIBE_FILES, source), described);
   t.equal(readFileSync(join(disk.folder("old"), "later"), "utf8"), "later");
+
+  await t.test("some files of it can be downloaded alone", async t => {
+    const part = { repository, snapshot: volumes[0]?.snapshot ?? "", bytes: 1 };
+    const dir = await stages.open("part", "data", signal);
+    await work.download({ ...part, paths: ["./a", "/c"] }, dir, signal);
+    t.same(readdirSync(dir).sort(), ["a", "c"]);
+    await t.rejects(work.download({ ...part, paths: ["*"] }, dir, signal), /has no file \*/);
+  });
 
   await t.test(
     "the locks of a restic that was killed stop neither backups nor the clean-up",
@@ -183,16 +235,32 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
       };
       await t.rejects(restic.backUp({ file: "f", write: broken }, 1_000, tags), /the source broke/);
       t.equal((await list()).length, 3, "an input that breaks off is not saved");
-      await work.maintain(
-        { action: "expire", repository, keep: { hours: 1, days: 0, weeks: 0 } },
+      const [, oldest] = (await list()).slice(1);
+      t.equal(oldest && (await catalog.isPartial(bucket, "data", oldest, signal)), false);
+      const claimed = oldest && { ...oldest, bytes: 40 * 2 ** 20 };
+      t.ok(claimed && (await catalog.isPartial(bucket, "data", claimed, signal)));
+      await restic.backUp({ cwd: source, folder: "a" }, 2_000, [
+        "at=9000000",
+        "bytes=1",
+        "generation=1",
+      ]);
+      await catalog.expire(
+        bucket,
+        [{ name: "data", keep: { hours: 1, days: 0, weeks: 0 } }],
         signal,
       );
-      t.equal((await list()).length, 2);
+      t.equal((await list()).length, 3);
     },
   );
 
-  rmSync(join(repository.bucket, repository.path), { recursive: true });
-  await t.rejects(list(), /restic: /, "a missing repository is an error, and not an empty volume");
+  const dir = join(repository.bucket, repository.path);
+  const prepare = (isRecorded: boolean) =>
+    catalog.prepare(bucket, [{ name: "data", isRecorded }], signal);
+  rmSync(join(dir, "config"));
+  await t.rejects(prepare(false), /has lost the file volumes\/data\/config/);
+  rmSync(dir, { recursive: true });
+  await t.rejects(prepare(true), /has lost the backups in volumes\/data/);
+  t.same([await list(), existsSync(dir)], [[], false]);
 });
 
 t.test(
@@ -209,17 +277,10 @@ t.test(
     const credentials = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key" };
     const access = { address: `s3:http://127.0.0.1:${port}/backups`, credentials, password: "p" };
     const clock = new VirtualClock();
-    const work = new BucketWork(
-      { runDir: "", cacheDir: t.testdir(), engineSocket: "" },
-      { engine: world(t).disk.engine, clock },
-    );
-    const opening = work.answers["open-bucket"](
-      { kind: "open-bucket", repository: repositoryOf(access, CLUSTER_BACKUP) },
-      signal,
-    );
+    const opening = new Catalog(t.testdir(), clock, () => 0).open(access, false, signal);
     await once(server, "connection");
-    clock.advance(12_000);
-    await t.rejects(opening, /no valid answer from s3:.* within 12 s/);
+    clock.advance(25_000);
+    await t.rejects(opening, /no valid answer from s3:.* within 25 s/);
 
     const restic = new Restic(repositoryOf(access, CLUSTER_BACKUP), null, clock, signal);
     const failure = restic.forget(["0"]).catch((error: Error) => error.message);

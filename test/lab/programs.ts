@@ -50,6 +50,7 @@ const PROGRAMS = {
   },
   haproxy: { packages: ["haproxy"], changes: [] },
   lego: { packages: ["lego", "libstdc++6"], changes: [] },
+  mariadb: { packages: ["mariadb-server-core", "mariadb-client"], changes: [] },
   nodejs: { packages: ["nodejs"], changes: [] },
   postgres: {
     packages: ["postgresql"],

@@ -33,8 +33,15 @@ export const BUCKET_ROUTES = [
     body: struct("bucket", ACCESS),
     args: ({ body }) => accessOf(body),
     help:
-      "Sets the bucket: `Address`, `Credentials` (variables for S3) and `Password`. No request returns " +
-      "the last two. `unableNodes` counts the nodes that cannot make backups, and the warnings name them.",
+      "Sets the bucket: `Address`, `Credentials` (variables for S3) and `Password`. " +
+      "`unableNodes` counts the nodes that cannot make backups, and the warnings name them.",
+  }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/bucket/keys",
+    isLogged: true,
+    operation: "bucket.keys",
+    help: "Returns what the recovery file has: the address, the credentials and the password.",
   }),
   operationRoute({
     method: "DELETE",
@@ -60,14 +67,18 @@ export const BUCKET_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/bucket/resume",
     operation: "bucket.resume",
-    help: "Lets a restored cluster write to the bucket.",
+    query: { force: boolParam },
+    args: ({ query }) => query,
+    help:
+      "Lets a restored cluster write to the bucket, unless another one has written since the restore. " +
+      "`?force=true`: takes the bucket over as it is.",
   }),
   operationRoute({
     method: "GET",
     pattern: "/swarmd/v1/bucket/volumes/{name}",
     operation: "volume.snapshots",
     args: ({ params }) => params,
-    help: "Returns the backups of a volume, the newest first.",
+    help: "Returns the complete backups of a volume, the newest first.",
   }),
   operationRoute({
     method: "POST",
@@ -75,7 +86,8 @@ export const BUCKET_ROUTES = [
     operation: "volume.restore",
     query: { to: textParam(), at: countParam(0), force: boolParam, plan: boolParam },
     args: ({ params, query }, { deps }) => ({
-      ...params,
+      name: params.name.split(",")[0] ?? "",
+      others: params.name.split(",").slice(1),
       id: deps.ids.newId(),
       to: query.to,
       atMs: query.at === 0 ? null : query.at,
@@ -85,7 +97,7 @@ export const BUCKET_ROUTES = [
     help:
       "Starts a move that restores the newest backup, or the last one until `?at=` in epoch milliseconds, " +
       "on node `?to=`. `?force=true`: also if a node that is down may still use the volume. " +
-      "`?plan=true`: starts nothing.",
+      "`?plan=true`: starts nothing. The name may list several volumes of a service, with commas.",
   }),
   ownRoute({
     method: "POST",

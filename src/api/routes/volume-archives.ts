@@ -1,10 +1,10 @@
 import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
-import { EXPORT_HEADER } from "../../model/api/answer-notes.ts";
+import { BACKUP_TIME_HEADER, EXPORT_HEADER } from "../../model/api/answer-notes.ts";
 import type { JobReport, StreamJob } from "../../model/node/volume-work.ts";
 import type { Exchange } from "../exchange.ts";
-import { boolParam } from "../http/query.ts";
+import { boolParam, countParam } from "../http/query.ts";
 import { managerOf } from "../node-state.ts";
 import { type ApiRoute, operationRoute, ownRoute } from "../route.ts";
 
@@ -38,15 +38,8 @@ async function endOf(exchange: Exchange, job: JobRef): Promise<JobReport> {
 }
 
 /** An archive that is not whole ends without the last chunk of HTTP, so that every client fails. */
-async function exportVolume(exchange: Exchange): Promise<void> {
+async function sendArchive(exchange: Exchange, job: JobRef, stream: Duplex): Promise<void> {
   const { response, deps } = exchange;
-  const job = { node: exchange.param("node"), name: exchange.param("name"), id: deps.ids.newId() };
-  const { nodeId } = await exchange.run("volume.prepareExport", job);
-  const stream = await openTunnel(exchange, nodeId, {
-    action: "export",
-    id: job.id,
-    name: job.name,
-  });
   response.writeHead(200, { "Content-Type": "application/x-tar", [EXPORT_HEADER]: job.id });
   response.flushHeaders();
   let bytes = 0;
@@ -66,6 +59,43 @@ async function exportVolume(exchange: Exchange): Promise<void> {
   }
 }
 
+async function exportVolume(exchange: Exchange): Promise<void> {
+  const [node, name, id] = [
+    exchange.param("node"),
+    exchange.param("name"),
+    exchange.deps.ids.newId(),
+  ];
+  const { nodeId } = await exchange.run("volume.prepareExport", { node, name });
+  const stream = await openTunnel(exchange, nodeId, { action: "export", id, name });
+  await sendArchive(exchange, { node, name, id }, stream);
+}
+
+async function exportBackup(exchange: Exchange): Promise<void> {
+  const [name, id] = [exchange.param("name"), exchange.deps.ids.newId()];
+  const atMs = countParam(0)(exchange.query, "at") || null;
+  const paths = exchange.query.getAll("path");
+  const backup = await exchange.run("volume.prepareBackupExport", { name, atMs, paths });
+  const { nodeId, part } = backup;
+  exchange.response.setHeader(BACKUP_TIME_HEADER, backup.atMs);
+  const stream = await openTunnel(exchange, nodeId, {
+    action: "export-backup",
+    id,
+    name,
+    stageId: id,
+    part,
+  });
+  const job = { node: nodeId, name, id };
+  // The response begins after the download, so that it can say why that has failed.
+  const hasData = await new Promise<boolean>(resolve => {
+    stream.once("readable", () => resolve(stream.readableLength > 0));
+    stream.once("close", () => resolve(false)).on("error", () => resolve(false));
+  });
+  if (hasData) return sendArchive(exchange, job, stream);
+  stream.destroy();
+  await endOf(exchange, job);
+  throw new SwarmError("failed_precondition", "the connection to the node was lost");
+}
+
 export const VOLUME_ARCHIVE_ROUTES = [
   {
     method: "GET",
@@ -76,6 +106,17 @@ export const VOLUME_ARCHIVE_ROUTES = [
     help:
       "Returns the data of a volume as a tar archive. If that fails, or the data changes meanwhile, the " +
       "connection breaks. The header `Swarmd-Export` has the id of the export.",
+  },
+  {
+    method: "GET",
+    pattern: "/swarmd/v1/bucket/volumes/{name}/archive",
+    access: "operations",
+    isLogged: true,
+    handler: exportBackup,
+    help:
+      "The same for the newest backup of a volume, or the last one until `?at=` in epoch milliseconds. " +
+      "Each `?path=` names a file or directory in it; without any, the archive has all. The header " +
+      "`Swarmd-Backup-Time` has the backup's time.",
   },
   operationRoute({
     method: "GET",

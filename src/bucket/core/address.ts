@@ -18,12 +18,15 @@ const PASSWORD = /^[\w-]{32,256}$/;
 export function checkAccess({ address, credentials, password }: BucketAccess): void {
   if (address.length > LENGTH_MAX || ![S3, SFTP, FOLDER].some(form => form.test(address))) {
     throw refusal(
-      "invalid bucket address: use s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or the absolute " +
+      "invalid bucket address: use s3:https://HOST/BUCKET, sftp:USER@HOST:PATH or the absolute " +
         "path of a directory, without a password in it",
     );
   }
   if (SFTP_WITH_PORT.test(address)) {
-    throw refusal("invalid bucket address: with a port, use sftp://USER@HOST:PORT//PATH");
+    throw refusal(
+      "invalid bucket address: with a port, use sftp://USER@HOST:PORT/PATH for a path below the " +
+        "user's home, or sftp://USER@HOST:PORT//PATH for an absolute one",
+    );
   }
   if (!PASSWORD.test(password)) {
     throw refusal("invalid password: use 32 to 256 letters, digits, hyphens or underscores");
@@ -42,4 +45,42 @@ export function checkAccess({ address, credentials, password }: BucketAccess): v
   if (isS3 && S3_KEYS.some(name => credentials[name] === undefined)) {
     throw refusal(`S3 needs credentials: add --credentials-file with ${S3_KEYS.join(" and ")}`);
   }
+}
+
+/** Replaces the secrets among the credentials in a message. */
+export function withoutKeys(text: string, credentials: BucketAccess["credentials"]): string {
+  const { AWS_DEFAULT_REGION: _, ...keys } = credentials;
+  return Object.values(keys).reduce((rest, key) => rest.replaceAll(key, "***"), text);
+}
+
+export interface S3Place {
+  readonly isSecure: boolean;
+  /** With its port, if it has one. */
+  readonly host: string;
+  readonly bucket: string;
+  /** Empty, or a path with a slash at its end. */
+  readonly prefix: string;
+}
+
+/** Reads a valid address as restic does. */
+export function s3PlaceOf(address: string): S3Place {
+  const [host = "", bucket = "", ...rest] = address.replace(/^s3:(?:https?:\/\/)?/, "").split("/");
+  const prefix = rest.map(part => `${part}/`).join("");
+  return { isSecure: !address.startsWith("s3:http://"), host, bucket, prefix };
+}
+
+export interface SftpPlace {
+  /** `USER@HOST`, or `HOST`. */
+  readonly login: string;
+  /** Empty: that of ssh's settings. */
+  readonly port: string;
+  /** Below the user's home, unless it is absolute. */
+  readonly path: string;
+}
+
+/** Reads a valid address as restic does. */
+export function sftpPlaceOf(address: string): SftpPlace {
+  const url = /^sftp:\/\/(.+?)(?::(\d+))?\/(.*)$/.exec(address);
+  const [, login = "", port = "", path = ""] = url ?? /^sftp:([^:]*)():(.*)$/.exec(address) ?? [];
+  return { login, port, path };
 }

@@ -7,6 +7,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { moveOf } from "../../model/volumes/moves.ts";
+import { doubtAbout } from "../../model/volumes/trust.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { OFF } from "./policy.ts";
@@ -14,7 +15,8 @@ import { OFF } from "./policy.ts";
 /** What the leader does next with the bucket. */
 
 export interface Errand {
-  readonly kind: "backup" | "check";
+  /** `sample` is the weekly check, and `check` one that a user has requested. */
+  readonly kind: "backup" | "check" | "sample";
   /** Volumes that are copied at one moment, or `CLUSTER_BACKUP`. */
   readonly names: readonly string[];
   /** The node of the volumes. Empty if they have none. */
@@ -40,11 +42,14 @@ export function placeOf(view: StateView, name: string): Pick<Errand, "nodeId" | 
   if (node === undefined || isGone(node)) {
     return { nodeId: "", obstacle: `node ${hostOfVolume(view, home)} is down or was removed` };
   }
+  // A stale copy must not become the newest backup.
+  const doubt = doubtAbout(view, name);
+  if (doubt !== "") return { nodeId: "", obstacle: doubt };
   const obstacle = `node ${hostnameOf(node)} runs an older swarmd: upgrade it`;
   return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
 }
 
-/** In the order in which to start them. A volume may be in several. */
+/** In the order in which to start them. */
 export function errandsOf(
   view: StateView,
   backups: readonly BackupView[],
@@ -52,7 +57,10 @@ export function errandsOf(
 ): readonly Errand[] {
   const free = backups.filter(({ name }) => moveOf(view, name) === undefined);
   const byName = new Map(free.map(backup => [backup.name, backup]));
+  const known = new Map<string, Errand>();
   const backUp = (first: BackupView): Errand => {
+    const ofGroup = known.get(first.name);
+    if (ofGroup !== undefined) return ofGroup;
     const place = placeOf(view, first.name);
     const isAlike = (name: string): boolean => {
       const other = byName.get(name);
@@ -61,16 +69,38 @@ export function errandsOf(
       return isSame && placeOf(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], isAlike);
-    return { kind: "backup", names: names.slice(0, BACKED_UP_AT_ONCE), ...place };
+    const partAt = (at: number): Errand => {
+      const errand: Errand = {
+        kind: "backup",
+        names: names.slice(at, at + BACKED_UP_AT_ONCE),
+        ...place,
+      };
+      for (const name of errand.names) known.set(name, errand);
+      return errand;
+    };
+    for (let at = BACKED_UP_AT_ONCE; at < names.length; at += BACKED_UP_AT_ONCE) partAt(at);
+    return partAt(0);
   };
   // A job of an earlier leader comes first, and then the volume that has waited longest.
   const startOf = ({ name, isBusy, dueMs }: BackupView): number =>
     backupOf(view, name)?.run ? -1 : isBusy ? 0 : (dueMs ?? Number.POSITIVE_INFINITY);
   const due = free.filter(one => startOf(one) <= nowMs).sort((a, b) => startOf(a) - startOf(b));
   const checks = free.filter(({ isChecking }) => isChecking);
+  const samples = free.filter(({ checkDueMs }) => checkDueMs !== null && checkDueMs <= nowMs);
+  // Each group is searched once, and not once for each of its volumes.
+  const taken = new Set<string>();
+  const errands = due.flatMap(first => {
+    if (taken.has(first.name)) return [];
+    const errand = backUp(first);
+    for (const name of errand.names) taken.add(name);
+    return errand;
+  });
   return [
-    ...due.map(backUp),
+    ...errands,
     ...checks.map(({ name }): Errand => ({ kind: "check", names: [name], ...placeOf(view, name) })),
+    ...samples.map(
+      ({ name }): Errand => ({ kind: "sample", names: [name], nodeId: "", obstacle: "" }),
+    ),
   ];
 }
 

@@ -1,11 +1,12 @@
+import { MIB, MS_PER_DAY } from "../../base/units.ts";
 import type { BackupJob } from "../../model/node/backup-work.ts";
-import { volumeNames } from "../../model/service/local-volumes.ts";
 import { BEFORE_LABEL } from "../../model/service/options/backup.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Retention } from "../../model/state/bucket-rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
+import { isSkipped } from "../../model/volumes/skipped.ts";
 import { isKept, usersOf, type VolumeUser } from "../../model/volumes/users.ts";
 import { isInUse } from "../../volumes/core/listing.ts";
 
@@ -26,12 +27,17 @@ export const DEFAULT_POLICY: BackupPolicy = {
   pauseLimitMs: 5_000,
 };
 
+export const CHECK_EVERY_MS = 7 * MS_PER_DAY;
+/** For all repositories together. Free tiers allow downloads of 1 GB a day. */
+const SAMPLE_BYTES = 200 * MIB;
+
+/** How much of its data the check of one repository reads. */
+export function sampleBytes(view: StateView): number {
+  return SAMPLE_BYTES / Math.max(1, view.table("backups").size);
+}
+
 function skips({ service, slot }: VolumeUser, name: string): boolean {
-  const settings = readService(service.spec);
-  const { skipped } = settings.backup;
-  const mounts = settings.mounts.filter(({ Target = "" }) => skipped.includes(Target));
-  const place = { slot: String(slot ?? 1), globalDrivers: [] };
-  return volumeNames({ ...settings, mounts }, service.id, place).includes(name);
+  return isSkipped(service, slot ?? 1, name);
 }
 
 /** Where the users of a volume disagree, the safer value counts: a schedule, a pause, more backups. */

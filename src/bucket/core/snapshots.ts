@@ -1,73 +1,91 @@
-import { MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
+import { KIB, MIB, MS_PER_MINUTE } from "../../base/units.ts";
 import type { Snapshot } from "../../model/node/backup-work.ts";
-import type { Retention } from "../../model/state/bucket-rows.ts";
+import type { Mark } from "./marks.ts";
 
-/** What swarmd notes in the tags of restic's snapshots, and which snapshots it keeps. */
+/** What swarmd notes in the tags of restic's snapshots, and which of them are complete backups. */
 
 export interface Tagged {
   readonly id: string;
   readonly tags: readonly string[];
 }
 
+/** Clocks that are right differ by less. */
+export const CLOCK_TOLERANCE_MS = 10 * MS_PER_MINUTE;
+
 /** The values of the tags `KEY=VALUE`. */
 export function tagValues({ tags }: Tagged, key: string): readonly string[] {
   return tags.filter(tag => tag.startsWith(`${key}=`)).map(tag => tag.slice(key.length + 1));
 }
 
-export function tagsOf({ atMs, bytes, generation, isLive }: Omit<Snapshot, "id">): string[] {
-  return [`at=${atMs}`, `bytes=${bytes}`, `generation=${generation}`, ...(isLive ? ["live"] : [])];
+export function tagsOf({
+  atMs,
+  bytes,
+  length,
+  generation,
+  isLive,
+  writer,
+}: Omit<Snapshot, "id">): string[] {
+  const tags = [`at=${atMs}`, `bytes=${bytes}`, `generation=${generation}`];
+  if (length !== undefined) tags.push(`length=${length}`);
+  if (writer !== undefined) tags.push(`writer=${writer}`);
+  return isLive ? [...tags, "live"] : tags;
 }
 
-/** The newest first. Snapshots that swarmd did not make are left out, so it never removes them. */
-export function snapshotsIn<T extends Tagged>(all: readonly T[]): readonly (T & Snapshot)[] {
-  const own = all.flatMap(one => {
+/** Snapshots that swarmd did not make are left out, so it never removes them. */
+export function snapshotsIn(all: readonly Tagged[]): readonly (Tagged & Snapshot)[] {
+  return all.flatMap(one => {
     const numberOf = (key: string): number => Number(tagValues(one, key)[0]);
     const facts = {
       atMs: numberOf("at"),
       bytes: numberOf("bytes"),
       generation: numberOf("generation"),
+      ...(tagValues(one, "length").length > 0 && { length: numberOf("length") }),
+      ...(tagValues(one, "writer").length > 0 && { writer: numberOf("writer") }),
     };
     if (!Object.values(facts).every(Number.isSafeInteger)) return [];
     return { ...one, ...facts, isLive: one.tags.includes("live") };
   });
-  return own.sort((a, b) => b.generation - a.generation || b.atMs - a.atMs);
 }
 
-/** The newest snapshot, or the last one at or before a time. `snapshots` has the newest first. */
-export function snapshotAt(
-  snapshots: readonly Snapshot[],
-  atMs: number | null,
-): Snapshot | undefined {
-  return snapshots.find(one => atMs === null || one.atMs <= atMs);
+/** What a mark and its snapshot have in common. */
+export function markKey({ writer, atMs }: Pick<Snapshot, "writer" | "atMs">): string {
+  return `${writer}-${atMs}`;
+}
+
+/** The backups that count, the newest first. */
+export function completeIn<T extends Snapshot>(
+  snapshots: readonly T[],
+  marks: readonly Mark[],
+  nowMs: number,
+): readonly T[] {
+  const byKey = new Map(snapshots.map(one => [markKey(one), one]));
+  const marked = [...new Set(marks.flatMap(mark => byKey.get(markKey(mark)) ?? []))];
+  // COMPAT(0.3): its backups have no writer and no mark. It may still write some during an upgrade.
+  const timeOf = ({ atMs }: T): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
+  const older = snapshots
+    .filter(({ writer }) => writer === undefined)
+    .sort((a, b) => b.generation - a.generation || timeOf(b) - timeOf(a));
+  const [last] = marked;
+  if (last === undefined) return older;
+  const latestMs = marked.reduce((max, one) => Math.max(max, timeOf(one)), 0) || last.atMs;
+  const isLater = (one: T): boolean => one.generation >= last.generation && timeOf(one) > latestMs;
+  return [...older.filter(isLater), ...marked, ...older.filter(one => !isLater(one))];
 }
 
 export function hasShrunk(before: Snapshot, after: Snapshot): boolean {
   return after.bytes < before.bytes / 2;
 }
 
-/** A volume that shrinks regularly must not fill the bucket. */
-const PROTECTED_MAX = 10;
-/** 1 January 1970 was a Thursday, and weeks begin on Monday. */
-const DAYS_SINCE_MONDAY = 3;
+/** More than a file system rounds up for a file or a directory. */
+const BYTES_PER_ENTRY = 16 * KIB;
 
 /**
- * The snapshots that are no longer kept. The last one before the volume shrank or got other data stays,
- * because all later ones may be of an empty database. `snapshots` has the newest first.
+ * COMPAT(0.3): it saved snapshots although files could not be read. Such a one has far less content than
+ * the disk space that its tag names.
  */
-export function expired<T extends Snapshot>(snapshots: readonly T[], keep: Retention): T[] {
-  const sinceMs = (snapshots[0]?.atMs ?? 0) - keep.hours * MS_PER_HOUR;
-  const lastOfEach = (periodOf: (day: number) => number, count: number): readonly T[] => {
-    const periods = snapshots.map(({ atMs }) => periodOf(Math.floor(atMs / MS_PER_DAY)));
-    return snapshots.filter((_, i) => periods[i] !== periods[i - 1]).slice(0, count);
-  };
-  const beforeBreaks = snapshots.filter((one, i) => {
-    const next = snapshots[i - 1];
-    return next !== undefined && (next.generation !== one.generation || hasShrunk(one, next));
-  });
-  const kept = new Set([
-    ...lastOfEach(day => day, keep.days),
-    ...lastOfEach(day => Math.floor((day + DAYS_SINCE_MONDAY) / 7), keep.weeks),
-    ...beforeBreaks.slice(0, PROTECTED_MAX),
-  ]);
-  return snapshots.filter(one => one.atMs < sinceMs && !kept.has(one));
+export function isPartial(
+  { bytes }: Snapshot,
+  content: { readonly bytes: number; readonly files: number },
+): boolean {
+  return bytes > 1.5 * content.bytes + content.files * BYTES_PER_ENTRY + MIB;
 }

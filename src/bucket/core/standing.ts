@@ -7,7 +7,8 @@ import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
-import { DEFAULT_POLICY, keptNames, OFF, policyOf } from "./policy.ts";
+import { CHECK_EVERY_MS, DEFAULT_POLICY, keptNames, OFF, policyOf } from "./policy.ts";
+import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 
 /** The last backup, the next one and the problem of each volume, from the state alone. */
 
@@ -59,7 +60,10 @@ function standingOf(
   const { last, failure, check } = row;
   const next = (afterMs: number | null): number | null =>
     schedule === OFF || afterMs === null ? null : read(schedule, "UTC").next(afterMs);
-  const changedMs = isCluster && last && hasChanged(view, last.atMs) ? CHANGES_WAIT_MS : null;
+  // What a wrong clock has dated in the future must not postpone anything.
+  const past = (atMs: number): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
+  const changedMs = isCluster && last && hasChanged(view, last.atMs, past) ? CHANGES_WAIT_MS : null;
+  const sinceMs = stored?.createdAtMs ?? nowMs;
   const isRunning = !bucket.isPaused && schedule !== OFF;
   const shown = {
     name,
@@ -68,11 +72,16 @@ function standingOf(
     pauseLimitMs,
     last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
     failure: failure && schedule !== OFF ? { atMs: failure.atMs, message: failure.message } : null,
-    dueMs: isRunning ? dueOf(row, next, changedMs) : null,
-    lateAtMs: next(next(last?.atMs ?? stored?.createdAtMs ?? nowMs)),
+    dueMs: isRunning ? dueOf(row, next, past, changedMs) : null,
+    lateAtMs: next(next(past(last?.atMs ?? sinceMs))),
     isBusy: row.isRequested || row.run !== null,
     isChecking: row.isCheckRequested,
     check,
+    // Another sample that passes would hide the damage that this one has found.
+    checkDueMs:
+      isRunning && last && !failure && !check?.problem
+        ? past(check?.atMs ?? sinceMs) + CHECK_EVERY_MS
+        : null,
     isLost: !isCluster && homesOf(view, name).every(({ nodeId }) => isGone(nodeOf(view, nodeId))),
   };
   return { ...shown, problem: problemOf(shown, row, bucket, nowMs) };
@@ -81,21 +90,23 @@ function standingOf(
 function dueOf(
   { last, failure, generation }: BackupFields,
   next: (afterMs: number) => number | null,
+  past: (atMs: number) => number,
   changedMs: number | null,
 ): number | null {
   if (failure !== null) {
-    const retryMs = failure.atMs + RETRY_MS * 2 ** (failure.count - 1);
-    return Math.min(retryMs, next(failure.atMs) ?? retryMs);
+    const retryMs = past(failure.atMs) + RETRY_MS * 2 ** (failure.count - 1);
+    return Math.min(retryMs, next(past(failure.atMs)) ?? retryMs);
   }
-  if (last === null) return generation;
-  if (last.generation !== generation) return generation + START_WAIT_MS;
-  const dueMs = next(last.atMs);
+  if (last === null) return past(generation);
+  if (last.generation !== generation) return past(generation) + START_WAIT_MS;
+  const dueMs = next(past(last.atMs));
   return changedMs === null || dueMs === null ? dueMs : Math.min(dueMs, last.atMs + changedMs);
 }
 
 /** Whether something was written since then that users would miss after a restore. */
-function hasChanged(view: StateView, sinceMs: number): boolean {
+function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => number): boolean {
   const tables = [
+    "bucket",
     "serviceSpecs",
     "secrets",
     "configs",
@@ -105,7 +116,7 @@ function hasChanged(view: StateView, sinceMs: number): boolean {
   ] as const;
   return tables.some(table => {
     const rows: readonly { readonly updatedAtMs: number }[] = view.table(table).unordered();
-    return rows.some(({ updatedAtMs }) => updatedAtMs > sinceMs);
+    return rows.some(({ updatedAtMs }) => past(updatedAtMs) > sinceMs);
   });
 }
 
@@ -120,9 +131,12 @@ function problemOf(
       return "not restored yet. When all hosts have joined, run: swarmd bucket restore";
     return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
   }
-  if (check !== null && check.problem !== "") return `the check failed: ${check.problem}`;
-  if (bucket.isPaused) return lateAtMs === null ? "" : "paused: run swarmd bucket resume";
-  if (failure !== null) return failure.message;
+  if (failure !== null && !bucket.isPaused) return failure.message;
+  if (check?.problem)
+    return `the check failed: ${check.problem}. To repeat it: swarmd bucket check`;
+  if (bucket.isPaused) {
+    return lateAtMs === null ? "" : "paused. Unless this is a drill, run: swarmd bucket resume";
+  }
   if (lateAtMs !== null && nowMs >= lateAtMs) return "no backup for two periods";
   const isOverdue = cleanUp.problem !== "" && nowMs - cleanUp.atMs > CLEAN_UP_PATIENCE_MS;
   return isOverdue ? `old backups cannot be removed: ${cleanUp.problem}` : "";

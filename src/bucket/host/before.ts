@@ -15,17 +15,21 @@ exec sh -e -c "$0"`;
 /** The end of the output says what went wrong. */
 const QUOTED_CHARS_MAX = 300;
 
+/** Standard output may be a dump that was not redirected, and belongs in no message. */
+export function inShell(command: string): string[] {
+  return ["sh", "-c", `exec >/dev/null\n${SHELL}`, command];
+}
+
 /** Runs the command of a service in its container. Throws unless it succeeds. */
 export async function runBefore(
   { service, containerId, command }: BackupJob["before"][number],
   { engine, engineSocket }: Pick<PauseDeps, "engine" | "engineSocket">,
   signal: AbortSignal,
 ): Promise<void> {
-  // Standard output may be a dump that was not redirected, and belongs in no message.
   const exec = await engine
     .docker(signal)
     .getContainer(containerId)
-    .exec({ Cmd: ["sh", "-c", `exec >/dev/null\n${SHELL}`, command], AttachStderr: true });
+    .exec({ Cmd: inShell(command), AttachStderr: true });
   // The calls of the Engine's client have a time limit, and a dump may take hours.
   const start = request({
     socketPath: engineSocket,

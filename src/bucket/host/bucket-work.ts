@@ -1,36 +1,40 @@
 import { basename, dirname } from "node:path";
 import type { Clock } from "../../base/clock.ts";
-import { startDeadline, withDeadline } from "../../base/deadline.ts";
+import { withDeadline } from "../../base/deadline.ts";
 import { SwarmError } from "../../base/errors.ts";
-import { MS_PER_HOUR, MS_PER_S } from "../../base/units.ts";
-import {
-  type BackupJob,
-  type BackupResult,
-  type Repository,
-  type RestoreJob,
-  SNAPSHOTS_MAX,
-  type UpkeepJob,
+import { MS_PER_HOUR } from "../../base/units.ts";
+import type {
+  BackupJob,
+  BackupPart,
+  BackupResult,
+  Repository,
+  RestoreJob,
+  Snapshot,
+  UpkeepJob,
 } from "../../model/node/backup-work.ts";
 import type { Answerers } from "../../model/node/questions.ts";
+import type { DiskAmount } from "../../model/node/volume-work.ts";
 import { CLUSTER_PATH } from "../../recovery/repositories.ts";
 import { type Engine, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
-import { bytesOf } from "../../volumes/host/measure.ts";
+import { bytesOf, filesOf, lengthOf } from "../../volumes/host/measure.ts";
 import { flush, outputOf } from "../../volumes/host/programs.ts";
 import { hasRsync } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
-import { expired, snapshotsIn, tagsOf, tagValues } from "../core/snapshots.ts";
+import { tagsOf } from "../core/snapshots.ts";
+import { quickly } from "../quickly.ts";
+import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
 import type { PauseDeps } from "./pause.ts";
 import { keepStills, needRoom, Stills } from "./stills.ts";
 
-/** restic repeats a request for minutes if the bucket is silent, or does not exist. */
 const ANSWER_LIMIT_MS = 12_000;
 /** restic refuses an empty one before it connects. */
 const NO_PASSWORD = "not known here";
 /** A dump that hangs must not prevent the backups of the node's other volumes for long. */
 const BEFORE_LIMIT_MS = 3 * MS_PER_HOUR;
+const WITH_HOLES = " (restic before 0.15 fills the holes of sparse files)";
 
 export interface BucketWorkOptions {
   readonly runDir: string;
@@ -45,7 +49,7 @@ export interface BucketWorkDeps {
 
 /** What a node does with the bucket. It gets the keys with each order, and stores none. */
 export class BucketWork implements BucketWorker {
-  readonly answers: Answerers<"can-back-up" | "open-bucket" | "snapshots"> = {
+  readonly answers: Answerers<"can-back-up"> = {
     "can-back-up": async ({ address }, signal) => {
       await checkPrograms(signal);
       if (address === undefined) return {};
@@ -55,16 +59,9 @@ export class BucketWork implements BucketWorker {
         credentials: {},
         password: NO_PASSWORD,
       };
-      await this.#quickly(locked, one => one.reach(), signal);
+      const limit = { address, clock: this.#deps.clock, limitMs: ANSWER_LIMIT_MS };
+      await quickly(limit, signal, inner => this.#restic(locked, inner).reach());
       return {};
-    },
-    "open-bucket": async ({ repository }, signal) => {
-      const [newest] = snapshotsIn(await this.#quickly(repository, one => one.open(), signal));
-      return { clusterId: (newest && tagValues(newest, "cluster")[0]) ?? "" };
-    },
-    snapshots: async ({ repository }, signal) => {
-      const all = snapshotsIn(await this.#quickly(repository, one => one.snapshots(), signal));
-      return { snapshots: all.slice(0, SNAPSHOTS_MAX).map(({ tags, ...snapshot }) => snapshot) };
     },
   };
   readonly #cacheDir: string;
@@ -80,8 +77,12 @@ export class BucketWork implements BucketWorker {
   }
 
   async backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult> {
-    const { volumes, before, pauseLimitMs } = job;
+    const { volumes, before, pauseLimitMs, writer } = job;
     await checkPrograms(signal);
+    // COMPAT(0.3): such a leader creates no repositories.
+    for (const { repository } of writer === undefined ? volumes : []) {
+      await new BackupRepository(repository, this.#cacheDir, this.#deps.clock, signal).create();
+    }
     for (const command of before) {
       await withDeadline(this.#deps.clock, "the dump", BEFORE_LIMIT_MS, signal, inner =>
         runBefore(command, this.#deps, inner),
@@ -89,50 +90,62 @@ export class BucketWork implements BucketWorker {
     }
     const names = volumes.map(({ name }) => name);
     const { folders, atMs, pauseMs } = await this.#stills.take(names, pauseLimitMs, signal);
-    const sizes: number[] = [];
-    for (const [i, { repository, generation }] of volumes.entries()) {
-      const dir = folders[i] ?? "";
-      const bytes = await bytesOf(dir, signal);
-      const tags = tagsOf({ atMs, bytes, generation, isLive: pauseLimitMs === 0 });
+    const stills: Measured[] = [];
+    for (const dir of folders) stills.push(await measure(dir, signal));
+    for (const [i, { name, repository, generation }] of volumes.entries()) {
+      const { dir = "", bytes = 0, length, files } = stills[i] ?? {};
+      const facts = { atMs, bytes, length, generation, isLive: pauseLimitMs === 0 };
+      const tags = tagsOf(writer === undefined ? facts : { ...facts, writer });
       // By its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
-      sizes.push(bytes);
+      // Users may remove a still. restic succeeds without the files that were gone before it came to them.
+      if ((await filesOf(dir, signal)) !== files) {
+        const text = `the copy of volume ${name} has lost files during the upload`;
+        throw new SwarmError("failed_precondition", text);
+      }
     }
-    return { pauseMs, bytes: sizes };
+    return { pauseMs, bytes: stills.map(({ bytes }) => bytes), atMs };
   }
 
   async restore({ stageId, volumes }: RestoreJob, signal: AbortSignal): Promise<void> {
-    for (const { name, repository, snapshot } of volumes) {
+    for (const { name, repository, snapshot, length = 0 } of volumes) {
       const dir = await this.#stages.open(stageId, name, signal);
       // The daemon has restarted during an earlier attempt.
       if (!(await isEmptyFolder(dir)))
         await outputOf(["find", dir, "-mindepth", "1", "-delete"], signal);
-      await this.#restic(repository, signal).restore(snapshot, dir, { isVerified: false });
+      const restic = this.#restic(repository, signal);
+      // The leader has counted the disk space that the volume had.
+      if (!(await restic.keepsHoles())) await needRoom(dir, length, `volume ${name}${WITH_HOLES}`);
+      await restic.restore(snapshot, dir);
       await flush(dir, signal);
     }
   }
 
+  async download(part: BackupPart, dir: string, signal: AbortSignal): Promise<void> {
+    const { repository, snapshot, paths } = part;
+    const restic = this.#restic(repository, signal);
+    const all = await roomFor(part, restic);
+    const some = paths.length === 0 ? all : await restic.lengthOf(snapshot, basename(dir), paths);
+    await needRoom(dir, Math.min(all, some), "the export");
+    await restic.restore(snapshot, dir, { paths });
+  }
+
   async maintain(job: UpkeepJob, signal: AbortSignal): Promise<void> {
     if (job.action === "keep-stills") return keepStills(this.#deps.engine, job.names, signal);
+    if (job.action === "expire") {
+      throw new SwarmError("failed_precondition", "the leader runs an older swarmd: upgrade it");
+    }
     await checkRestic(signal);
     // A check must read the bucket, and not what an earlier command has left here.
-    const restic = new Restic(
-      job.repository,
-      job.action === "verify" ? null : this.#cacheDir,
-      this.#deps.clock,
-      signal,
-    );
-    const snapshots = snapshotsIn(await restic.snapshots());
-    if (job.action === "expire")
-      return restic.forget(expired(snapshots, job.keep).map(({ id }) => id));
-    const [newest] = snapshots;
+    const repository = new BackupRepository(job.repository, null, this.#deps.clock, signal);
+    const [newest] = (await repository.contents()).complete;
     if (newest === undefined) throw new SwarmError("not_found", "the bucket has no backup of it");
     const stages = this.#stages;
     try {
       const dir = await stages.open(job.stageId, job.name, signal);
-      await needRoom(dir, newest.bytes, "the check");
-      await restic.restore(newest.id, dir, { isVerified: true });
+      await needRoom(dir, await roomFor(newest, repository.restic), "the check");
+      await repository.restic.restore(newest.id, dir, { isVerified: true });
     } finally {
       await stages.discard(id => id === job.stageId, signal);
     }
@@ -141,31 +154,35 @@ export class BucketWork implements BucketWorker {
   #restic(repository: Repository, signal: AbortSignal): Restic {
     return new Restic(repository, this.#cacheDir, this.#deps.clock, signal);
   }
+}
 
-  async #quickly<T>(
-    repository: Repository,
-    ask: (restic: Restic) => Promise<T>,
-    signal: AbortSignal,
-  ): Promise<T> {
-    await checkRestic(signal);
-    const limit = startDeadline(this.#deps.clock, "the bucket", ANSWER_LIMIT_MS, signal);
-    try {
-      return await ask(this.#restic(repository, limit.signal));
-    } catch (error) {
-      if (!limit.expired) throw error;
-      throw new SwarmError(
-        "failed_precondition",
-        `no valid answer from ${repository.bucket} within ${ANSWER_LIMIT_MS / MS_PER_S} s: ` +
-          "check its address, its name and the credentials",
-      );
-    } finally {
-      limit.done();
-    }
-  }
+interface Measured extends DiskAmount {
+  readonly dir: string;
+  readonly length: number;
+}
+
+async function measure(dir: string, signal: AbortSignal): Promise<Measured> {
+  const [bytes, length, files] = await Promise.all([
+    bytesOf(dir, signal),
+    lengthOf(dir, signal),
+    filesOf(dir, signal),
+  ]);
+  return { dir, bytes, length, files };
+}
+
+/** The disk space that a backup takes when it is restored. */
+async function roomFor(
+  { bytes, length = 0 }: Pick<Snapshot, "bytes" | "length">,
+  restic: Restic,
+): Promise<number> {
+  return (await restic.keepsHoles()) ? bytes : Math.max(bytes, length);
 }
 
 async function checkPrograms(signal: AbortSignal): Promise<void> {
   await checkRestic(signal);
   if (await hasRsync(signal)) return;
-  throw new SwarmError("failed_precondition", "rsync is not installed: run apt install rsync");
+  throw new SwarmError(
+    "failed_precondition",
+    "rsync is not installed: install it, for example with apt install rsync",
+  );
 }

@@ -1,15 +1,12 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Clock } from "../../base/clock.ts";
 import { startDeadline } from "../../base/deadline.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { BEFORE_LABEL, PAUSE_LABEL } from "../../model/service/options/backup.ts";
-import {
-  type Engine,
-  type RunningContainer,
-  runningContainers,
-} from "../../volumes/host/folders.ts";
+import type { Engine } from "../../volumes/host/folders.ts";
+import { type UserWatch, type VolumeUser, watchUsers } from "../../volumes/host/volume-users.ts";
 
 /**
  * Resumes the containers at the limit, or when the daemon dies and so closes its input. A pause may
@@ -41,27 +38,82 @@ export interface PauseDeps {
  * Runs `work` while no container can write to the volumes, and returns the length of the pause. Throws
  * if one could. Containers that a user has paused stay so.
  */
-export async function whilePaused(
+export function whilePaused(
   { names, limitMs }: { readonly names: readonly string[]; readonly limitMs: number },
+  work: (signal: AbortSignal) => Promise<void>,
+  deps: PauseDeps,
+  signal: AbortSignal,
+): Promise<number> {
+  const { clock } = deps;
+  const copy = async ({ users, check }: UserWatch): Promise<number> => {
+    const running = users.filter(({ isPaused }) => !isPaused);
+    const end = { atMs: 0, errors: [] as unknown[] };
+    const attempt = async (inner: AbortSignal): Promise<void> => {
+      await work(inner).catch((error: unknown) => {
+        inner.throwIfAborted();
+        end.errors.push(error);
+      });
+      end.atMs = clock.nowMs();
+    };
+    let pauseMs = 0;
+    if (running.length === 0) await attempt(signal);
+    else pauseMs = await pause(running, limitMs, attempt, deps, signal);
+    // A container that has run is also the reason if files vanished.
+    await check(end.atMs);
+    if (end.errors.length > 0) throw end.errors[0];
+    return pauseMs;
+  };
+  return watchUsers({ names }, copy, deps, signal);
+}
+
+/** Throws unless it resumes each container itself. That fails for one that is not frozen any more. */
+async function pause(
+  containers: readonly VolumeUser[],
+  limitMs: number,
   work: (signal: AbortSignal) => Promise<void>,
   { engine, engineSocket, clock }: PauseDeps,
   signal: AbortSignal,
 ): Promise<number> {
-  const users = async (): Promise<readonly RunningContainer[]> =>
-    (await runningContainers(engine, signal)).filter(({ volumes }) => {
-      return volumes.some(name => names.includes(name));
-    });
-  const checkStill = async (): Promise<void> => {
-    const writer = (await users()).find(({ isPaused }) => !isPaused);
-    if (writer === undefined) return;
-    throw new SwarmError("unavailable", `container ${writer.name} was started during the copy`);
+  const guard = await startGuard(engineSocket, limitMs, containers);
+  const startMs = clock.monoMs();
+  const limit = startDeadline(clock, "the pause", limitMs, signal);
+  // These calls are not canceled with the job, so that their effect is known.
+  const docker = engine.docker(new AbortController().signal);
+  const tell = async (verb: "pause" | "unpause"): Promise<SwarmError | undefined> => {
+    const failures = containers.map(({ id, name }) =>
+      docker
+        .getContainer(id)
+        [verb]()
+        .then(
+          () => undefined,
+          (error: unknown) => refusalOf(verb, name, error),
+        ),
+    );
+    return (await Promise.all(failures)).find(failure => failure !== undefined);
   };
-  const ids = (await users()).flatMap(({ id, isPaused }) => (isPaused ? [] : id));
-  if (ids.length === 0) {
-    await work(signal);
-    await checkStill();
-    return 0;
+  let failure: unknown = await tell("pause");
+  try {
+    if (failure === undefined) await work(limit.signal);
+  } catch (error) {
+    failure = error;
   }
+  limit.done();
+  const notResumed = await tell("unpause");
+  if (notResumed === undefined) guard.kill("SIGKILL");
+  else guard.stdin?.end();
+  const pauseMs = Math.ceil(clock.monoMs() - startMs);
+  failure ??= notResumed;
+  if (failure === undefined) return pauseMs;
+  // The guard's timer has started a moment earlier.
+  throw limit.expired || pauseMs > limitMs * 0.95 ? tooLong(limitMs) : failure;
+}
+
+async function startGuard(
+  engineSocket: string,
+  limitMs: number,
+  containers: readonly VolumeUser[],
+): Promise<ChildProcess> {
+  const ids = containers.map(({ id }) => id);
   const guard = spawn(process.execPath, ["-e", GUARD, engineSocket, String(limitMs), ...ids], {
     env: {},
     stdio: ["pipe", "pipe", "ignore"],
@@ -72,28 +124,14 @@ export async function whilePaused(
     once(guard.stdout, "data").then(() => true),
     once(guard, "exit").then(() => false),
   ]);
-  if (!isReady) throw new SwarmError("unavailable", "cannot start the process that ends the pause");
-  const startMs = clock.monoMs();
-  const limit = startDeadline(clock, "the pause", limitMs, signal);
-  // These calls are not canceled with the job, so that their effect is known.
-  const tell = (verb: "pause" | "unpause"): Promise<PromiseSettledResult<unknown>[]> => {
-    const docker = engine.docker(new AbortController().signal);
-    return Promise.allSettled(ids.map(id => docker.getContainer(id)[verb]()));
-  };
-  try {
-    for (const end of await tell("pause")) if (end.status === "rejected") throw end.reason;
-    await work(limit.signal);
-    await checkStill();
-  } catch (error) {
-    // The guard's timer has started a moment earlier.
-    throw limit.expired || clock.monoMs() - startMs > limitMs * 0.95 ? tooLong(limitMs) : error;
-  } finally {
-    limit.done();
-    const ends = await tell("unpause");
-    if (ends.every(({ status }) => status === "fulfilled")) guard.kill("SIGKILL");
-    else guard.stdin.end();
-  }
-  return Math.ceil(clock.monoMs() - startMs);
+  if (isReady) return guard;
+  throw new SwarmError("unavailable", "cannot start the process that ends the pause");
+}
+
+/** The container may have ended, so another attempt can succeed. */
+function refusalOf(verb: "pause" | "unpause", name: string, error: unknown): SwarmError {
+  const what = verb === "pause" ? "cannot be paused" : "may not have stayed paused during the copy";
+  return new SwarmError("unavailable", `container ${name} ${what}: ${errorMessage(error)}`);
 }
 
 function tooLong(limitMs: number): SwarmError {

@@ -1,14 +1,14 @@
 import { createHash } from "node:crypto";
 import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { errnoOf, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { formatBytes } from "../../model/service/resources.ts";
 import { type Engine, folderOf } from "../../volumes/host/folders.ts";
 import { bytesOf } from "../../volumes/host/measure.ts";
 import { flush, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
-import { copyFolder, prepareNextRound } from "../../volumes/host/rsync.ts";
+import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 
@@ -35,6 +35,7 @@ interface Still {
   readonly origin: string;
   /** The file system shares the blocks of both, so nothing is copied before the pause. */
   readonly isClone: boolean;
+  readonly flushedAtMs: number;
 }
 
 export interface Moment {
@@ -59,7 +60,7 @@ export class Stills {
       try {
         return await this.#takeOnce(names, limitMs, signal);
       } catch (error) {
-        // A task has started meanwhile, for example in an update.
+        // A task has started or ended meanwhile, for example in an update.
         if (attempt === ATTEMPTS_MAX || !isSwarmError(error, "unavailable")) throw error;
       }
     }
@@ -72,9 +73,9 @@ export class Stills {
     for (const name of names) stills.push(await this.#prepare(name, limitMs > 0, signal));
     const finish = async (inner: AbortSignal): Promise<void> => {
       atMs = clock.nowMs();
-      for (const { from, to, isClone } of stills) {
+      for (const { from, to, isClone, flushedAtMs } of stills) {
         if (isClone) await outputOf([...WITH_DAEMON, ...CLONE, `${from}/.`, to], inner);
-        else await copyFolder({ from, to, gaps: "none" }, this.#runDir, inner);
+        else await finishCopy({ from, to, runDir: this.#runDir }, flushedAtMs, inner);
       }
     };
     const pauseMs =
@@ -95,7 +96,10 @@ export class Stills {
     const to = await folderOf(engine, Name, signal);
     const origin = await originOf(from);
     const notePath = join(dirname(to), "flushed");
-    const note = await readFile(notePath, "utf8").catch(() => "");
+    const note = await readFile(notePath, "utf8").catch((error: unknown) => {
+      if (errnoOf(error) === "ENOENT") return "";
+      throw error;
+    });
     const isClone = willPause && (await canClone(dirname(to), signal));
     if (isClone) await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
     else await checkRoom(name, from, to, signal);
@@ -105,10 +109,11 @@ export class Stills {
     const flushedAtMs = clock.nowMs();
     await writeFile(notePath, `${origin} ${flushedAtMs}`);
     await flush(from, signal);
-    if (isClone) return { from, to, origin, isClone };
-    await copyFolder({ from, to, gaps: willPause ? "any" : "vanished" }, this.#runDir, signal);
+    const still = { from, to, origin, isClone, flushedAtMs };
+    if (isClone) return still;
+    await copyFolder({ from, to, runDir: this.#runDir }, willPause ? "any" : "vanished", signal);
     if (willPause) await prepareNextRound(to, flushedAtMs, signal);
-    return { from, to, origin, isClone };
+    return still;
   }
 }
 

@@ -3,7 +3,7 @@ import { checkAccess } from "../../bucket/core/address.ts";
 import { OFF } from "../../bucket/core/policy.ts";
 import { bucketView, newBackup } from "../../bucket/core/standing.ts";
 import type { BackupView, BucketView } from "../../model/answers/bucket-views.ts";
-import { askAll, askNode } from "../../model/node/ask.ts";
+import { askAll } from "../../model/node/ask.ts";
 import { BACKUP_LABEL, BUCKET_FEATURE } from "../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../model/service/options/data.ts";
 import {
@@ -18,7 +18,6 @@ import type { StateView } from "../../model/state/view.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import { backupOf, bucketOf, newGeneration } from "../../model/volumes/backups.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
-import { repositoryOf } from "../../recovery/repositories.ts";
 import type { Asked } from "../access/powers.ts";
 import { sees, shownText } from "../access/sight.ts";
 import { ADMINS, ofAnyProject, ofCluster } from "../access/subjects.ts";
@@ -34,7 +33,7 @@ import { submitInParts } from "./volumes.ts";
 
 /** Sets the bucket, and requests backups. The leader's `Backups` makes them. */
 
-const SET_TIMEOUT_MS = 30_000;
+const BUCKET_TIMEOUT_MS = 90_000;
 /** Nodes without restic that are named one by one. */
 const NAMED_MAX = 10;
 
@@ -72,13 +71,17 @@ async function setBucket(
   const older = managerWithout(view, BUCKET_FEATURE);
   if (older !== null) refuse(`manager ${older} runs an older swarmd: upgrade it first`);
   const { nodeId } = ctx.status();
-  const question = {
-    kind: "open-bucket",
-    repository: repositoryOf(access, CLUSTER_BACKUP),
-  } as const;
-  const { clusterId } = await askNode(askerOf(ctx), nodeId, question, signal).catch(error => {
+  const isSame = (known: Bucket | undefined): boolean =>
+    known?.address === access.address && known.password === access.password;
+  const isRecorded = isSame(bucketOf(view)) && Boolean(backupOf(view, CLUSTER_BACKUP)?.last);
+  const clusterId = await ctx.catalog.open(access, isRecorded, signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    return refuse(`node ${hostOf(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`);
+    const text = `node ${hostOf(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`;
+    if (bucketOf(view)?.address !== access.address || isSame(bucketOf(view))) return refuse(text);
+    return refuse(
+      `${text}. The cluster uses it with another recovery file. If that is lost, write it again: ` +
+        "swarmd bucket recovery-file FILE",
+    );
   });
   if (clusterId !== "" && clusterId !== clusterOf(view).id) {
     refuse(
@@ -88,11 +91,19 @@ async function setBucket(
   }
   await ctx.exclusive(["bucket"], async () => {
     const { address, credentials, password } = access;
-    const row = { id: BUCKET_ID, address, credentials, password, isPaused: false };
-    const known = bucketOf(view);
-    if (known?.address === address && known.password === password) {
+    const row = {
+      id: BUCKET_ID,
+      address,
+      credentials,
+      password,
+      isPaused: false,
+      writer: ctx.nowMs,
+    };
+    if (isSame(bucketOf(view))) {
       return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields: { credentials } }]);
     }
+    // The keys have been tried, and the backups in it are this cluster's.
+    await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, true, signal);
     await removeBucket(ctx);
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
@@ -113,16 +124,29 @@ async function removeBucket(ctx: OperationContext): Promise<None> {
   return {};
 }
 
-/** What this cluster writes from now on counts more than all that the bucket has. */
-async function resume(ctx: OperationContext): Promise<None> {
-  const { view, nowMs } = ctx;
-  if (!theBucket(view).isPaused) return {};
+/** Makes this cluster the one that writes to the bucket. `force` also accepts that backups are gone. */
+async function resume(
+  ctx: OperationContext,
+  { force = false }: { readonly force?: boolean },
+): Promise<None> {
+  const { view, nowMs, signal } = ctx;
+  const bucket = theBucket(view);
+  const order = await ctx.catalog.takeOver(bucket, force, signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    return refuse(`backups are not resumed: ${errorMessage(error)}`);
+  });
+  if (!bucket.isPaused && !force) return {};
   const names = [...view.table("backups").all()].map(({ id }) => id);
   await submitInParts(ctx, [
-    ...newGeneration(view, names, nowMs),
+    ...newGeneration(view, names, nowMs, { order, ...(force && { last: null }) }),
     { op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: false } },
   ]);
   return {};
+}
+
+function keys({ view }: OperationContext): BucketAccess {
+  const { address, credentials, password } = theBucket(view);
+  return { address, credentials, password };
 }
 
 /** Sets fields of the rows, which the leader may not have created yet. */
@@ -181,7 +205,7 @@ export const BUCKET_OPERATIONS = {
   "bucket.set": operation({
     kind: "write",
     repeatable: true,
-    timeoutMs: SET_TIMEOUT_MS,
+    timeoutMs: BUCKET_TIMEOUT_MS,
     access: ADMINS,
     run: setBucket,
   }),
@@ -192,7 +216,15 @@ export const BUCKET_OPERATIONS = {
     access: ADMINS,
     run: (ctx: OperationContext) => ctx.exclusive(["bucket"], () => removeBucket(ctx)),
   }),
-  "bucket.resume": operation({ kind: "write", repeatable: true, access: ADMINS, run: resume }),
+  "bucket.resume": operation({
+    kind: "write",
+    repeatable: true,
+    timeoutMs: BUCKET_TIMEOUT_MS,
+    access: ADMINS,
+    run: resume,
+  }),
+  /** For a new recovery file. */
+  "bucket.keys": operation({ kind: "read", access: ADMINS, run: keys }),
   "bucket.check": operation({ kind: "write", repeatable: true, access: ADMINS, run: requestCheck }),
   /** A backup pauses all services that are connected with the volume. */
   "bucket.backUp": operation({

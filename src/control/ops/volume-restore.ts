@@ -1,12 +1,9 @@
-import { errorMessage } from "../../base/errors.ts";
+import type { Chosen } from "../../bucket/core/moments.ts";
 import { keptNames, OFF, policyOf } from "../../bucket/core/policy.ts";
-import { hasShrunk, snapshotAt } from "../../bucket/core/snapshots.ts";
 import type { RecoveryView, RestoreView } from "../../model/answers/bucket-views.ts";
-import { askNode } from "../../model/node/ask.ts";
-import { BACKED_UP_AT_ONCE, type Snapshot } from "../../model/node/backup-work.ts";
+import { BACKED_UP_AT_ONCE, type BackupPart } from "../../model/node/backup-work.ts";
 import type { DiskAmount, VolumeReport } from "../../model/node/volume-work.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { formatBytes } from "../../model/service/resources.ts";
 import type { Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
@@ -17,43 +14,28 @@ import { repositoryOf } from "../../recovery/repositories.ts";
 import { lackOfRoom, MoveTargets, obstacleNow } from "../../volumes/core/move-plan.ts";
 import { ADMINS } from "../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../access/volumes.ts";
-import { askerOf, type OperationContext } from "../context.ts";
-import { rpcError } from "../core/errors.ts";
+import type { OperationContext } from "../context.ts";
 import { findNode, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
+import { chooseBackups, listBackups } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
 import { nodeRemoval } from "./nodes.ts";
-import { checkCopyable, checkName, checkSwitch, silentTasks, startSwitch } from "./volume-data.ts";
+import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "./volume-data.ts";
 import { offerOf, refuse } from "./volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 import { submitInParts } from "./volumes.ts";
 
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
 
-const TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = 120_000;
 /** Docker's limit for names, less the suffix of `keptName`. */
 const KEPT_NAME_CHARS = 230;
-
-async function listSnapshots(
-  ctx: OperationContext,
-  { name }: { readonly name: string },
-): Promise<readonly Snapshot[]> {
-  checkName(name);
-  const question = {
-    kind: "snapshots",
-    repository: repositoryOf(theBucket(ctx.view), name),
-  } as const;
-  try {
-    return (await askNode(askerOf(ctx), ctx.status().nodeId, question, ctx.signal)).snapshots;
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return refuse(`cannot read the backups of volume ${name}: ${errorMessage(error)}`);
-  }
-}
 
 interface RestoreArgs {
   readonly id: string;
   readonly name: string;
+  /** Further volumes of its services. */
+  readonly others?: readonly string[];
   /** Empty: the volume's node, or one that the scheduler chooses. */
   readonly to: string;
   /** Null: the newest backup. */
@@ -64,47 +46,35 @@ interface RestoreArgs {
   readonly isPlan: boolean;
 }
 
-type Chosen = Snapshot & { readonly name: string };
-
-async function choose(ctx: OperationContext, name: string, atMs: number | null): Promise<Chosen> {
-  const all = await listSnapshots(ctx, { name });
-  const snapshot = snapshotAt(all, atMs);
-  if (snapshot === undefined) {
-    const which = all.length === 0 ? "" : " from that time or earlier";
-    throw rpcError("not_found", `the bucket has no backup of volume ${name}${which}`);
-  }
-  const larger = all.find(one => one.atMs < snapshot.atMs && hasShrunk(one, snapshot));
-  if (larger !== undefined && atMs === null) {
-    ctx.warn(
-      `this backup of ${name} has ${formatBytes(snapshot.bytes)}, and an earlier one has ` +
-        `${formatBytes(larger.bytes)}: see swarmd volume backup --list ${name}`,
-    );
-  }
-  return { ...snapshot, name };
-}
-
 /** The nodes that are up, and are homes of the volumes. */
 function liveHomes(view: StateView, names: readonly string[]): readonly Node[] {
   const nodes = names.flatMap(name => homesOf(view, name)).map(home => nodeOf(view, home.nodeId));
   return [...new Set(nodes)].flatMap(node => (node === undefined || isGone(node) ? [] : node));
 }
 
-/** The volume, and the lost ones that its services need too, from the same moment. */
+/** The named volumes, and the lost ones that their services need too. */
 async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<readonly Chosen[]> {
   const { view } = ctx;
-  const first = await choose(ctx, args.name, args.atMs);
+  const names = [...new Set([args.name, ...(args.others ?? [])])];
+  if (names.length > BACKED_UP_AT_ONCE)
+    refuse(`restore at most ${BACKED_UP_AT_ONCE} volumes at once`);
+  const group = groupOf(view, [args.name], name => isKept(view, name)).names;
+  const stranger = names.find(name => !group.includes(name));
+  if (stranger !== undefined) {
+    refuse(`no service keeps both ${args.name} and ${stranger}: restore one after the other`);
+  }
+  const rest = group.filter(name => !names.includes(name) && policyOf(view, name).schedule !== OFF);
   const isLost = (name: string): boolean => liveHomes(view, [name]).length === 0;
-  const others = groupOf(view, [args.name], name => isKept(view, name)).names.filter(name => {
-    return name !== args.name && isLost(name) && policyOf(view, name).schedule !== OFF;
-  });
-  const choosing = others.slice(0, BACKED_UP_AT_ONCE - 1).map(name => {
-    return choose(ctx, name, args.atMs).catch((error: unknown) => {
-      ctx.signal.throwIfAborted();
-      ctx.warn(`volume ${name} is not restored: ${errorMessage(error)}`);
-      return [];
-    });
-  });
-  return [first, ...(await Promise.all(choosing)).flat()];
+  const lost = rest.filter(isLost).slice(0, BACKED_UP_AT_ONCE - names.length);
+  const chosen = await chooseBackups(ctx, names, lost, args.atMs);
+  const staying = rest.filter(name => !isLost(name)).slice(0, BACKED_UP_AT_ONCE - names.length);
+  if (staying.length > 0) {
+    ctx.warn(
+      `the present data stays in ${staying.join(", ")}. If it belongs together, run instead: ` +
+        `swarmd volume restore ${[...names, ...staying].join(",")}`,
+    );
+  }
+  return chosen;
 }
 
 async function targetOf(ctx: OperationContext, args: RestoreArgs, size: DiskAmount): Promise<Node> {
@@ -149,7 +119,9 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     if (obstacle !== "") refuse(obstacle);
     checkSwitch(view, node, names, args.force || args.isPlan);
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) => hostOf(view, nodeId));
-    const backups = chosen.map(({ id, name }) => ({ snapshot: id, keptAs: keptName(name, nowMs) }));
+    const backups = chosen.map(({ id, name, length }) => {
+      return { snapshot: id, ...(length && { length }), keptAs: keptName(name, nowMs) };
+    });
     const row: MoveFields = {
       id: args.id,
       kind: "restore",
@@ -176,6 +148,30 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       silentHosts: [...new Set(silentHosts)],
     };
   });
+}
+
+interface ExportArgs {
+  readonly name: string;
+  readonly atMs: number | null;
+  /** Below the volume's root. Empty: all files. */
+  readonly paths: readonly string[];
+}
+
+/** The result has keys of the bucket. It is for the node, and never for the user. */
+async function prepareExport(
+  ctx: OperationContext,
+  { name, atMs, paths }: ExportArgs,
+): Promise<{ readonly nodeId: string; readonly part: BackupPart; readonly atMs: number }> {
+  const { view } = ctx;
+  const outside = paths.find(path => path.split("/").includes("..") || path.includes("\0"));
+  if (outside !== undefined) refuse(`${outside} is not a path below the root of the volume`);
+  const [backup] = await chooseBackups(ctx, [name], [], atMs);
+  const { id: snapshot = "", bytes = 0, length } = backup ?? {};
+  // The volume's node and the leader have the keys anyway.
+  const home = liveHomes(view, [name]).find(({ description }) => description?.exportsBackups);
+  const repository = repositoryOf(theBucket(view), name);
+  const part = { repository, snapshot, paths, bytes, length };
+  return { nodeId: home?.id ?? ctx.status().nodeId, part, atMs: backup?.atMs ?? 0 };
 }
 
 /**
@@ -231,7 +227,13 @@ export const RESTORE_OPERATIONS = {
     kind: "leader",
     timeoutMs: TIMEOUT_MS,
     access: { role: "view", on: ofVolume },
-    run: listSnapshots,
+    run: listBackups,
+  }),
+  "volume.prepareBackupExport": operation({
+    kind: "leader",
+    timeoutMs: TIMEOUT_MS,
+    access: { role: "deploy", on: ofVolume },
+    run: prepareExport,
   }),
   "volume.restore": operation({
     kind: "write",

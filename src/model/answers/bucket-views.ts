@@ -27,6 +27,8 @@ export interface BackupView {
   readonly isChecking: boolean;
   /** The last check. `problem` is empty if it passed. */
   readonly check: { readonly atMs: number; readonly problem: string } | null;
+  /** When the weekly check starts. Null: none will. */
+  readonly checkDueMs: number | null;
   /** No node that is up has the volume. */
   readonly isLost: boolean;
   /** What needs a user's attention; empty if nothing does. */
@@ -39,6 +41,11 @@ export interface BucketView {
   /** The cluster was restored, and writes nothing to the bucket. */
   readonly isPaused: boolean;
   readonly backups: readonly BackupView[];
+}
+
+export interface ListedBackup extends Snapshot {
+  /** Another cluster has made it, since this one got the bucket. */
+  readonly isForeign: boolean;
 }
 
 /** A restore that would start, or has started. */

@@ -1,5 +1,4 @@
-import { countOf, fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
-import type { Retention } from "../state/bucket-rows.ts";
+import { countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
 /** What managers order nodes to do with the bucket (docs/design/bucket.md). */
 
@@ -28,6 +27,15 @@ export interface BackupJob {
   }[];
   /** 0: no pause. */
   readonly pauseLimitMs: number;
+  /** For the tags, as in `Snapshot`. COMPAT(0.3): such a leader sends none, and writes no mark. */
+  readonly writer?: number;
+}
+
+/** Some files of a backup, or all if there are no `paths`. The sizes are those of the whole backup. */
+export interface BackupPart extends Pick<Snapshot, "bytes" | "length"> {
+  readonly repository: Repository;
+  readonly snapshot: string;
+  readonly paths: readonly string[];
 }
 
 export type BucketJob =
@@ -36,11 +44,12 @@ export type BucketJob =
   | {
       readonly action: "restore";
       readonly stageId: string;
-      readonly volumes: readonly (VolumeInBucket & { readonly snapshot: string })[];
+      readonly volumes: readonly (VolumeInBucket & Pick<BackupPart, "snapshot" | "length">)[];
     }
   /** Restores the newest snapshot into a stage, compares the files with it, and removes them. */
   | ({ readonly action: "verify"; readonly stageId: string } & VolumeInBucket)
-  | { readonly action: "expire"; readonly repository: Repository; readonly keep: Retention }
+  /** COMPAT(0.3): only such a leader leaves the removal of old backups to nodes. */
+  | { readonly action: "expire" }
   /** Removes the stills of all other volumes. */
   | { readonly action: "keep-stills"; readonly names: readonly string[] };
 
@@ -52,16 +61,19 @@ export interface BackupResult {
   readonly pauseMs: number;
   /** In the order of the job's volumes. */
   readonly bytes: readonly number[];
+  /** The moment of the data. COMPAT(0.3): such a node does not tell, and its backups get no mark. */
+  readonly atMs?: number;
 }
 
 /** The volumes of one job. */
 export const BACKED_UP_AT_ONCE = 50;
 
 export function decodeBackupResult(value: unknown): BackupResult {
-  const { pauseMs, bytes } = fieldsOf(value);
+  const { pauseMs, bytes, atMs } = fieldsOf(value);
   return {
     pauseMs: countOf(pauseMs),
     bytes: itemsOf(bytes, BACKED_UP_AT_ONCE, one => countOf(one)),
+    ...(atMs !== undefined && { atMs: timeOf(atMs) }),
   };
 }
 
@@ -70,23 +82,13 @@ export interface Snapshot {
   readonly id: string;
   /** The moment of its data. */
   readonly atMs: number;
+  /** Its disk space. */
   readonly bytes: number;
+  /** The sum of the lengths of its files, with their holes. COMPAT(0.3): its backups have none. */
+  readonly length?: number | undefined;
   readonly generation: number;
   /** It was copied while containers could write. */
   readonly isLive: boolean;
-}
-
-/** The newest snapshots that fit into one answer. */
-export const SNAPSHOTS_MAX = 2_500;
-
-export function decodeSnapshot(value: unknown): Snapshot | null {
-  const { id, atMs, bytes, generation, isLive } = fieldsOf(value);
-  if (!/^[0-9a-f]{64}$/.test(textOf(id))) return null;
-  return {
-    id: textOf(id),
-    atMs: timeOf(atMs),
-    bytes: countOf(bytes),
-    generation: countOf(generation),
-    isLive: isLive === true,
-  };
+  /** When the cluster that wrote it got the bucket. COMPAT(0.3): its backups have none. */
+  readonly writer?: number;
 }

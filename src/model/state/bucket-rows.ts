@@ -14,6 +14,11 @@ export interface BucketAccess {
 export interface Bucket extends RowMeta, BucketAccess {
   /** The cluster was restored from a backup, and writes nothing to the bucket. */
   readonly isPaused: boolean;
+  /**
+   * When this cluster got the bucket, by `bucket set` or a restore. With it, the cluster tells its own
+   * backups from those of its original. COMPAT(0.3): without it, the time of the row's creation.
+   */
+  readonly writer?: number;
 }
 
 /** All backups of the last `hours`, and the last one of so many days and weeks. */
@@ -30,8 +35,8 @@ export const CLUSTER_BACKUP = "(cluster)";
 /** The backups of one volume, whose name is the id. Times are the leader's, of the start. */
 export interface Backup extends RowMeta {
   /**
-   * When the volume last got other data, by a restore or a fresh start. The bucket's newest backup is
-   * one of the highest generation, whatever a host of an earlier one has written since.
+   * When the volume last got other data, by a restore or a fresh start. The last backup of each
+   * generation is kept.
    */
   readonly generation: number;
   /** If no node has the volume, its tasks wait for a restore. False after a user gave up the data. */
@@ -48,6 +53,8 @@ export interface Backup extends RowMeta {
     readonly message: string;
     readonly count: number;
   } | null;
+  /** That of the last mark for this volume. It is stored before the mark is written. */
+  readonly order?: number;
   /** The job that is running, so that another leader can wait for it. */
   readonly run: { readonly id: string; readonly nodeId: string; readonly atMs: number } | null;
   /** A user has requested a backup that has not started. */

@@ -28,7 +28,7 @@ export function newGeneration(
   view: StateView,
   names: readonly string[],
   nowMs: number,
-  fields: Pick<Partial<Backup>, "isAwaited"> = {},
+  fields: Pick<Partial<Backup>, "isAwaited" | "last" | "order"> = {},
 ): readonly Change[] {
   return names.flatMap((id): readonly Change[] => {
     const row = backupOf(view, id);

@@ -3,7 +3,10 @@ import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { Backups } from "../../../src/bucket/backups.ts";
+import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
 import { bucketView, newBackup } from "../../../src/bucket/core/standing.ts";
+import type { ErrandRunDeps } from "../../../src/bucket/errand-run.ts";
+import { backupProblems } from "../../../src/control/core/problems/backups.ts";
 import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { LocalJob } from "../../../src/model/node/volume-work.ts";
@@ -43,19 +46,42 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
       await new Promise<void>(resolve => clock.setTimer("job", 1_000, resolve));
       return { state: "running" };
     }
-    const result = { pauseMs: 7, bytes: job.volumes.map(() => 100) };
+    const result = { pauseMs: 7, bytes: job.volumes.map(() => 100), atMs: clock.nowMs() };
     return node.error === "" ? { state: "done", result } : { state: "failed", error: node.error };
   };
   const cluster = {
-    backUp: async () => ++node.states,
-    expire: async () => undefined,
+    backUp: async () => ({ atMs: clock.nowMs(), bytes: ++node.states, fault: "" }),
     verify: async () => undefined,
+  };
+  /** What the leader has done with the repository of `data`, and the errors that it gets. */
+  const bucket = { prepare: [] as boolean[], complete: 0, expire: 0, check: [] as number[] };
+  const errors = { prepare: "", complete: "", check: "" };
+  const fail = (step: keyof typeof errors): void => {
+    if (errors[step] !== "") throw new Error(errors[step]);
+  };
+  const catalog: ErrandRunDeps["catalog"] = {
+    prepare: async (_, [first]) => {
+      fail("prepare");
+      if (first?.name === "data") bucket.prepare.push(first.isRecorded);
+    },
+    complete: async (_, { names }, record) => {
+      await record(lastOrderOf(store.view) + 1);
+      fail("complete");
+      if (names.includes("data")) bucket.complete += 1;
+    },
+    expire: async (_, [first]) => {
+      if (first?.name === "data") bucket.expire += 1;
+    },
+    check: async (_, name, bytes) => {
+      if (name === "data") bucket.check.push(bytes);
+      fail("check");
+    },
   };
   const lead = (): AbortController => {
     const term = new AbortController();
     t.teardown(() => term.abort());
     const deps = { store, clock, ids: new RngIdSource(sim.rng), logger: silentLogger, cluster };
-    new Backups({ ...deps, carrier: { ask }, nodeId: "n3" })
+    new Backups({ ...deps, catalog, carrier: { ask }, nodeId: "n3" })
       .run(term.signal)
       .catch(() => undefined);
     return term;
@@ -66,6 +92,8 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
   };
   return {
     sim,
+    bucket,
+    errors,
     node,
     lead,
     pass,
@@ -79,7 +107,7 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
 t.test(
   "kept volumes are backed up at once and then hourly, those of a service together",
   async t => {
-    const { sim, lead, pass, done, status, node } = world(t, { volumes: ["data", "wal"] });
+    const { sim, lead, pass, done, status, node, bucket } = world(t, { volumes: ["data", "wal"] });
     sim.deploy("web", { volumes: ["uploads"] }).rest();
     lead();
     await pass(1);
@@ -93,10 +121,11 @@ t.test(
     );
     t.match(status(), { last: { bytes: 100, pauseMs: 7 }, problem: /^$/ });
     await pass(120);
-    t.same([done("backup").length, node.states, done("expire").length], [3, 3, 0]);
+    t.same([done("backup").length, node.states, bucket.expire], [3, 3, 0]);
     sim.clock.advance(MS_PER_DAY);
     await pass(1);
-    t.same([done("backup").length, done("expire").length], [4, 2], "missed times are not made up");
+    t.same([done("backup").length, bucket.expire], [4, 1], "missed times are not made up");
+    t.same([bucket.prepare, bucket.complete], [[false, true, true, true], 4]);
   },
 );
 
@@ -165,7 +194,7 @@ t.test("a backup that does not end is late, and a new leader waits for the same 
 });
 
 t.test("only the home is backed up, and a paused cluster writes nothing", async t => {
-  const { sim, lead, pass, done, status, node } = world(t, { host: "!=n3" });
+  const { sim, lead, pass, done, status, node, bucket } = world(t, { host: "!=n3" });
   const home = sim.wanted("db")[0]?.nodeId ?? "";
   const other = home === "n1" ? "n2" : "n1";
   lead();
@@ -180,12 +209,95 @@ t.test("only the home is backed up, and a paused cluster writes nothing", async 
   t.equal(done("backup").at(-1)?.nodeId, other);
   t.same(done("keep-stills").findLast(({ nodeId }) => nodeId === home)?.names, []);
   sim.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: true } });
-  const counts = () => [done("backup").length, done("expire").length, node.states];
+  const counts = () => [done("backup").length, bucket.expire, node.states];
   const before = counts();
   sim.clock.advance(2 * MS_PER_DAY);
   await pass(2);
   t.same(counts(), before);
   t.match(status()?.problem, /bucket resume/);
+});
+
+t.test(
+  "a backup counts only after its last write, and starts only if it may be written",
+  async t => {
+    const { sim, lead, pass, done, status, node, bucket, errors } = world(t);
+    errors.prepare = "another cluster has written";
+    lead();
+    await pass(1);
+    t.same([done("backup").length, status()?.problem], [0, errors.prepare], "nothing was paused");
+    Object.assign(errors, { prepare: "", complete: "cannot write the mark" });
+    await pass(2);
+    t.match(status(), { last: null, problem: errors.complete });
+    t.ok(lastOrderOf(sim.store.view), "the mark may be there, and must not look like another's");
+    errors.complete = "";
+    node.error = "restic: exit code 3";
+    await pass(60);
+    t.same([bucket.complete, status()?.last], [0, null]);
+  },
+);
+
+t.test("times that a wrong clock has left postpone no backup", async t => {
+  for (const field of ["last", "failure", "generation"] as const) {
+    const { sim, lead, pass, done, status } = world(t);
+    const atMs = sim.clock.nowMs() + 30 * MS_PER_DAY;
+    const wrong = {
+      last: { atMs, bytes: 1, pauseMs: 1, generation: 1 },
+      failure: { atMs, message: "failed", count: 1 },
+      generation: atMs,
+    };
+    const row = { ...newBackup("data", 1), [field]: wrong[field] };
+    sim.store.put({ op: "create", table: "backups", row });
+    sim.clock.advance(MS_PER_HOUR - (sim.clock.nowMs() % MS_PER_HOUR));
+    lead();
+    await pass(62);
+    t.same([done("backup").length, status()?.problem], [2, ""], field);
+  }
+});
+
+t.test("each repository is checked once a week, and damage stays a problem", async t => {
+  const { sim, lead, pass, status, bucket, errors } = world(t);
+  const passDays = async (days: number): Promise<void> => {
+    sim.clock.advance(days * MS_PER_DAY);
+    await pass(2);
+  };
+  lead();
+  await pass(1);
+  await passDays(6);
+  t.same(bucket.check, []);
+  await passDays(1);
+  t.same(bucket.check, [100 * 2 ** 20], "it shares 200 MB with the cluster's state");
+  t.match(status(), { check: { problem: /^$/ }, problem: /^$/ });
+  errors.check = "pack is damaged";
+  await passDays(7);
+  errors.check = "";
+  await passDays(7);
+  t.match(status()?.problem, /the check failed: pack is damaged/);
+  sim.store.put({ op: "patch", table: "backups", id: "data", fields: { isCheckRequested: true } });
+  await pass(1);
+  t.same([bucket.check.length, status()?.problem], [3, ""]);
+});
+
+t.test("new keys reach the bucket within minutes", async t => {
+  const { sim, lead, pass, node } = world(t);
+  sim.clock.advance(MS_PER_HOUR - (sim.clock.nowMs() % MS_PER_HOUR));
+  lead();
+  await pass(10);
+  sim.store.put({
+    op: "patch",
+    table: "bucket",
+    id: BUCKET_ID,
+    fields: { credentials: { A: "b" } },
+  });
+  await pass(2);
+  t.equal(node.states, 2);
+});
+
+t.test("kept data without a bucket is a note", async t => {
+  const sim = new DataCluster(1).deploy("web", { volumes: ["cache"] }).rest();
+  t.same(backupProblems(sim.store.view, []), []);
+  sim.deploy("db", { data: "keep" }).rest();
+  t.match(backupProblems(sim.store.view, []), [{ level: "note", detail: /swarmd bucket set/ }]);
+  t.same(backupProblems(world(t).sim.store.view, []), []);
 });
 
 const WAITS = "waits for swarmd volume restore data, because no node has that volume";

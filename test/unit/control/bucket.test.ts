@@ -1,7 +1,8 @@
 import t from "tap";
 import { GIB } from "../../../src/base/units.ts";
+import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
 import { newBackup } from "../../../src/bucket/core/standing.ts";
-import type { NodeAsker } from "../../../src/control/ports.ts";
+import type { BucketCatalog, NodeAsker } from "../../../src/control/ports.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
@@ -21,12 +22,36 @@ function aSnapshot(digit: number, bytes = 100): Snapshot {
 
 /** `db` runs on w1 with the volumes `data` and `wal`. w2 is empty. */
 async function world(form: DataForm = { data: "keep" }) {
-  const bucket = { clusterId: "", snapshots: [aSnapshot(2), aSnapshot(1)], hasRestic: true };
+  const bucket = {
+    clusterId: "",
+    snapshots: [aSnapshot(2), aSnapshot(1)],
+    /** Those of `wal`, if they differ. */
+    ofWal: null as Snapshot[] | Error | null,
+    partialId: "",
+    isOfOther: false,
+    hasRestic: true,
+  };
+  const catalog: BucketCatalog = {
+    open: async ({ password }) => {
+      if (password !== ACCESS.password) throw new Error("wrong password");
+      return bucket.clusterId;
+    },
+    list: async (_, name) => {
+      const found = (name === "wal" && bucket.ofWal) || bucket.snapshots;
+      if (found instanceof Error) throw found;
+      return found.map(one => ({ ...one, isForeign: false }));
+    },
+    isPartial: async (_, __, { id }) => id === bucket.partialId,
+    takeOver: async (_, force) => {
+      if (bucket.isOfOther && !force) throw new Error("another cluster has written");
+      return 7;
+    },
+  };
   const filled: Record<string, readonly string[]> = { w1: ["data", "wal"] };
   const ask: NodeAsker["ask"] = async (nodeId, question) => {
     if (question.kind === "can-back-up" && nodeId === "w2" && !bucket.hasRestic)
       throw new Error("restic is not installed");
-    if (question.kind !== "measure-volumes") return bucket;
+    if (question.kind !== "measure-volumes") return {};
     const names = question.names.filter(name => filled[nodeId]?.includes(name));
     return {
       volumes: names.map(name => ({ name })),
@@ -34,7 +59,7 @@ async function world(form: DataForm = { data: "keep" }) {
       hasRsync: true,
     };
   };
-  const rig = controlRig({ asker: { ask, progress: () => null, expected: () => null } });
+  const rig = controlRig({ catalog, asker: { ask, progress: () => null, expected: () => null } });
   const { store, client } = rig;
   const spec = { Role: "manager", Availability: "drain" } as const;
   store.put({
@@ -90,6 +115,8 @@ t.test(
     t.same(await rig.client.call("bucket.set", ACCESS, never, rig.warn), { unableNodes: 1 });
     t.same(rig.warnings, ["node w2 cannot make backups: restic is not installed"]);
     t.equal(rig.isAwaited(), true, "the same bucket keeps its rows");
+    const withNewFile = { ...ACCESS, password: "q".repeat(32) };
+    t.match(await refusal(rig, "bucket.set", withNewFile), /wrong password.* bucket recovery-file/);
     rig.bucket.clusterId = "another";
     t.match(await refusal(rig, "bucket.set", { ...ACCESS, address: "/mnt/b" }), /another cluster/);
     const status = await rig.client.call("bucket.status", {}, never);
@@ -161,4 +188,55 @@ t.test("a restored cluster removes its old nodes without giving up their data", 
     });
   }
   t.equal(rig.isAwaited(), true, "also if the state is older than the volume's first backup");
+});
+
+t.test("several volumes come back from one moment, with one move", async t => {
+  const rig = await world();
+  const plan = async (args: object) => {
+    const { volumes } = await rig.client.call(
+      "volume.restore",
+      { ...RESTORE, isPlan: true, ...args },
+      never,
+      rig.warn,
+    );
+    return volumes.map(({ name, atMs }) => `${name}@${atMs}`);
+  };
+  rig.bucket.ofWal = [aSnapshot(1)];
+  t.same(await plan({}), ["data@2"]);
+  t.match(rig.warnings, [/present data stays in wal.* swarmd volume restore data,wal/]);
+  t.same(await plan({ others: ["wal"] }), ["data@1", "wal@1"]);
+  await t.rejects(plan({ others: ["other"] }), /no service keeps both data and other/);
+  rig.loseHost();
+  t.same(await plan({}), ["data@1", "wal@1"], "the host died between the two uploads");
+  t.match(rig.warnings.at(-1), /a later backup of data is not taken/);
+  rig.bucket.ofWal = new Error("403");
+  await t.rejects(plan({}), /cannot read the backups of volume wal/);
+  rig.bucket.ofWal = [aSnapshot(3)];
+  t.same(await plan({}), ["data@2", "wal@3"], "they were never copied together");
+  rig.bucket.ofWal = null;
+  rig.bucket.partialId = aSnapshot(2).id;
+  t.same(await plan({}), ["data@1", "wal@1"], "0.3 has saved a part of the files");
+  await rig.client.call("volume.restore", { ...RESTORE, force: true }, never);
+  t.match([...rig.store.view.table("moves").all()], { length: 1, 0: { names: ["data", "wal"] } });
+});
+
+t.test("a restore says so if a volume never had a backup", async t => {
+  const rig = await world();
+  rig.bucket.snapshots = [];
+  t.match(await refusal(rig, "volume.restore", RESTORE), /although one was made/);
+  const fields = { last: null, failure: { atMs: 1, message: "pause too long", count: 1 } };
+  rig.store.put({ op: "patch", table: "backups", id: "data", fields });
+  t.match(await refusal(rig, "volume.restore", RESTORE), /data never had a backup.*pause too long/);
+});
+
+t.test("a bucket that another cluster writes to is resumed only by force", async t => {
+  const rig = await world();
+  const isPaused = () => rig.store.view.table("bucket").get("bucket")?.isPaused;
+  rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { isPaused: true } });
+  rig.bucket.isOfOther = true;
+  t.match(await refusal(rig, "bucket.resume", {}), /not resumed: another cluster has written/);
+  t.equal(isPaused(), true);
+  await rig.client.call("bucket.resume", { force: true }, never);
+  t.same([isPaused(), rig.isAwaited(), lastOrderOf(rig.store.view)], [false, true, 7]);
+  t.same(await rig.client.call("bucket.keys", {}, never), ACCESS);
 });

@@ -1,8 +1,20 @@
+import { MS_PER_S } from "../../../base/units.ts";
+import { keptNames, OFF } from "../../../bucket/core/policy.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { PAUSE_LABEL } from "../../../model/service/options/backup.ts";
 import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { bucketOf } from "../../../model/volumes/backups.ts";
 
-export function backupProblems(backups: readonly BackupView[]): readonly Problem[] {
+const NOTE = {
+  kind: "backup",
+  level: "note",
+  command: "swarmd bucket status",
+  link: "#/storage",
+} as const;
+
+function failures(backups: readonly BackupView[]): readonly Problem[] {
   return backups
     .filter(({ problem }) => problem !== "")
     .map(({ name, problem, isLost }) => ({
@@ -16,4 +28,32 @@ export function backupProblems(backups: readonly BackupView[]): readonly Problem
       owner: name === CLUSTER_BACKUP ? "" : name,
       ...(isLost && { cause: "down" }),
     }));
+}
+
+/** A database grows, and so does its pause. At the limit, its backups fail. */
+function longPauses(backups: readonly BackupView[]): readonly Problem[] {
+  return backups.flatMap(({ name, last, pauseLimitMs, schedule, problem }): readonly Problem[] => {
+    const isWatched = problem === "" && schedule !== OFF && pauseLimitMs > 0;
+    if (!isWatched || last === null || last.pauseMs <= pauseLimitMs / 2) return [];
+    const text = `The last backup of ${name} paused it for ${(last.pauseMs / MS_PER_S).toFixed(1)} s`;
+    const limitS = pauseLimitMs / MS_PER_S;
+    const detail = `backups fail at ${limitS} s: raise ${PAUSE_LABEL}, or back up a dump`;
+    return [{ ...NOTE, key: `backup-pause/${name}`, text, detail, owner: name }];
+  });
+}
+
+function missingBucket(view: StateView): readonly Problem[] {
+  if (bucketOf(view) !== undefined || keptNames(view).length === 0) return [];
+  const command = "swarmd bucket set --help";
+  const detail = `no bucket is set: see ${command}`;
+  return [
+    { ...NOTE, key: "no-bucket", text: "Kept data has no backup", detail, command, owner: "" },
+  ];
+}
+
+export function backupProblems(
+  view: StateView,
+  backups: readonly BackupView[],
+): readonly Problem[] {
+  return [...failures(backups), ...longPauses(backups), ...missingBucket(view)];
 }

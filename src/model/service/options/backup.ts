@@ -104,7 +104,8 @@ export const BACKUP: ServiceOption<BackupLabels> = {
   ],
   read,
   refuse: ({ labels, mounts }) => {
-    const stray = read(labels).skipped.find(path => !mounts.some(({ Target }) => Target === path));
+    const targets = new Set(mounts.map(({ Target }) => Target));
+    const stray = read(labels).skipped.find(path => !targets.has(path));
     if (stray !== undefined) throw refusal(`label ${SKIP_LABEL}: nothing is mounted at ${stray}`);
   },
   features: [{ name: BUCKET_FEATURE, tables: ["bucket", "backups"] }],

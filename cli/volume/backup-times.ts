@@ -14,10 +14,12 @@ const TIME = /^(?:(\d{4}-\d\d-\d\d)[ T]?)?(?:(\d\d?):(\d\d)(?::(\d\d))?(Z|[+-]\d
 
 /**
  * Returns the last moment that `--at` includes. `14:00` is the whole minute, because the backup of 14:00
- * starts a moment later. Without a date it is the last such time.
+ * starts a moment later. Without a date it is the last such time. 0 stands for the newest backup,
+ * which the user's clock must not decide.
  */
 export function parseAt(text: string, nowMs: number): number {
   const ago = parseDurationMs(text);
+  if (ago === 0) return 0;
   if (ago !== null && ago < nowMs) return nowMs - ago;
   const [, day, hour, minute = "59", second, zone = ""] = TIME.exec(text) ?? [];
   const clock = `${(hour ?? "23").padStart(2, "0")}:${minute}:${second ?? "59"}`;

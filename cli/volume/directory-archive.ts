@@ -1,0 +1,62 @@
+import { spawn } from "node:child_process";
+import { lstat, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { errorMessage } from "../../src/base/errors.ts";
+import { CliError } from "../errors.ts";
+
+/** More than tar writes from its end mark on: two blocks, and padding to a record of 10 KiB. */
+const END_BYTES = 64 * 1024;
+
+/**
+ * A tar archive of a directory of this machine. Its end comes only if it has every file, and if none has
+ * changed meanwhile. In a pipe, tar skips what it cannot read and still writes the end, so the receiver
+ * would take a part of a database for the whole.
+ */
+export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void> {
+  const fail = (reason: string): never => {
+    const remedy = /permission denied/i.test(reason) ? ". Run the command with sudo -E" : "";
+    throw new CliError(`${directory} was not imported: ${reason}${remedy}`);
+  };
+  const stamp = (): Promise<number> =>
+    lastChangeMs(`${directory}/`).catch(error => fail(errorMessage(error)));
+  const before = await stamp();
+  // Otherwise the tar of macOS adds a file `._NAME` for each one.
+  const env = { ...process.env, COPYFILE_DISABLE: "1", LC_MESSAGES: "C" };
+  const tar = spawn("tar", ["-cf", "-", "."], {
+    cwd: directory,
+    env,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const said = text(tar.stderr);
+  const failure = new Promise<string | null>(resolve => {
+    tar.on("error", error => resolve(`cannot run tar: ${errorMessage(error)}`));
+    tar.on("close", async (code, signal) => {
+      const [line] = (await said).split("\n", 1);
+      resolve(code === 0 ? null : line || `tar exited with ${code ?? signal}`);
+    });
+  });
+  let held = Buffer.alloc(0);
+  try {
+    for await (const bytes of tar.stdout) {
+      const all = Buffer.concat([held, bytes]);
+      held = all.subarray(-END_BYTES);
+      if (all.length > held.length) yield all.subarray(0, -END_BYTES);
+    }
+    const reason = await failure;
+    if (reason !== null) fail(reason);
+  } finally {
+    tar.kill();
+  }
+  if ((await stamp()) !== before) fail("a file changed meanwhile. Stop what writes to it first");
+  yield held;
+}
+
+/** When anything in the path was last written, created or removed. */
+async function lastChangeMs(path: string): Promise<number> {
+  const stats = await lstat(path);
+  const names = stats.isDirectory() ? await readdir(path) : [];
+  let last = stats.ctimeMs;
+  for (const name of names) last = Math.max(last, await lastChangeMs(join(path, name)));
+  return last;
+}

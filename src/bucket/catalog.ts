@@ -1,0 +1,258 @@
+import type { Clock } from "../base/clock.ts";
+import { SwarmError } from "../base/errors.ts";
+import type { ListedBackup } from "../model/answers/bucket-views.ts";
+import type { Snapshot } from "../model/node/backup-work.ts";
+import {
+  type Bucket,
+  type BucketAccess,
+  CLUSTER_BACKUP,
+  type Retention,
+} from "../model/state/bucket-rows.ts";
+import { repositoryOf } from "../recovery/repositories.ts";
+import {
+  isForeign,
+  MARKS_DIR,
+  type Mark,
+  markName,
+  marksIn,
+  WRITER_DIR,
+  writerOf,
+} from "./core/marks.ts";
+import { expired } from "./core/retention.ts";
+import { isPartial, markKey, tagValues } from "./core/snapshots.ts";
+import type { BucketFiles } from "./files/files.ts";
+import { openFiles } from "./files/open.ts";
+import { quickly } from "./quickly.ts";
+import { BackupRepository, type Contents } from "./repository.ts";
+
+const ANSWER_LIMIT_MS = 25_000;
+
+function failure(text: string): SwarmError {
+  return new SwarmError("failed_precondition", text);
+}
+
+/** The row of the bucket, which may not be stored yet. */
+type Claim = Omit<Bucket, "version" | "updatedAtMs">;
+
+/** A repository, by the name of its volume or `CLUSTER_BACKUP`. */
+export interface Expected {
+  readonly name: string;
+  /** The state says that it has backups. */
+  readonly isRecorded: boolean;
+}
+
+/**
+ * Knows which backups a bucket has, and who may write to it. Only the leader creates repositories, and
+ * marks and removes backups. So nothing counts that a node uploads after it was cut off.
+ */
+export class Catalog {
+  readonly #cacheDir: string;
+  readonly #clock: Clock;
+  readonly #lastOrder: () => number;
+
+  /** @param lastOrder - as in `lastOrderOf`. Other backups raise it at any time, so it is read last. */
+  constructor(cacheDir: string, clock: Clock, lastOrder: () => number) {
+    this.#lastOrder = lastOrder;
+    this.#cacheDir = cacheDir;
+    this.#clock = clock;
+  }
+
+  /** Proves that the keys can write and read. Returns the cluster that wrote last; empty if none has. */
+  open(access: BucketAccess, isRecorded: boolean, outer: AbortSignal): Promise<string> {
+    return this.#quickly(access, outer, async signal => {
+      await this.#create(access, { name: CLUSTER_BACKUP, isRecorded }, signal);
+      const repository = this.#repository(access, CLUSTER_BACKUP, signal, null);
+      if (!(await repository.exists())) {
+        throw failure(
+          "what was written to it cannot be listed. If the host name begins with the bucket's name, " +
+            "remove it there",
+        );
+      }
+      const [newest] = (await repository.contents()).complete;
+      const files = openFiles(access, this.#clock, signal);
+      const probe = [`${WRITER_DIR}/probe`];
+      await files.put(probe);
+      await files.remove(probe);
+      return (newest && tagValues(newest, "cluster")[0]) ?? "";
+    });
+  }
+
+  /** The complete backups, the newest first. */
+  list(bucket: Claim, name: string, outer: AbortSignal): Promise<readonly ListedBackup[]> {
+    return this.#quickly(bucket, outer, async signal => {
+      const { complete, marks } = await this.#repository(bucket, name, signal).contents();
+      const [writer, lastOrder] = [writerOf(bucket), this.#lastOrder()];
+      // Until a restored cluster takes the bucket over, the backups of its original are those that count.
+      const others = bucket.isPaused ? [] : marks.filter(one => isForeign(one, writer, lastOrder));
+      const keys = new Set(others.map(markKey));
+      return complete.map(({ tags, ...one }) => ({ ...one, isForeign: keys.has(markKey(one)) }));
+    });
+  }
+
+  /** COMPAT(0.3): whether a backup without a mark provably lacks files. */
+  isPartial(
+    access: BucketAccess,
+    name: string,
+    one: Snapshot,
+    outer: AbortSignal,
+  ): Promise<boolean> {
+    return this.#quickly(access, outer, async signal => {
+      return isPartial(one, await this.#repository(access, name, signal).restic.sizeOf(one.id));
+    });
+  }
+
+  /**
+   * Makes this cluster the bucket's writer. Without `force`, only if no other one has written since.
+   * Returns the order of the bucket's last mark.
+   */
+  takeOver(bucket: Claim, force: boolean, outer: AbortSignal): Promise<number> {
+    return this.#quickly(bucket, outer, async signal => {
+      const files = openFiles(bucket, this.#clock, signal);
+      if (!force && !bucket.isPaused) return (await this.#ownMarks(files, bucket))[0]?.order ?? 0;
+      const marks = marksIn(await files.list(WRITER_DIR));
+      const [[last], writer] = [marks, writerOf(bucket)];
+      if (!force && last?.writer !== writer) {
+        if (last && isForeign(last, writer, this.#lastOrder())) throw otherWriter(last.atMs);
+        // COMPAT(0.3): it leaves no marks, but backs up its state every hour.
+        const [state] = (await this.#repository(bucket, CLUSTER_BACKUP, signal).contents())
+          .complete;
+        if (state && state.atMs > writer) throw otherWriter(state.atMs);
+      }
+      const order = Math.max(last?.order ?? 0, this.#lastOrder()) + 1;
+      await write(files, { order, writer, atMs: this.#clock.nowMs() }, [], marks);
+      return order;
+    });
+  }
+
+  /** Before a backup. Throws if this cluster must not write, or if backups have disappeared. */
+  async prepare(bucket: Bucket, all: readonly Expected[], signal: AbortSignal): Promise<void> {
+    await this.#ownMarks(openFiles(bucket, this.#clock, signal), bucket);
+    for (const expected of all) await this.#create(bucket, expected, signal);
+  }
+
+  /**
+   * After all volumes of a backup are uploaded. From now on it counts.
+   *
+   * @param record - puts the order of its mark into the state.
+   */
+  async complete(
+    bucket: Bucket,
+    { names, atMs }: { readonly names: readonly string[]; readonly atMs: number },
+    record: (order: number) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const files = openFiles(bucket, this.#clock, signal);
+    const dirs = names.map(name => `${repositoryOf(bucket, name).path}/${MARKS_DIR}`);
+    const earlier = await this.#ownMarks(files, bucket);
+    let last = Math.max(earlier[0]?.order ?? 0, this.#lastOrder());
+    // A copy of a bucket may lack its own mark.
+    for (const dir of dirs) last = Math.max(last, marksIn(await files.list(dir))[0]?.order ?? 0);
+    await record(last + 1);
+    await write(files, { order: last + 1, writer: writerOf(bucket), atMs }, dirs, earlier);
+  }
+
+  /** Removes the old backups of volumes that are copied together, and images that no state needs. */
+  async expire(
+    bucket: Bucket,
+    volumes: readonly { readonly name: string; readonly keep: Retention }[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.#ownMarks(openFiles(bucket, this.#clock, signal), bucket);
+    const all: (Contents & { readonly keep: Retention; readonly repository: BackupRepository })[] =
+      [];
+    for (const { name, keep } of volumes) {
+      const repository = this.#repository(bucket, name, signal);
+      all.push({ ...(await repository.contents()), keep, repository });
+    }
+    const olds = expired(all);
+    for (const [i, contents] of all.entries()) {
+      const old = new Set(olds[i]);
+      const kept = [...contents.complete, ...contents.unmarked].filter(one => !old.has(one));
+      const needed = new Set(kept.flatMap(one => tagValues(one, "needs")));
+      const unused = contents.all.filter(one =>
+        tagValues(one, "image").some(name => !needed.has(name)),
+      );
+      await contents.repository.forget(contents, [...old, ...unused]);
+    }
+  }
+
+  /** Checks the structure of the repository, and reads about so many bytes of its data. */
+  async check(
+    access: BucketAccess,
+    name: string,
+    bytes: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.#repository(access, name, signal).restic.check(bytes);
+  }
+
+  async #create(
+    access: BucketAccess,
+    { name, isRecorded }: Expected,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const repository = this.#repository(access, name, signal);
+    if (!isRecorded) return repository.create();
+    if (await repository.exists()) return;
+    throw failure(
+      `the bucket has lost the backups in ${repositoryOf(access, name).path}: check its address or ` +
+        "its mount. If they are gone permanently, start anew: swarmd bucket resume --force",
+    );
+  }
+
+  async #ownMarks(files: BucketFiles, bucket: Claim): Promise<readonly Mark[]> {
+    const marks = marksIn(await files.list(WRITER_DIR));
+    const [last] = marks;
+    if (last === undefined) return marks;
+    if (last.writer !== writerOf(bucket)) throw otherWriter(last.atMs);
+    if (isForeign(last, last.writer, this.#lastOrder())) throw unknownBackup(last.atMs);
+    return marks;
+  }
+
+  #repository(
+    access: BucketAccess,
+    name: string,
+    signal: AbortSignal,
+    cacheDir: string | null = this.#cacheDir,
+  ): BackupRepository {
+    return new BackupRepository(repositoryOf(access, name), cacheDir, this.#clock, signal);
+  }
+
+  #quickly<T>(
+    { address }: BucketAccess,
+    signal: AbortSignal,
+    ask: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    return quickly({ address, clock: this.#clock, limitMs: ANSWER_LIMIT_MS }, signal, ask);
+  }
+}
+
+/** Writes the mark into the directories, and makes it the bucket's own in place of the earlier ones. */
+async function write(
+  files: BucketFiles,
+  mark: Mark,
+  dirs: readonly string[],
+  earlier: readonly Mark[],
+): Promise<void> {
+  await files.put([WRITER_DIR, ...dirs].map(dir => `${dir}/${markName(mark)}`));
+  await files.remove(earlier.map(one => `${WRITER_DIR}/${markName(one)}`));
+}
+
+function timeText(atMs: number): string {
+  return `${new Date(atMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+function otherWriter(atMs: number): SwarmError {
+  return failure(
+    `another cluster has written to the bucket at ${timeText(atMs)}. Only one may use it. If the ` +
+      "other one is off permanently, take the bucket over: swarmd bucket resume --force",
+  );
+}
+
+function unknownBackup(atMs: number): SwarmError {
+  return failure(
+    `the bucket has a backup of ${timeText(atMs)} that this cluster does not know: a copy of its ` +
+      "servers has run, or they were reset to a snapshot. To continue with the present data, " +
+      "switch such a copy off, and run: swarmd bucket resume --force",
+  );
+}

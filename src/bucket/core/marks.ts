@@ -1,0 +1,51 @@
+import type { Bucket } from "../../model/state/bucket-rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+
+/** A mark is a file whose name says that a backup is complete, and who wrote it (docs/design/bucket.md). */
+
+export interface Mark {
+  /** Counts the backups of the bucket, so that their order depends on no clock. */
+  readonly order: number;
+  /** When the cluster that wrote it got the bucket. This tells a restored cluster from its original. */
+  readonly writer: number;
+  /** The moment of the data. */
+  readonly atMs: number;
+}
+
+/** In each repository: the marks of its backups. */
+export const MARKS_DIR = "complete";
+/** Beside the repositories: the last mark of the whole bucket. */
+export const WRITER_DIR = "writer";
+
+export function markName({ order, writer, atMs }: Mark): string {
+  return `${order}-${writer}-${atMs}`;
+}
+
+/** The last one first. Other files are left out. */
+export function marksIn(names: readonly string[]): readonly Mark[] {
+  const marks = names.flatMap(name => {
+    const [, order, writer, atMs] = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/.exec(name) ?? [];
+    if (order === undefined) return [];
+    return { order: Number(order), writer: Number(writer), atMs: Number(atMs) };
+  });
+  return marks.sort((a, b) => b.order - a.order || b.writer - a.writer);
+}
+
+export function writerOf({ writer, createdAtMs }: Pick<Bucket, "writer" | "createdAtMs">): number {
+  return Math.floor(writer ?? createdAtMs);
+}
+
+/** The order of the last mark that this cluster has written. 0 if its state does not tell. */
+export function lastOrderOf(view: StateView): number {
+  const rows = view.table("backups").unordered();
+  return rows.reduce((max, { order = 0 }) => Math.max(max, order), 0);
+}
+
+/**
+ * Whether another cluster wrote it since this one got the bucket. Earlier ones are its own past. A copy of
+ * the cluster's disks is the same writer, but its marks are not in this state.
+ */
+export function isForeign(mark: Mark, writer: number, lastOrder: number): boolean {
+  if (mark.writer === writer) return lastOrder > 0 && mark.order > lastOrder;
+  return Math.max(mark.atMs, mark.writer) > writer;
+}

@@ -1,0 +1,100 @@
+import { MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
+import type { Snapshot } from "../../model/node/backup-work.ts";
+import type { Retention } from "../../model/state/bucket-rows.ts";
+import { hasShrunk } from "./snapshots.ts";
+
+/** Which backups are kept. Lists have the newest first, whatever their times say. */
+
+/** A volume that shrinks regularly must not fill the bucket. */
+const PROTECTED_MAX = 10;
+/** 1 January 1970 was a Thursday, and weeks begin on Monday. */
+const DAYS_SINCE_MONDAY = 3;
+
+/** The longest sequence whose times agree with their order. The others are from a wrong clock. */
+function withRightTimes<T extends Snapshot>(backups: readonly T[]): readonly T[] {
+  interface Chain {
+    readonly last: T;
+    readonly before: Chain | undefined;
+  }
+  /** For each length, the chain that ends latest. */
+  const chains: Chain[] = [];
+  for (const last of backups) {
+    // Nearly always, the search ends at once.
+    const length = chains.findLastIndex(chain => chain.last.atMs >= last.atMs) + 1;
+    chains[length] = { last, before: chains[length - 1] };
+  }
+  const found: T[] = [];
+  for (let chain = chains.at(-1); chain !== undefined; chain = chain.before) found.push(chain.last);
+  return found.reverse();
+}
+
+/**
+ * The number of backups since the longest interval of the last hours. That interval does not count
+ * toward anybody's age, because a clock that has jumped ahead looks the same.
+ */
+function countSinceJump(backups: readonly Snapshot[], hours: number): number {
+  const sinceMs = (backups[0]?.atMs ?? 0) - hours * MS_PER_HOUR;
+  const intervals = backups.flatMap(({ atMs }, i) => {
+    return atMs < sinceMs ? [] : atMs - (backups[i + 1]?.atMs ?? atMs);
+  });
+  return intervals.indexOf(intervals.reduce((a, b) => Math.max(a, b), 0)) + 1;
+}
+
+/** The backups of the last hours, and the last one of each day and week. */
+function keptByTime<T extends Snapshot>(backups: readonly T[], keep: Retention): readonly T[] {
+  const trusted = withRightTimes(backups);
+  const count = countSinceJump(trusted, keep.hours);
+  const earlier = trusted.slice(count);
+  const passedMs = (trusted[0]?.atMs ?? 0) - (trusted[count - 1]?.atMs ?? 0);
+  const sinceMs = (earlier[0]?.atMs ?? 0) + passedMs - keep.hours * MS_PER_HOUR;
+  const firstOld = earlier.find(({ atMs }) => atMs <= sinceMs);
+  const lastOfEach = (periodOf: (day: number) => number, most: number): readonly T[] => {
+    const periods = earlier.map(({ atMs }) => periodOf(Math.floor(atMs / MS_PER_DAY)));
+    return earlier.filter((_, i) => periods[i] !== periods[i - 1]).slice(0, most);
+  };
+  return [
+    ...(firstOld === undefined ? backups : backups.slice(0, backups.indexOf(firstOld))),
+    ...lastOfEach(day => day, keep.days),
+    ...lastOfEach(day => Math.floor((day + DAYS_SINCE_MONDAY) / 7), keep.weeks),
+  ];
+}
+
+/** The last ones before the volume shrank or got other data: all later ones may be of an empty database. */
+function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
+  const found = backups.filter((one, i) => {
+    const next = backups[i - 1];
+    return next !== undefined && (next.generation !== one.generation || hasShrunk(one, next));
+  });
+  return found.slice(0, PROTECTED_MAX);
+}
+
+export interface Retained<T extends Snapshot> {
+  readonly keep: Retention;
+  readonly complete: readonly T[];
+  /** Those whose upload has failed, or that have lost their mark. */
+  readonly unmarked: readonly T[];
+}
+
+/**
+ * The snapshots to remove, for each of the volumes that are copied together. A moment that one of them
+ * keeps stays for all. An unmarked one may be whole, so it stays until a complete one of its age would go.
+ */
+export function expired<T extends Snapshot>(
+  volumes: readonly Retained<T>[],
+): readonly (readonly T[])[] {
+  const kept = volumes.flatMap(({ complete, keep }) => {
+    return [...keptByTime(complete, keep), ...beforeBreaks(complete)];
+  });
+  const moments = new Set(kept.map(({ atMs }) => atMs));
+  return volumes.map(({ complete, unmarked, keep }) => {
+    const longestMs = Math.max(keep.hours / 24, keep.days, keep.weeks * 7) * MS_PER_DAY;
+    const limitMs = complete.reduce(
+      (min, { atMs }) => (moments.has(atMs) ? Math.min(min, atMs) : min),
+      (complete[0]?.atMs ?? 0) - longestMs,
+    );
+    return [
+      ...complete.filter(({ atMs }) => !moments.has(atMs)),
+      ...unmarked.filter(({ atMs }) => atMs < limitMs),
+    ];
+  });
+}

@@ -1,0 +1,49 @@
+import { execFileSync } from "node:child_process";
+import { chmod, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import t from "tap";
+import { archiveOf } from "../../../cli/volume/directory-archive.ts";
+
+const FILES = { PG_VERSION: "17\n", base: { table: "x".repeat(300_000) } };
+const END_MARK = Buffer.alloc(1024);
+
+t.test("the archive has all files", async t => {
+  const input = await buffer(archiveOf(t.testdir(FILES)));
+  const names = String(execFileSync("tar", ["-tf", "-"], { input }));
+  t.same(names.trim().split("\n").sort(), ["./", "./PG_VERSION", "./base/", "./base/table"]);
+});
+
+t.test("it has no end if a file changes meanwhile", async t => {
+  const dir = t.testdir(FILES);
+  const parts: Buffer[] = [];
+  const read = async (): Promise<void> => {
+    for await (const part of archiveOf(dir)) {
+      parts.push(part);
+      await writeFile(join(dir, "PG_VERSION"), "18\n");
+    }
+  };
+  await t.rejects(read, /was not imported: .*changed/);
+  t.notOk(Buffer.concat(parts).includes(END_MARK));
+});
+
+t.test("nor if tar skips a file", async t => {
+  // Root can read every file, so this tar only behaves as if it could not.
+  const real = String(execFileSync("sh", ["-c", "command -v tar"])).trim();
+  const tar = `#!/bin/sh\n${real} "$@"; echo "tar: ./wal: Cannot open: Permission denied" >&2; exit 2`;
+  const dir = t.testdir({ data: FILES, bin: { tar } });
+  await chmod(join(dir, "bin/tar"), 0o755);
+  t.intercept(process, "env", { value: { PATH: join(dir, "bin") } });
+  const parts: Buffer[] = [];
+  const read = async (): Promise<void> => {
+    for await (const part of archiveOf(join(dir, "data"))) parts.push(part);
+  };
+  await t.rejects(read, /wal: Cannot open: Permission denied. Run the command with sudo/);
+  t.notOk(Buffer.concat(parts).includes(END_MARK));
+});
+
+t.test("a missing directory, or a file, is refused", async t => {
+  const dir = t.testdir(FILES);
+  await t.rejects(buffer(archiveOf(join(dir, "none"))), /none was not imported: ENOENT/);
+  await t.rejects(buffer(archiveOf(join(dir, "PG_VERSION"))), /was not imported: ENOTDIR/);
+});
