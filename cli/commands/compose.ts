@@ -1,13 +1,15 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { collect, passOn } from "../argv.ts";
 import type { CliContext } from "../context.ts";
-import type { ListFlags } from "../format/list.ts";
+import type { ConfigFlags } from "../project/config.ts";
 import type { DownFlags } from "../project/down.ts";
 import type { ProjectFlags } from "../project/open.ts";
 import type { RunFlags } from "../project/run.ts";
-import type { ProjectExecFlags, ProjectLogFlags } from "../project/services.ts";
+import type { ProjectExecFlags, ProjectLogFlags, PsFlags } from "../project/services.ts";
 import type { UpFlags } from "../project/up.ts";
 import { timeoutFlag } from "../service/progress.ts";
+import { interruptJobsFlag } from "../stack/job-wait.ts";
 import { addFormatFlags } from "./shared.ts";
 
 /** Other commands need not wait until the reader of compose files is loaded. */
@@ -18,6 +20,12 @@ const load = (): Promise<typeof import("../project/commands.ts")> =>
 function accepted(command: Command, ...flags: readonly string[]): Command {
   for (const flag of flags) command.addOption(new Option(flag).hideHelp());
   return command;
+}
+
+/** docker compose counts seconds, and 0 sets no limit. */
+function asDuration(seconds: string): string {
+  if (!/^\d{1,9}$/.test(seconds)) throw new InvalidArgumentError("Use a number of seconds.");
+  return Number(seconds) === 0 ? "" : `${seconds}s`;
 }
 
 /** The flags that `exec` and `run` share. */
@@ -40,13 +48,17 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--env-file <file>", "read variables from this file instead of .env", collect, [])
     .option("--profile <profile>", "include the services of this profile", collect, [])
     .option("--project-directory <directory>", "where relative paths start");
+  accepted(group, "--ansi <when>", "--parallel <n>", "--progress <type>");
   const project = (): ProjectFlags => group.opts<ProjectFlags>();
-  accepted(group.command("up"), "--build", "--wait")
+  accepted(group.command("up"), "--build", "--wait", "--no-color", "--quiet-build", "--quiet-pull")
     .description("Build, send and deploy the project, and wait until it runs")
     .argument("[service...]")
     .option("-d, --detach", "do not wait until the services are ready")
     .option("--dry-run", "build, check and show the plan, but change nothing")
+    .addOption(interruptJobsFlag())
     .option("--no-build", "keep the images that the services have")
+    .option("--no-deps", "do not deploy the services on which the named ones depend")
+    .option("--no-start", "build and send the images and files, but deploy nothing")
     .addOption(
       new Option(
         "--pull <when>",
@@ -57,22 +69,32 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--remove-orphans", "remove services that are not in the file")
     .option("--take-over", "do not ask if another command has made the stack")
     .addOption(timeoutFlag())
-    .action(async (services: string[], flags: UpFlags) =>
-      (await load()).up(context, project(), services, flags),
-    );
-  accepted(group.command("down"), "--remove-orphans")
+    .addOption(new Option("--wait-timeout <seconds>").argParser(asDuration).hideHelp())
+    .option("-y, --yes", "do not ask before a port of a database becomes public")
+    .action(async (services: string[], flags: UpFlags & { readonly waitTimeout?: string }) => {
+      const timeout = flags.timeout ?? (flags.waitTimeout || undefined);
+      await (await load()).up(context, project(), services, { ...flags, timeout });
+    });
+  // Hosts remove the images that nothing needs.
+  accepted(group.command("down"), "--remove-orphans", "--rmi <type>")
     .description("Remove the services, networks, secrets and configs of the project")
+    .argument("[service...]", "remove only these services")
     .option("-v, --volumes", "also remove its named and anonymous volumes, with all their data")
     .addOption(timeoutFlag())
-    .action(async (flags: DownFlags) => (await load()).down(context, project(), flags));
+    .action(async (services: string[], flags: DownFlags) =>
+      (await load()).down(context, project(), services, flags),
+    );
   addFormatFlags(group.command("ps").description("List the services of the project"))
     .argument("[service...]")
     .option("-a, --all", "list the tasks instead, also those that have ended")
-    .action(async (services: string[], flags: ListFlags) =>
+    .option("--services", "only display the names of the services")
+    .addOption(
+      new Option("--status <status>", "only list such services").choices(["running", "exited"]),
+    )
+    .action(async (services: string[], flags: PsFlags) =>
       (await load()).ps(context, project(), services, flags),
     );
-  group
-    .command("logs")
+  accepted(group.command("logs"), "--no-color")
     .description("Fetch the logs of the project's services")
     .argument("[service...]")
     .option("-f, --follow", "follow log output")
@@ -89,7 +111,14 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .action(async (service: string, command: string[], flags: ProjectExecFlags) =>
       (await load()).exec(context, project(), { service, command }, flags),
     );
-  inContainer(accepted(group.command("run <service> [command...]"), "--rm"))
+  inContainer(
+    accepted(
+      group.command("run <service> [command...]"),
+      "--rm",
+      "--quiet-pull",
+      "--remove-orphans",
+    ),
+  )
     .description("Run a command in a new container of a service, which is removed afterwards")
     .option("--build", "build the image, instead of using the deployed one")
     .option("--entrypoint <command>", "replace the entrypoint of the image")
@@ -100,9 +129,17 @@ export function addComposeCommands(program: Command, context: CliContext): void 
   group
     .command("config")
     .description("Show the project's file, after merging and interpolation")
+    .addOption(new Option("--format <format>", "format of the file").choices(["yaml", "json"]))
+    .option("--images", "show the names of the images")
     .option("-q, --quiet", "only check the project")
     .option("--services", "show the names of the services")
-    .action(async (flags: { quiet?: boolean; services?: boolean }) =>
-      (await load()).config(context, project(), flags),
+    .option("--volumes", "show the names of the volumes")
+    .action(async (flags: ConfigFlags) => (await load()).config(context, project(), flags));
+  group
+    .command("version")
+    .description("Show the version of this command")
+    .option("--short", "only the number")
+    .action(({ short }: { readonly short?: boolean }) =>
+      context.out(`${short === true ? "" : "swarmd compose version "}${PRODUCT_VERSION}\n`),
     );
 }

@@ -5,6 +5,7 @@ import type { CliContext } from "../context.ts";
 import { usage } from "../service/parse.ts";
 import { timeoutFlag } from "../service/progress.ts";
 import type { ConfigFlags, DeployFlags, Surroundings } from "../stack/deploy.ts";
+import { interruptJobsFlag } from "../stack/job-wait.ts";
 
 /**
  * As in docker, the flag can be repeated and can contain several paths as CSV.
@@ -49,6 +50,7 @@ export function addStackFileCommands(
     )
     .addOption(offSwitch("detach"))
     .addOption(timeoutFlag())
+    .addOption(interruptJobsFlag())
     .option("--prune", "remove services that are no longer in the file")
     .option("-q, --quiet", "suppress progress output")
     .option(

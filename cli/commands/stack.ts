@@ -8,6 +8,7 @@ import { CliError } from "../errors.ts";
 import { SERVICE_COLUMNS } from "../format/columns.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { timeoutFlag } from "../service/progress.ts";
+import { interruptJobsFlag } from "../stack/job-wait.ts";
 import { printHistory, type RollbackFlags, rollBack } from "../stack/releases.ts";
 import { ofStack, removeAll, untilGone } from "../stack/removal.ts";
 import { printTasks } from "../tasks.ts";
@@ -109,6 +110,7 @@ export function addStackCommands(program: Command, context: CliContext): void {
     .argument("[release]")
     .option("-d, --detach", "do not wait until the services are ready")
     .option("--dry-run", "only show what would change")
+    .addOption(interruptJobsFlag())
     .option("-q, --quiet", "suppress progress output")
     .addOption(timeoutFlag())
     .action((stack: string, release: string | undefined, flags: RollbackFlags) =>

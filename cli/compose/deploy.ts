@@ -39,6 +39,8 @@ export interface DeployDeps {
   readonly lookUp: LookUp;
   /** The X-Registry-Auth header for an image. Null to send none. */
   authOf(image: string): Promise<string | null>;
+  /** Runs after all checks. */
+  beforeChanges?(): Promise<void>;
   /** Aborts to end the deployment after the present step. */
   readonly interrupt?: AbortSignal;
 }
@@ -88,6 +90,7 @@ class Deployment {
     await this.#checkManager();
     const services = await this.#allowed(file, planned);
     await this.#checkExternal(networks.external);
+    await this.#deps.beforeChanges?.();
     try {
       await this.#createNetworks(networks.own);
       for (const secret of secrets) await this.#putObject("secret", secret);

@@ -9,6 +9,10 @@ const PLAN_STACK =
   "`swarmd plan` takes one service: `swarmd plan update --replicas 3 NAME`";
 const STOP = "`swarmd scale NAME=0`, or `swarmd service rm NAME`";
 const RESTART = "`swarmd service update --force NAME`";
+const GRACE = "`stop_grace_period` in the file";
+const EXIT_CODE = "`swarmd compose run SERVICE`, which returns its exit code";
+const FRESH = "`swarmd compose down SERVICE`, and then `swarmd volume rm VOLUME`";
+const RUN_PORTS = "`swarmd compose run -d SERVICE`, and then `swarmd forward JOB PORT:PORT`";
 const SCHEDULE = "`swarmd service create --label swarmd.cron='0 3 * * *' IMAGE`";
 
 /**
@@ -25,6 +29,24 @@ export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["compose up --force-recreate", "`swarmd service update --force PROJECT_SERVICE`"],
   ["compose up --scale", "`deploy.replicas` in the file, or `swarmd scale PROJECT_SERVICE=N`"],
   ["compose run -v", "`volumes` in a second file: `swarmd compose -f compose.yaml -f FILE run`"],
+  ["compose up -t", GRACE],
+  ["compose down -t", GRACE],
+  ["compose up -V", FRESH],
+  ["compose up --renew-anon-volumes", FRESH],
+  ["compose up --no-recreate", "`swarmd compose up --no-deps SERVICE` for the new services"],
+  ["compose up --abort-on-container-exit", EXIT_CODE],
+  ["compose up --exit-code-from", EXIT_CODE],
+  ["compose run --service-ports", RUN_PORTS],
+  ["compose run -P", RUN_PORTS],
+  ["compose run --publish", RUN_PORTS],
+  ["compose run --name", "`swarmd compose run -d SERVICE`, which prints the name of the job"],
+  ["compose create", "`swarmd compose up --no-start`"],
+  ["compose push", "`swarmd compose up --no-start`"],
+  ["compose kill", "`swarmd scale PROJECT_SERVICE=0`, or `swarmd compose down SERVICE`"],
+  ["compose rm", "`swarmd compose down SERVICE`"],
+  ["compose top", "`swarmd compose exec SERVICE ps`, or `swarmd top`"],
+  ["compose images", "`swarmd compose ps`"],
+  ["compose port", "`swarmd compose ps`"],
   ["compose ls", "`swarmd stack ls`"],
   ["compose cp", "`swarmd cp PROJECT_SERVICE.1:PATH .`"],
   ["compose rollback", "`swarmd stack rollback PROJECT`"],

@@ -1,4 +1,5 @@
+export { config } from "./config.ts";
 export { down } from "./down.ts";
 export { run } from "./run.ts";
 export { exec, logs, ps } from "./services.ts";
-export { config, up } from "./up.ts";
+export { up } from "./up.ts";

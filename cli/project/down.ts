@@ -5,10 +5,12 @@ import { eachOf } from "../changes.ts";
 import { dictOf } from "../compose/core/dict.ts";
 import { volumeOf } from "../compose/core/model.ts";
 import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
 import { removeAll, untilGone } from "../stack/removal.ts";
+import type { ApiService } from "../types.ts";
 import { isAnonymousVolume } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
-import { openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
+import { deployedSpecs, openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
 
 export interface DownFlags {
   readonly volumes?: boolean;
@@ -45,8 +47,10 @@ function ownerTest(
 export async function down(
   context: CliContext,
   flags: ProjectFlags,
+  services: readonly string[],
   options: DownFlags,
 ): Promise<void> {
+  if (services.length > 0) return removeServices(context, flags, services, options);
   const client = context.client();
   const quietly = { input: context.input, warn: () => undefined };
   const project = options.volumes === true ? await openProject(quietly, flags) : null;
@@ -66,4 +70,27 @@ export async function down(
     context.out(`Removing volume ${place}\n`);
     await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node, name } });
   });
+}
+
+/** `swarmd compose down SERVICE…`. Other services may share their volumes, networks and secrets. */
+async function removeServices(
+  context: CliContext,
+  flags: ProjectFlags,
+  names: readonly string[],
+  { volumes, timeout }: DownFlags,
+): Promise<void> {
+  if (volumes === true) {
+    const remedy = "Remove the services without it, and then their volumes: swarmd volume rm";
+    throw new CliError(`--volumes is for the whole project. ${remedy}`, EXIT_USAGE);
+  }
+  const client = context.client();
+  const stack = await projectName(context, flags);
+  const ids: string[] = [];
+  for (const { Name } of new Set(await deployedSpecs(context, stack, names))) {
+    const { ID } = await client.get<ApiService>(`/services/${Name}`);
+    context.out(`Removing service ${Name}\n`);
+    await client.call("DELETE", `/services/${ID}`);
+    ids.push(ID);
+  }
+  await untilGone(context, stack, timeout, ids);
 }

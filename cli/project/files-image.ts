@@ -4,12 +4,22 @@ import { join, posix } from "node:path";
 import { Readable } from "node:stream";
 import { type Headers, pack } from "tar-stream";
 import { contentDigest } from "../../src/images/content.ts";
+import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import { FILES_PATH } from "../../src/model/service/options/project-files.ts";
+import { ACCESS_LABEL, markLabels } from "../../src/model/volumes/file-marks.ts";
+import { type FileTree, SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
 import { CliError } from "../errors.ts";
 import type { FileSource } from "./core/sources.ts";
+import { hasDatabaseName } from "./databases.ts";
 import { contentOf, LocalDataError, type PathContent, type PathEntry } from "./path-content.ts";
 
 const EPOCH = new Date(0);
+const BLANK: PathContent = {
+  root: "",
+  entries: [{ path: "", kind: "file", mode: 0o644, bytes: 0 }],
+  leftOut: [],
+  databases: [],
+};
 const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
 
 /** An image with the files of one mounted path. The same files always give the same image. */
@@ -18,6 +28,11 @@ export interface FilesImage {
   readonly image: string;
   readonly bytes: number;
   readonly leftOut: readonly string[];
+  readonly databases: readonly string[];
+  /** For the mounts of a volume that gets the files. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** As such a volume has them. */
+  tree(): FileTree;
   /** For `docker load`. */
   archive(): Promise<Readable>;
 }
@@ -29,8 +44,39 @@ export async function packFiles(
   projectDirectory: string,
   architecture: string,
 ): Promise<FilesImage> {
-  const { root, entries, leftOut } = readContent(source, projectDirectory);
-  const files = withMountPoints(entries, source.covered).map(entry => tarFileOf(root, entry));
+  const { path, shown, covered, fills } = source;
+  const read = (purpose: "read" | "follow"): PathContent =>
+    fills?.isBlank ? BLANK : contentOf(path, projectDirectory, covered, purpose);
+  let content: PathContent;
+  try {
+    content = read(fills === undefined ? "read" : "follow");
+  } catch (error) {
+    if (!(error instanceof LocalDataError)) throw error;
+    throw new CliError(`${shown} cannot be sent to the hosts: ${error.message}`);
+  }
+  const points = covered.filter(one => fills === undefined || !hasDatabaseName(one));
+  const packed = await imageOf({ ...source, covered: points }, content, architecture);
+  const deployed = fills?.deployed ?? [];
+  const isSpecial =
+    content.databases.length > 0 || points.length < covered.length || ACCESS_LABEL in packed.labels;
+  if (!isSpecial || deployed.length === 0 || deployed.includes(packed.image)) return packed;
+  // COMPAT(0.3): it has packed volumes like read-only paths. Unchanged files keep that image.
+  try {
+    const earlier = await imageOf(source, read("read"), architecture);
+    return deployed.includes(earlier.image) ? earlier : packed;
+  } catch (error) {
+    if (error instanceof LocalDataError) return packed;
+    throw error;
+  }
+}
+
+async function imageOf(
+  source: FileSource,
+  { root, entries, leftOut, databases }: PathContent,
+  architecture: string,
+): Promise<FilesImage> {
+  const all = withMountPoints(entries, source.covered);
+  const files = all.map(entry => tarFileOf(root, entry));
   const layer = Buffer.concat(await tar(files));
   const Layers = [`sha256:${createHash("sha256").update(layer).digest("hex")}`];
   const created = EPOCH.toISOString();
@@ -58,16 +104,21 @@ export async function packFiles(
       ]),
     );
   const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
-  return { image: `${source.name}@${digest}`, bytes, leftOut, archive };
-}
-
-function readContent({ path, shown, covered }: FileSource, projectDirectory: string): PathContent {
-  try {
-    return contentOf(path, projectDirectory, covered);
-  } catch (error) {
-    if (!(error instanceof LocalDataError)) throw error;
-    throw new CliError(`${shown} cannot be sent to the hosts: ${error.message}`);
-  }
+  const tree = (): FileTree =>
+    new Map(
+      all.flatMap(({ path, ...entry }, i): [string, FileEntry][] => {
+        const [header, content = ""] = files[i] ?? [];
+        const isDirectory = entry.kind === "directory";
+        const hash = isDirectory
+          ? ""
+          : createHash("sha256")
+              .update(header?.linkname ?? content)
+              .digest("hex");
+        return path === "" && isDirectory ? [] : [[path || SINGLE_FILE, { ...entry, hash }]];
+      }),
+    );
+  const image = `${source.name}@${digest}`;
+  return { image, bytes, leftOut, databases, labels: markLabels(all), tree, archive };
 }
 
 /** The Engine cannot create a mount point in a read-only mount. */

@@ -1,29 +1,32 @@
-import { accessSync, constants, lstatSync, readdirSync, realpathSync, type Stats } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  realpathSync,
+  type Stats,
+  statSync,
+} from "node:fs";
 import { isAbsolute, join, posix, relative, resolve, sep } from "node:path";
 import { errnoOf } from "../../src/base/errors.ts";
 import { MB } from "../../src/base/units.ts";
+import type { FileMarks } from "../../src/model/node/file-entry.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/project-files.ts";
+import { accessText } from "../../src/model/volumes/file-marks.ts";
 import { CliError } from "../errors.ts";
-import type { PathFacts } from "./core/sources.ts";
+import type { PathFacts, Purpose } from "./core/sources.ts";
+import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
+import { trackedIn } from "./tracked-files.ts";
 
 /** What is sent of a mounted path. */
 
 /** Files that only make git keep a directory. */
 const PLACEHOLDERS = new Set([".gitkeep", ".gitignore", ".keep"]);
-/** A copy of a database that may be running is damaged, and production must not start with test data. */
-const DATABASES: ReadonlyMap<string, string> = new Map([
-  ["PG_VERSION", "PostgreSQL"],
-  ["ibdata1", "MySQL or MariaDB"],
-  ["aria_log_control", "MariaDB"],
-  ["WiredTiger", "MongoDB"],
-  ["appendonlydir", "Redis"],
-  ["node.lock", "Elasticsearch"],
-  ["influxd.bolt", "InfluxDB"],
-]);
 /** In a layer of an image, such a name removes a file. */
 const WHITEOUT = ".wh.";
 
-export interface PathEntry {
+export interface PathEntry extends FileMarks {
   /** Relative; empty for the mounted path itself. */
   readonly path: string;
   readonly kind: "file" | "directory" | "link";
@@ -37,6 +40,8 @@ export interface PathContent {
   /** Sorted by name, each directory before its content. None if the path is missing. */
   readonly entries: readonly PathEntry[];
   readonly leftOut: readonly string[];
+  /** These and their journals are left out of a volume. */
+  readonly databases: readonly string[];
 }
 
 /** The path cannot be sent. The message completes a sentence about it. */
@@ -51,16 +56,34 @@ export function lookAt(
   path: string,
   projectDirectory: string,
   covered: readonly string[] = [],
+  purpose: Purpose = "read",
 ): PathFacts {
   try {
-    const [own, ...below] = contentOf(path, projectDirectory, covered).entries;
+    const { root, entries, databases } = contentOf(path, projectDirectory, covered, purpose);
+    const [own, ...below] = entries;
     if (own === undefined) return { is: "missing" };
-    if (own.kind === "file") return { is: "file", bytes: own.bytes };
-    return { is: below.every(one => PLACEHOLDERS.has(one.path)) ? "empty directory" : "directory" };
+    if (own.kind === "file") return fileFacts(root, own.bytes, purpose);
+    const content = below.filter(one => !PLACEHOLDERS.has(posix.basename(one.path)));
+    // Beside the project's code, a database is a developer's. Elsewhere it may be the only copy of the data.
+    const isCode =
+      root === realpathSync.native(projectDirectory) ||
+      content.some(one => one.isTracked && one.kind === "file");
+    if (purpose === "new" && databases.length > 0 && !isCode)
+      throw new LocalDataError(`it has the database ${databases[0]}`);
+    const is = below.every(one => PLACEHOLDERS.has(one.path)) ? "empty directory" : "directory";
+    return { is, ...(own.access && { access: own.access }) };
   } catch (error) {
     if (!(error instanceof LocalDataError)) throw error;
     return { is: "local data", why: error.message };
   }
+}
+
+function fileFacts(path: string, bytes: number, purpose: Purpose): PathFacts {
+  if (purpose === "read" || bytes === 0 || !isDatabaseFile(path, bytes))
+    return { is: "file", bytes };
+  const journal = journalsOf(path).find(existsSync);
+  if (purpose === "follow" || journal === undefined) return { is: "file", bytes, isDatabase: true };
+  throw new CliError(`${path} is not complete without ${journal}: close the database first`);
 }
 
 /** Throws as `lookAt` does, and LocalDataError as soon as it finds a reason. */
@@ -68,21 +91,32 @@ export function contentOf(
   path: string,
   projectDirectory: string,
   covered: readonly string[],
+  purpose: Purpose,
 ): PathContent {
   try {
+    // Nothing of such a path is read, so it may be anything, and lead anywhere.
+    if (covered.includes("")) return unreadContent(path, projectDirectory);
     const root = realPathOf(path, projectDirectory);
-    if (root === null) return { root: path, entries: [], leftOut: [] };
+    if (root === null) return { root: path, entries: [], leftOut: [], databases: [] };
     if (kindOf(lstatSync(root)) === null) {
       throw new CliError(
         `${path} is a socket or a device, which cannot be sent: mount a path of the hosts instead`,
       );
     }
-    return new Listing(root, covered);
+    return new Listing(root, covered, purpose, projectDirectory);
   } catch (error) {
     if (!["EACCES", "EPERM"].includes(errnoOf(error))) throw error;
     const { path: unreadable = path } = error as NodeJS.ErrnoException;
     throw new LocalDataError(`you may not read ${relative(projectDirectory, unreadable)}`);
   }
+}
+
+function unreadContent(root: string, projectDirectory: string): PathContent {
+  const found = existsSync(root) ? statSync(root) : null;
+  const kind = found?.isFile() ? "file" : "directory";
+  const access = found && accessOf(found, statSync(projectDirectory));
+  const entries = access === null ? [] : [{ path: "", kind, mode: 0, bytes: 0, access } as const];
+  return { root, entries, leftOut: [], databases: [] };
 }
 
 /** Null if nothing is there. */
@@ -119,16 +153,46 @@ function modeOf(kind: PathEntry["kind"], { mode }: Stats): number {
   return (isExecutable ? 0o755 : 0o644) & (isPrivate ? 0o700 : 0o777);
 }
 
+/**
+ * What somebody has set on purpose: an owner other than root and that of the project, and the right of
+ * others to write. The rest differs between checkouts. So does that right if the project's directory has it,
+ * as with the umask of GitLab's runners, or on a drive of Windows.
+ */
+function accessOf({ uid, gid, mode }: Stats, project: Stats): string {
+  const isOthers = gid !== project.gid && gid !== 0;
+  const rights = (project.mode & constants.S_IWOTH) === 0 ? mode : 0;
+  const isOpen = (rights & (constants.S_IWOTH | (isOthers ? constants.S_IWGRP : 0))) !== 0;
+  return accessText({
+    ...(uid !== project.uid && uid !== 0 && { uid }),
+    ...(isOthers && { gid }),
+    ...(isOpen && { mode: mode & 0o777 }),
+  });
+}
+
 class Listing implements PathContent {
   readonly root: string;
   readonly entries: PathEntry[] = [];
   readonly leftOut: string[] = [];
+  readonly databases: string[] = [];
   readonly #covered: ReadonlySet<string>;
+  readonly #isVolume: boolean;
+  /** A directory of a database server is left out. Otherwise it makes the whole path local data. */
+  readonly #skipsServers: boolean;
+  readonly #project: Stats;
+  readonly #tracked: ReadonlyMap<string, boolean>;
+  readonly #journals = new Set<string>();
   #bytes = 0;
 
-  constructor(root: string, covered: readonly string[]) {
+  constructor(root: string, covered: readonly string[], purpose: Purpose, project: string) {
     this.root = root;
     this.#covered = new Set(covered);
+    this.#isVolume = purpose !== "read";
+    this.#skipsServers =
+      purpose === "follow" || (purpose === "new" && root === realpathSync.native(project));
+    this.#project = statSync(project);
+    const hasFiles =
+      this.#isVolume && lstatSync(root).isDirectory() && readdirSync(root).length > 0;
+    this.#tracked = hasFiles ? trackedIn(root) : new Map();
     this.#visit("");
   }
 
@@ -150,17 +214,50 @@ class Listing implements PathContent {
         `${place} cannot be sent, because its name begins with ${WHITEOUT}: rename it`,
       );
     }
+    if (kind === "file" && path !== "" && this.#isDatabase(path, found)) {
+      this.databases.push(path);
+      for (const journal of journalsOf(path)) this.#journals.add(journal);
+      return;
+    }
     if (this.#covered.has(path) && kind !== "link") {
       this.#add({ path, kind, mode: kind === "file" ? 0o644 : 0o755, bytes: 0 });
       return;
     }
-    this.#add({ path, kind, mode: modeOf(kind, found), bytes: kind === "file" ? found.size : 0 });
     if (kind === "file") accessSync(place, constants.R_OK);
-    if (kind !== "directory") return;
-    const names = readdirSync(place).sort();
-    const database = names.map(name => DATABASES.get(name)).find(Boolean);
-    if (database !== undefined) throw new LocalDataError(`it has a database of ${database}`);
-    for (const name of names) this.#visit(posix.join(path, name));
+    const names = kind === "directory" ? readdirSync(place).sort() : [];
+    const server = serverOf(names);
+    if (server !== undefined && !this.#skipsServers)
+      throw new LocalDataError(`it has a database of ${server}`);
+    const isDatabase = server !== undefined || (this.#isVolume && isStore(names));
+    if (isDatabase) this.databases.push(path || ".");
+    if (!isDatabase || path === "") this.#add(this.#entryOf(path, kind, found));
+    if (!isDatabase) for (const name of names) this.#visit(posix.join(path, name));
+  }
+
+  #isDatabase(path: string, { size }: Stats): boolean {
+    if (!this.#isVolume) return false;
+    if (this.#covered.has(path)) return hasDatabaseName(path);
+    return this.#journals.has(path) || isDatabaseFile(join(this.root, path), size);
+  }
+
+  #entryOf(path: string, kind: PathEntry["kind"], found: Stats): PathEntry {
+    const entry = {
+      path,
+      kind,
+      mode: modeOf(kind, found),
+      bytes: kind === "file" ? found.size : 0,
+    };
+    if (!this.#isVolume) return entry;
+    const isExecutable = this.#tracked.get(path);
+    const access = kind === "link" ? "" : accessOf(found, this.#project);
+    // `chmod -R 777` makes all files executable. The mark carries that, and the image stays the same.
+    const isOpen = kind === "file" && (found.mode & constants.S_IWOTH) !== 0;
+    const mode = isOpen ? (isExecutable ? 0o755 : 0o644) : entry.mode;
+    const marks = {
+      ...(isExecutable !== undefined && { isTracked: true }),
+      ...(access && { access }),
+    };
+    return { ...entry, mode, ...marks };
   }
 
   #add(entry: PathEntry): void {

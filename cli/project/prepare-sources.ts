@@ -9,6 +9,7 @@ import { isClusterImage } from "../../src/model/service/options/cluster-image.ts
 import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { namedPaths } from "../../src/model/volumes/fill-plan.ts";
 import { authHeader } from "../compose/service-image.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -25,12 +26,12 @@ import type {
   ReadyImage,
   ReadyImages,
   Sources,
+  VolumeFill,
 } from "./core/sources.ts";
-import { packFiles } from "./files-image.ts";
+import { type FilesImage, packFiles } from "./files-image.ts";
 import { sendImage, type UsedImage } from "./send-image.ts";
 
 const SENDS_AT_ONCE = 3;
-const LEFT_OUT_NAMED = 3;
 
 /** The image that a service runs now. */
 export interface HeldImage {
@@ -52,6 +53,8 @@ export interface PrepareOptions {
   /** Shows the output of a build only if it fails. */
   readonly quiet: boolean;
   readonly noBuild: boolean;
+  /** What the files change in their volume, for the plan. */
+  readonly changesOf?: (fills: VolumeFill, files: FilesImage) => Promise<readonly string[]>;
 }
 
 export interface PreparedSources {
@@ -149,19 +152,18 @@ class Preparation {
   }
 
   async files(source: FileSource): Promise<Prepared> {
-    const { image, bytes, leftOut, archive } = await packFiles(
-      source,
-      this.#options.directory,
-      this.#architecture,
-    );
-    const ready = { image, platforms: [], volumes: [] };
+    const { directory, changesOf } = this.#options;
+    const packed = await packFiles(source, directory, this.#architecture);
+    const { image, bytes, leftOut, databases, labels, archive } = packed;
+    const ready = { image, platforms: [], volumes: [], labels };
     const { ready: there, inUse } = await this.#resolve(image);
     const state = there === null ? `send ${formatBytes(bytes)}` : stateOf(image, inUse);
-    const more =
-      leftOut.length > LEFT_OUT_NAMED ? ` and ${leftOut.length - LEFT_OUT_NAMED} more` : "";
-    const without =
-      leftOut.length === 0 ? "" : `, without ${leftOut.slice(0, LEFT_OUT_NAMED).join(", ")}${more}`;
-    const lines = [`${source.shown}: ${state}${without}`];
+    const without = leftOut.length === 0 ? "" : `, without ${namedPaths(leftOut)}`;
+    const changes = [
+      ...((source.fills && (await changesOf?.(source.fills, packed))) ?? []),
+      ...(databases.length === 0 ? [] : [`does not send the database ${namedPaths(databases)}`]),
+    ];
+    const lines = [`${state}${without}`, ...changes].map(line => `${source.shown}: ${line}`);
     const send = async (): Promise<ReadyImage> => {
       await sendArchive(this.#context, source.name, await archive());
       return { ...ready, image: (await this.#arrived(image, source.name)).image };

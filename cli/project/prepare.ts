@@ -4,6 +4,7 @@ import { isClusterImage } from "../../src/model/service/options/cluster-image.ts
 import { IMAGE_VOLUMES_LABEL } from "../../src/model/service/options/compose.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { repositoryOf } from "../../src/model/text/reference.ts";
+import { SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
 import { IMAGE_LABEL, taggedImage } from "../compose/core/names.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import { registryAuth } from "../compose/registry-auth.ts";
@@ -12,14 +13,18 @@ import type { Project } from "./core/project.ts";
 import type { Look } from "./core/project-paths.ts";
 import type { ImageSource, PathFacts, ReadyImages, Sources } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
+import { volumeChanges } from "./core/volume-changes.ts";
 import { lookAt } from "./path-content.ts";
 import { type HeldImage, prepareSources } from "./prepare-sources.ts";
+import { PathVolumes } from "./remember.ts";
 
 export interface PrepareFlags {
   /** False with `--no-build`. */
   readonly build?: boolean;
   readonly pull?: ImageSource["pull"];
   readonly quiet?: boolean;
+  /** The volumes of deployed services keep the files that they have. */
+  readonly keepsFiles?: boolean;
 }
 
 export interface PreparedProject {
@@ -38,9 +43,11 @@ export async function prepare(
   flags: PrepareFlags,
 ): Promise<PreparedProject> {
   const look = lookOnce(project.directory);
-  const sources = sourcesOf(project, look, flags.pull);
+  const volumes = new PathVolumes(context, project);
+  const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
+  const sources = sourcesOf(project, look, flags.pull, memory);
   const translated = (ready: ReadyImages): Translation =>
-    withImageVolumes(translate(project, look, ready, { bytes: readBytes }), sources, ready);
+    withImageVolumes(translate(project, look, ready, { bytes: readBytes }, memory), sources, ready);
   // Faults of the file need not wait for a build.
   translated(new Map());
   const prepared = await prepareSources(context, sources, {
@@ -51,6 +58,14 @@ export async function prepare(
     authOf: image => authOf(context, image),
     quiet: flags.quiet === true,
     noBuild: flags.build === false,
+    changesOf: async ({ volume, data, deployed: images }, { image, tree }) => {
+      if (images.includes(image)) return [];
+      const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
+      if (typeof view?.facts === "string")
+        return [`cannot be compared on ${view.host}: ${view.facts}`];
+      const paths = data.map(path => path || SINGLE_FILE);
+      return volumeChanges(view?.content ?? [], { image, tree: tree(), data: paths });
+    },
   });
   const send = async (): Promise<Translation> => translated(await prepared.send());
   return { lines: prepared.lines, planned: translated(prepared.ready), send };
@@ -58,9 +73,9 @@ export async function prepare(
 
 function lookOnce(directory: string): Look {
   const known = new Map<string, PathFacts>();
-  return (path, covered = []) => {
-    const key = JSON.stringify([path, covered]);
-    const facts = known.get(key) ?? lookAt(path, directory, covered);
+  return (path, covered = [], purpose = "read") => {
+    const key = JSON.stringify([path, covered, purpose]);
+    const facts = known.get(key) ?? lookAt(path, directory, covered, purpose);
     known.set(key, facts);
     return facts;
   };

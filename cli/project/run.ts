@@ -12,10 +12,12 @@ import { CliError } from "../errors.ts";
 import { variable } from "../variables.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
+import type { Translation } from "./core/translate.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
 import { prepare, withAuth } from "./prepare.ts";
 import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./services.ts";
 import { up } from "./up.ts";
+import { importLines } from "./up-checks.ts";
 
 const SUFFIX_BYTES = 4;
 
@@ -96,11 +98,29 @@ async function modelOf(
   const missing = needed
     .map(({ name }) => name)
     .filter(name => name in project.file.services && !specNamed(stack, specs, name));
-  if (deps && missing.length > 0) await up(context, flags, missing, { build: true });
+  if (deps && missing.length > 0)
+    await up(context, flags, missing, { build: true, keepsFiles: true });
   const options = { build: build || deployed === undefined };
   const prepared = await prepare(context, project, specs, options);
+  await refuseEmptyStart(context, project, prepared.planned);
   const { request, serviceNames } = await prepared.send();
   const spec = request.Services?.find(({ Name }) => Name === serviceNames.get(service));
   if (spec === undefined) throw new CliError(`no such service: ${service}`);
   return { spec, request };
+}
+
+/** The command would create an empty volume, and `up` would then take that for the data. */
+async function refuseEmptyStart(
+  context: CliContext,
+  project: Project,
+  planned: Translation,
+): Promise<void> {
+  if (planned.localData.length === 0) return;
+  const outcome = await context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
+    params: { name: project.name },
+    query: { plan: true },
+    body: await withAuth(context, planned.request),
+  });
+  const imports = importLines(project, planned, outcome);
+  if (imports.length > 0) throw new CliError(imports.join("\n"));
 }

@@ -2,6 +2,7 @@ import { allOf } from "../../src/base/async.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
 import { filtersQuery } from "../client.ts";
 import { IMAGE_LABEL } from "../compose/core/names.ts";
 import { type ExecFlags, execInTask } from "../container/exec.ts";
@@ -43,12 +44,27 @@ const COLUMNS: readonly Column<Row>[] = [
   { name: "Status", title: "STATUS", of: row => row.status, isLong: true },
 ];
 
+/** Null while its tasks are on their way. */
+function statusWord({ ID }: ApiService, tasks: readonly ApiTask[]): PsFlags["status"] | null {
+  const states = tasks
+    .filter(({ ServiceID }) => ServiceID === ID)
+    .map(({ Status }) => Status.State);
+  if (states.includes("running")) return "running";
+  return states.every(state => isTerminal(state as TaskState)) ? "exited" : null;
+}
+
+export interface PsFlags extends ListFlags {
+  readonly all?: boolean;
+  readonly services?: boolean;
+  readonly status?: "running" | "exited";
+}
+
 /** `swarmd compose ps`. */
 export async function ps(
   context: CliContext,
   project: ProjectFlags,
   names: readonly string[],
-  flags: ListFlags & { readonly all?: boolean },
+  flags: PsFlags,
 ): Promise<void> {
   const client = context.client();
   const stack = await projectName(context, project);
@@ -59,8 +75,15 @@ export async function ps(
     client.get<ApiService[]>("/services", query),
     client.get<ApiTask[]>("/tasks", query),
   ]);
-  const services = specs.flatMap(({ Name }) => all.filter(({ Spec }) => Spec.Name === Name));
+  const services = specs
+    .flatMap(({ Name }) => all.filter(({ Spec }) => Spec.Name === Name))
+    .filter(service => flags.status === undefined || flags.status === statusWord(service, tasks));
   const own = tasks.filter(({ ServiceID }) => services.some(({ ID }) => ID === ServiceID));
+  if (flags.services === true) {
+    return context.out(
+      services.map(({ Spec }) => `${unscoped(stack, Spec.Name ?? "")}\n`).join(""),
+    );
+  }
   if (flags.all === true) return printTasks(context, own, { ...flags, resolve: true, trunc: true });
   const running = await nameTasks(
     client,

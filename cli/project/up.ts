@@ -1,20 +1,31 @@
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
-import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { formatPorts } from "../format/columns.ts";
+import { afterJobs, type JobWaitFlags } from "../stack/job-wait.ts";
 import { type ReleaseWaitOptions, waitForRelease } from "../stack/release-wait.ts";
 import { ofStack } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
 import { planText } from "./core/plan-text.ts";
 import type { Translation } from "./core/translate.ts";
-import { openProject, type ProjectFlags, statusOf } from "./open.ts";
+import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
 import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
-import { printProject } from "./read.ts";
+import {
+  askToTakeOver,
+  checkDatabasePorts,
+  checkNetworks,
+  importLines,
+  refuseSecondWriter,
+} from "./up-checks.ts";
 
-export interface UpFlags extends PrepareFlags, ReleaseWaitOptions {
+export interface UpFlags extends PrepareFlags, ReleaseWaitOptions, JobWaitFlags {
+  /** False with `--no-deps`. */
+  readonly deps?: boolean;
+  /** False with `--no-start`. */
+  readonly start?: boolean;
+  readonly yes?: boolean;
   readonly detach?: boolean;
   readonly dryRun?: boolean;
   readonly removeOrphans?: boolean;
@@ -28,12 +39,22 @@ export async function up(
   services: readonly string[],
   flags: UpFlags,
 ): Promise<void> {
-  const project = await openProject(context, projectFlags, services);
+  const opened = await openProject(context, projectFlags, services);
+  const isAlone = flags.deps === false && services.length > 0;
+  const project = isAlone ? { ...opened, selected: new Set(services) } : opened;
   const { name } = project;
   if (Object.keys(project.file.services).length === 0) {
     throw new CliError(`project ${name} has no service without a profile: add --profile`);
   }
   const { specs } = await statusOf(context, name);
+  const absent = [...opened.selected].filter(
+    one => !project.selected.has(one) && specNamed(name, specs, one) === undefined,
+  );
+  if (absent.length > 0) {
+    throw new CliError(
+      `${services.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
+    );
+  }
   const { planned, lines, send } = await prepare(context, project, specs, flags);
   const inFile = new Set([...planned.serviceNames.values(), ...planned.inactive]);
   const orphans = specs.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
@@ -50,12 +71,30 @@ export async function up(
   context.out(
     planText({ project, translation: planned, sources: lines, outcome, orphans: staying }),
   );
-  refuseLocalData(planned, outcome);
+  const imports = importLines(project, planned, outcome);
+  if (flags.start === false && flags.dryRun !== true) {
+    await send();
+    const done = "The cluster has the images and files. To start the services: swarmd compose up";
+    return context.out(`${[...imports, done].join("\n")}\n`);
+  }
+  if (imports.length > 0) throw new CliError(imports.join("\n"));
+  const mayAsk = flags.dryRun !== true && flags.yes !== true;
+  const [obstacle] = flags.dryRun === true ? [] : (outcome.obstacles ?? []);
+  if (obstacle !== undefined) {
+    throw new CliError(
+      `${obstacle}. Stop it first, for example with docker compose down, which keeps the volume.\n` +
+        "To send images and files while it still runs: swarmd compose up --no-start",
+    );
+  }
+  const wanted = planned.request.Services ?? [];
+  refuseSecondWriter(wanted, specs, staying);
+  await checkDatabasePorts(context, { wanted, deployed: specs }, mayAsk);
   if (flags.dryRun === true) return;
   if (outcome.takesOver && flags.takeOver !== true) await askToTakeOver(context, name);
   const sent = await send();
   context.interrupt.throwIfAborted();
-  const { release } = await deploy(sent, { takeOver: outcome.takesOver });
+  const query = { takeOver: outcome.takesOver, interruptJobs: flags.interruptJobs === true };
+  const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.detach === true) return;
   await waitForRelease(context, name, release, flags);
@@ -65,41 +104,7 @@ export async function up(
 interface DeployQuery {
   readonly plan?: boolean;
   readonly takeOver?: boolean;
-}
-
-/** A network that docker compose has used on one host is not one of the cluster. */
-async function checkNetworks(context: CliContext, names: readonly string[]): Promise<void> {
-  if (names.length === 0) return;
-  const networks = await context.client().get<{ Name: string; Scope: string }[]>("/networks");
-  const missing = names.find(
-    name => !networks.some(({ Name, Scope }) => Name === name && Scope === "swarm"),
-  );
-  if (missing === undefined) return;
-  throw new CliError(
-    `network ${missing} is declared as external, but the cluster does not have it: ` +
-      `swarmd network create ${missing}`,
-  );
-}
-
-/** This machine may be the server on which docker compose has run the project so far. */
-function refuseLocalData({ localData }: Translation, { volumes }: DeployOutcome): void {
-  const fresh = localData.filter(({ volume }) => volumes[volume] === "");
-  if (fresh.length === 0) return;
-  const lines = fresh.flatMap(({ shown, volume, why }) => [
-    `${shown} is not sent, because ${why}. To bring this data, stop what uses it, and run:`,
-    `  tar -C ${shown} -c . | swarmd volume import HOST/${volume}`,
-  ]);
-  const paths = fresh.map(({ shown }) => JSON.stringify(shown)).join(", ");
-  throw new CliError(
-    [...lines, `To start without it, add to the file: x-swarmd: {data: [${paths}]}`].join("\n"),
-  );
-}
-
-function askToTakeOver(context: CliContext, name: string): Promise<void> {
-  if (context.streams.stdin.isTTY === true) return confirm(context, `Take over stack ${name}?`);
-  throw new CliError(
-    `stack ${name} was not made by swarmd compose: check the changes, and add --take-over`,
-  );
+  readonly interruptJobs?: boolean;
 }
 
 async function printAddresses(context: CliContext, stack: string): Promise<void> {
@@ -117,16 +122,4 @@ async function printAddresses(context: CliContext, stack: string): Promise<void>
     return places.map(place => `  ${unscoped(stack, Spec.Name ?? "")}: ${place}\n`);
   });
   context.out(`${stack} is running${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
-}
-
-/** `swarmd compose config`. */
-export async function config(
-  context: CliContext,
-  projectFlags: ProjectFlags,
-  flags: { readonly quiet?: boolean; readonly services?: boolean },
-): Promise<void> {
-  const project = await openProject(context, projectFlags);
-  if (flags.quiet === true) return;
-  const names = Object.keys(project.file.services).map(name => `${name}\n`);
-  context.out(flags.services === true ? names.join("") : printProject(project));
 }

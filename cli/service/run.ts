@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { asOneOff, inPhase } from "../../src/model/service/one-off.ts";
+import { ApiError } from "../client.ts";
 import { attachToJob, EXIT_NOT_RUN } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, faultText } from "../errors.ts";
@@ -8,6 +9,7 @@ import { type Flags, isSet, textOf } from "./flags.ts";
 import { change, newService, sendNew } from "./write.ts";
 
 const SUFFIX_BYTES = 4;
+const FORBIDDEN = 403;
 
 /** `swarmd run`: one container, on the node that the scheduler chooses. */
 export async function run(
@@ -27,8 +29,16 @@ export async function run(
     containerOf(draft).OpenStdin = interactive;
     await sendNew(context, asOneOff({ ...draft, Name: name }, isAttached), flags);
   } catch (error) {
+    const text = faultText(error);
+    const isRefusedName =
+      error instanceof ApiError &&
+      error.status === FORBIDDEN &&
+      text.includes(`service ${name} is `);
+    const hint = isRefusedName
+      ? "\nName the job in your project: swarmd run --name PROJECT_NAME …"
+      : "";
     // A script could not tell the usual exit code from the container's.
-    throw new CliError(faultText(error), EXIT_NOT_RUN);
+    throw new CliError(text + hint, EXIT_NOT_RUN);
   }
   if (!isAttached) return context.out(`${name}\n`);
   const start = (): Promise<unknown> =>

@@ -10,6 +10,7 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import { waitForServices } from "../service/progress.ts";
 import { stackApi } from "./api.ts";
 import { composeFiles } from "./find-file.ts";
+import { type JobWaitFlags, waitForJobs } from "./job-wait.ts";
 
 /** The parts of the caller's environment that compose files can refer to. */
 export interface Surroundings {
@@ -22,7 +23,7 @@ export interface FileFlags {
   readonly profile: readonly string[];
 }
 
-export interface DeployFlags extends FileFlags {
+export interface DeployFlags extends FileFlags, JobWaitFlags {
   readonly detachOff?: boolean;
   readonly prune?: boolean;
   readonly quiet?: boolean;
@@ -82,6 +83,7 @@ export async function deploy(
       readBytes,
       lookUp: name => surroundings.environment[name],
       interrupt: context.interrupt,
+      beforeChanges: () => waitForJobs(context, stack, flags),
       authOf: image =>
         sendsAuth
           ? registryAuth(image, { ...surroundings, warn: line => context.warn(line) })

@@ -1,8 +1,13 @@
-import { originText, type ReleaseView } from "../../src/model/answers/stack-views.ts";
+import {
+  originText,
+  type ReleaseView,
+  type RollbackOutcome,
+} from "../../src/model/answers/stack-views.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ago } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { afterJobs, type JobWaitFlags } from "./job-wait.ts";
 import { type ReleaseWaitOptions, waitForRelease } from "./release-wait.ts";
 
 /** Changes of other clients have no number until the next release records them. */
@@ -52,7 +57,7 @@ export async function printHistory(
   printList(context, rows, columns(context.nowMs()), flags, ({ number }) => String(number));
 }
 
-export interface RollbackFlags extends ReleaseWaitOptions {
+export interface RollbackFlags extends ReleaseWaitOptions, JobWaitFlags {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
 }
@@ -70,15 +75,22 @@ export async function rollBack(
       EXIT_USAGE,
     );
   }
-  const query = { to: Number(number ?? 0), plan: flags.dryRun === true };
-  const { release, returnsTo, changes } = await context
-    .client()
-    .own("POST /swarmd/v1/stacks/{name}/rollback", { params: { name }, query });
+  const send = (to: number, plan: boolean): Promise<RollbackOutcome> =>
+    context.client().own("POST /swarmd/v1/stacks/{name}/rollback", {
+      params: { name },
+      query: { to, plan, interruptJobs: flags.interruptJobs },
+    });
+  const isPlan = flags.dryRun === true;
+  // If the awaited job fails, the stack returns by itself. The previous release is then another one.
+  const planned = await send(Number(number ?? 0), true);
+  const { release, returnsTo, changes } = isPlan
+    ? planned
+    : await afterJobs(context, name, flags, () => send(planned.returnsTo, false));
   if (changes.length === 0) {
     context.out(`${name} has the services of release ${returnsTo} already\n`);
     return;
   }
-  context.out(`${name} ${query.plan ? "would return" : "returns"} to release ${returnsTo}:\n`);
+  context.out(`${name} ${isPlan ? "would return" : "returns"} to release ${returnsTo}:\n`);
   for (const line of changes) context.out(`  ${line}\n`);
-  if (!query.plan && flags.detach !== true) await waitForRelease(context, name, release, flags);
+  if (!isPlan && flags.detach !== true) await waitForRelease(context, name, release, flags);
 }

@@ -18,18 +18,23 @@ export function ofStack(stack: string, more: readonly string[] = []): string | u
 /**
  * Tasks of a removed service exist until their nodes have stopped them. A node that is down cannot,
  * so the wait ends when only such tasks are left.
+ *
+ * @param serviceIds - absent: all services of the stack.
  */
 export async function untilGone(
   context: CliContext,
   stack: string,
   timeout: string | undefined,
+  serviceIds?: readonly string[],
 ): Promise<void> {
   const client = context.client();
   const query = { filters: ofStack(stack) };
   const untilMs = endOfWait(context, timeout);
   while (!context.signal.aborted) {
     const tasks = await patiently(context, () => client.get<ApiTask[]>("/tasks", query));
-    const live = tasks.filter(({ Status }) => !isTerminal(Status.State as TaskState));
+    const live = tasks
+      .filter(({ ServiceID }) => serviceIds?.includes(ServiceID) ?? true)
+      .filter(({ Status }) => !isTerminal(Status.State as TaskState));
     if (live.length === 0) return;
     const nodes = await patiently(context, () => client.get<ApiNode[]>("/nodes"));
     const down = nodes.filter(({ Status }) => Status.State === "down");

@@ -71,6 +71,8 @@ export interface RestoreRequest {
   readonly passphrase: string;
   /** Restores even if managers of the backup's cluster answer. */
   readonly force: boolean;
+  /** Set if the file comes from this bucket. */
+  readonly access?: BucketAccess;
 }
 
 export interface ClusterFeed {

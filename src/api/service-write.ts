@@ -10,7 +10,7 @@ import { unusedFields } from "../model/validation/decode.ts";
 import type { Exchange } from "./exchange.ts";
 import { registryAuth } from "./images/distribution.ts";
 import { pinImage } from "./images/image-digest.ts";
-import { checkImages } from "./images/rights.ts";
+import { checkDigests, checkImages } from "./images/rights.ts";
 import { randomName } from "./names.ts";
 import { specOfVersion } from "./service-fields.ts";
 
@@ -36,6 +36,7 @@ export async function writeService(
 ): Promise<readonly string[]> {
   const { spec, warnings } = await pinImage(exchange, sent, readService(present ?? {}).image);
   await checkImages(exchange, spec, present ?? {}, registryAuth(exchange));
+  await checkDigests(exchange, spec);
   const unused = warningsOf(sent);
   const fallbackName = randomName(exchange.deps.rng);
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });

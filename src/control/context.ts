@@ -7,7 +7,14 @@ import type { Node, TableName } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { Lock } from "./core/locks.ts";
 import { hostOf } from "./core/lookup.ts";
-import type { AccountOpener, MembershipPort, NodeAsker, TokenSource, Warn } from "./ports.ts";
+import type {
+  AccountOpener,
+  BucketCatalog,
+  MembershipPort,
+  NodeAsker,
+  TokenSource,
+  Warn,
+} from "./ports.ts";
 import type { RaftView } from "./views.ts";
 
 /** What operations can use. `view` is the live state, read synchronously. */
@@ -21,6 +28,7 @@ export interface OperationContext {
   readonly members: MembershipPort;
   readonly tokens: TokenSource;
   readonly openAccount: AccountOpener;
+  readonly catalog: BucketCatalog;
   readonly warn: Warn;
   readonly signal: AbortSignal;
   /** Null while this manager does not lead. */

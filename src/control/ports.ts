@@ -1,3 +1,4 @@
+import type { Catalog } from "../bucket/catalog.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";
 import type { LogMessage, LogSubscription } from "../model/node/assignment.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
@@ -97,6 +98,9 @@ export interface TokenSource {
  * failed_precondition if the authority refuses.
  */
 export type AccountOpener = (request: AccountRequest, signal: AbortSignal) => Promise<string>;
+
+/** Reads the bucket from the leader. Each call ends within half a minute. */
+export type BucketCatalog = Pick<Catalog, "open" | "list" | "isPartial" | "takeOver">;
 
 export interface LeaderRequest {
   readonly op: string;

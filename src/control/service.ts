@@ -24,6 +24,7 @@ import {
 } from "./operations.ts";
 import type {
   AccountOpener,
+  BucketCatalog,
   LogRequest,
   LogSource,
   NodeAsker,
@@ -40,6 +41,7 @@ export interface ControlServiceDeps {
   readonly raft: RaftNode;
   readonly tokens: TokenSource;
   readonly openAccount: AccountOpener;
+  readonly catalog: BucketCatalog;
   /** The log broker of the present term; null while this manager does not lead. */
   readonly logs: () => LogSource | null;
   /** Asks nodes for the leader; null while this manager does not lead. */
@@ -132,7 +134,7 @@ export class ControlService {
   }
 
   #context({ key, nodeId, signal, warn }: RequestOrigin): OperationContext {
-    const { store, tokens, openAccount, clock } = this.#deps;
+    const { store, tokens, openAccount, catalog, clock } = this.#deps;
     const nowMs = clock.nowMs();
     const person = this.#person(key, nowMs);
     const by = person?.name ?? socketUser(store.view, nodeId);
@@ -144,6 +146,7 @@ export class ControlService {
       members: this.#members,
       tokens,
       openAccount,
+      catalog,
       signal,
       warn: text => warn?.(text),
       asker: this.#deps.asker(),

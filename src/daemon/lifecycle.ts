@@ -370,7 +370,9 @@ export class Lifecycle implements NodeLifecycle {
     this.#mustBeOut();
     const images = new ImageStore(this.#localEngine().engine, this.#deps);
     const deps = { store: images, clock: this.#deps.clock };
-    return fetchCluster(access, file => this.restore(request, file, signal), deps, signal);
+    const restore = (file: AsyncIterable<Uint8Array>): Promise<string> =>
+      this.restore({ ...request, access }, file, signal);
+    return fetchCluster(access, restore, deps, signal);
   }
 
   /** Decrypts the keys on disk and starts the manager. */

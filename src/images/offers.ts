@@ -29,6 +29,7 @@ export interface ImageOffersDeps {
     | "offerContent"
     | "volumesOf"
     | "find"
+    | "hasNamed"
     | "firstLayers"
     | "isPulled"
     | "loadAny"
@@ -80,6 +81,15 @@ export class ImageOffers {
     const offered = await store.offerContent(image, signal);
     if (offered !== null && !neededImages(view).has(image)) this.#fresh.add(image);
     return offered;
+  }
+
+  /**
+   * Whether the digest belongs to the name: services have the image, or it was sent here. Rights go by
+   * names, and nodes find images by content, so another project's digest would open its image.
+   */
+  async isGenuine(image: string, signal: AbortSignal): Promise<boolean> {
+    const { store, view } = this.#deps;
+    return neededImages(view).has(image) || store.hasNamed(image, signal);
   }
 
   /** The image that services run by this name. Null unless there is one, and this manager has it. */

@@ -146,6 +146,14 @@ export class ImageStore {
     return null;
   }
 
+  /** Whether this content came to this node under this name. `find` takes it under any name. */
+  async hasNamed(image: string, signal: AbortSignal): Promise<boolean> {
+    for (const name of [nameOnNode(image), givenName(image)]) {
+      if ((await this.#images.withDigest(name, contentHexOf(image), signal)) !== null) return true;
+    }
+    return false;
+  }
+
   /** The size for `checkSpace` on other nodes. */
   sizeOf(found: ImageAnswer, signal: AbortSignal): Promise<number> {
     return this.#images.sizeOf(found, signal);

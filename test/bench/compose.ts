@@ -108,7 +108,8 @@ async function compare(lab: Lab, withPeer: boolean, rounds: number): Promise<voi
   }
 }
 
-function summary(seconds: readonly number[]): string {
+/** The median, and the range. */
+export function summary(seconds: readonly number[]): string {
   const [least, median, most] = [0, 0.5, 1].map(part => quantile(seconds, part).toFixed(2));
   return `${median} s (${least} to ${most})`;
 }

@@ -27,6 +27,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchCompose(process.argv.slice(3));
     },
   },
+  takeover: {
+    what: "one server: how long a site is down for the move from docker compose, and back",
+    load: async () => {
+      const { benchTakeover } = await import("./takeover.ts");
+      process.exitCode = await benchTakeover(process.argv.slice(3));
+    },
+  },
   cluster: {
     what: "five hosts: forming, services, updates, failover, memory ([--peer]: Docker's too)",
     load: async () => {

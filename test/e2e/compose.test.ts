@@ -191,7 +191,16 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
   });
 
   await t.test("down keeps the data", async t => {
+    await compose("exec", "web", "sh", "-c", "echo photo >/srv/uploads/photo");
+    const [, volume] = /uploads is volume ([\w-]+)/.exec(await compose("up", "--dry-run")) ?? [];
     t.match(await compose("down"), /Keeping volumes: .*shop_db on/);
+    // The way back to docker compose, and the way in again.
+    const back = `swarmd volume export ${volume} > ../uploads.tar && mkdir ../uploads &&
+      tar -C ../uploads --numeric-owner -xpf ../uploads.tar && cat ../uploads/photo`;
+    t.equal((await m1.exec(["env", "-C", cwd, "sh", "-c", back])).trim(), "photo");
+    await must(m1, "volume", "import", "m1/shop_copy", join(cwd, "../uploads"));
+    const copy = ["run", "--rm", "--network", "none", "-v", "shop_copy:/copy", "busybox"];
+    t.match(await m1.docker([...copy, "cat", "/copy/photo"]), /^photo/);
     await compose("up", "db");
     t.equal(await sql("SELECT item FROM orders"), "tea\n");
   });
@@ -215,6 +224,46 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     await compose(...built, "down");
   });
 
+  await t.test("a deployment waits for the job of the one before", async t => {
+    const jobs = ["-p", "shop_jobs", "-f", "job.yaml"];
+    const job = (script: string): string =>
+      `services: { step: { image: busybox, command: [sh, -c, "${script}"], deploy: { mode: replicated-job } } }`;
+    await write("job.yaml", job("until [ -e /go ]; do sleep 0.1; done"));
+    await compose(...jobs, "up", "-d");
+    await until("the job", async () => (await compose(...jobs, "ps")).includes("running"));
+    await write("job.yaml", job("true"));
+    t.match(await inShop(["compose", ...jobs, "up", "--timeout", "1s"]), {
+      code: 1,
+      stderr: /Waiting for the end of job shop_jobs_step[\s\S]*no service was changed/,
+    });
+    const second = compose(...jobs, "up");
+    for (const host of hosts) {
+      const id = (await host.docker(["ps", "-q", "--filter", "name=shop_jobs_step"])).trim();
+      if (id !== "") await host.docker(["exec", "-d", id, "touch", "/go"]);
+    }
+    t.match(await second, /step: completed/);
+    const states = await must(m1, "ps", "--format", "{{.CurrentState}}", "shop_jobs_step");
+    t.match(states, /^Complete.*\nComplete.*\n?$/);
+    await compose(...jobs, "down");
+  });
+
+  await t.test("the key gets no files of another project, by name or by digest", async t => {
+    await write("blog/compose.yaml", NOTES.replace(/volumes: \[.*/, 'volumes: ["./key:/key:ro"]'));
+    for (const file of ["key", "token"]) await write(`blog/${file}`, "of the blog\n");
+    await must(m1, "compose", "-f", join(cwd, "blog/compose.yaml"), "up");
+    const url = "http://m1/swarmd/v1/stacks/blog?specs=true";
+    const stdout = await m1.exec(["curl", "-s", "--unix-socket", m1.socketPath, url]);
+    const [, name, digest] = /"(blog_files[^"@]+)(@sha384:\w+)"/.exec(stdout) ?? [];
+    const create = ["service", "create", "-d", "--name", "shop_thief", "--no-resolve-image"];
+    for (const [image, stderr] of [
+      [name, /is outside the projects of ci/],
+      ["shop_x:swarmd-files", /has no image shop_x:swarmd-files with that digest/],
+    ] as const) {
+      t.match(await inShop([...create, `${image}${digest}`]), { code: 1, stderr });
+    }
+    await must(m1, "stack", "rm", "blog");
+  });
+
   await t.test("a volume of docker compose is taken over, and written files stay", async t => {
     const notes = ["-p", "shop_old", "-f", "notes.yaml"];
     const inNotes = (script: string) => compose(...notes, "exec", "notes", "sh", "-c", script);
@@ -223,12 +272,18 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     const old = ["run", "-d", "--init", "--name", "old", "-v", "shop_old_notes:/notes", "busybox"];
     await w1.docker([...old, "sh", "-c", "echo kept >/notes/first; sleep 1d"]);
     await until("the note", async () => (await w1.docker(["exec", "old", "ls", "/notes"])) !== "");
+    t.match(
+      await compose(...notes, "up", "--no-start"),
+      /Must stop first.*\n {2}container old on w1/,
+    );
     t.match(await inShop(["compose", ...notes, "up"]), {
       code: 1,
       stderr: /container old on w1 uses volume shop_old_notes/,
     });
     await w1.docker(["rm", "-f", "old"]);
-    t.match(await compose(...notes, "up"), /shop_old_notes: on w1/);
+    const plan = await compose(...notes, "up");
+    t.match(plan, /shop_old_notes: on w1/);
+    t.notMatch(plan, /: send /, "all was sent while the old container ran");
     await inNotes("echo written >>/etc/motd");
     const changed = { motd: "changed\n", "skel/a": "b\n", token: "two\n" };
     for (const [path, text] of Object.entries(changed)) await write(path, text);

@@ -20,6 +20,7 @@ import { ForwardingClient } from "../../src/control/client.ts";
 import type { ControlClient } from "../../src/control/operations.ts";
 import type {
   AccountOpener,
+  BucketCatalog,
   LeaderTransport,
   LogSource,
   NodeAsker,
@@ -32,6 +33,7 @@ import { newAccessRoot, signPerson } from "../../src/pki/access.ts";
 import type { PeerInfo, RaftNode } from "../../src/raft/ports.ts";
 import { realClock } from "../../src/system/real.ts";
 import { MemoryStore } from "./memory-store.ts";
+import { NO_CATALOG } from "./no-bucket.ts";
 import { aCluster, aNetwork, aNode } from "./rows.ts";
 
 export const SELF_ID = "1".repeat(25);
@@ -112,6 +114,7 @@ export const NO_OFFERS: ManagerParts["images"] = {
   offer: async () => null,
   offerContent: async () => null,
   volumesOf: async () => [],
+  isGenuine: async () => true,
   inUse: async () => null,
   firstLayers: async () => notScripted(),
   noteCopies: async () => "",
@@ -241,6 +244,7 @@ export interface ControlRigOptions {
   readonly logs?: LogSource;
   readonly asker?: NodeAsker;
   readonly openAccount?: AccountOpener;
+  readonly catalog?: BucketCatalog;
   readonly clock?: Clock;
   /** Absent: it has an ingress network, like every new cluster. */
   readonly hasIngress?: false;
@@ -293,6 +297,7 @@ export function controlRig(options: ControlRigOptions = {}): ControlRig {
       store,
       raft,
       clock,
+      catalog: options.catalog ?? NO_CATALOG,
       openAccount: options.openAccount ?? (async () => "https://ca.example/accounts/1"),
       logs: () => options.logs ?? null,
       asker: () => options.asker ?? null,

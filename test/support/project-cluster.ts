@@ -73,6 +73,8 @@ export class ProjectCluster extends SimCluster {
   readonly paths = new Map<string, string[]>();
   /** By `NODE/VOLUME`: the containers of other programs that use it. */
   readonly strangers = new Map<string, string[]>();
+  /** Running tasks of these images neither complete nor stop. */
+  readonly busy = new Set<string>();
   readonly #ids: RngIdSource;
   readonly #seen = new Set<string>();
 
@@ -164,6 +166,7 @@ export class ProjectCluster extends SimCluster {
         continue;
       if (["new", "pending"].includes(status.state)) continue;
       const { image, isJob } = readService(specOfTask(view, task)?.spec);
+      if (status.state === "running" && this.busy.has(image)) continue;
       const end = image.endsWith(":bad")
         ? "failed"
         : isJob || image.includes("step")

@@ -42,6 +42,12 @@ export const RELEASES: readonly Release[] = [
     failsWithOwnRoot: false,
     hasSites: true,
   },
+  {
+    name: "0.3.0 (c40efcaf)",
+    commit: "c40efcafc417d2e1f3b9708e99b72f81bbb24611",
+    failsWithOwnRoot: false,
+    hasSites: true,
+  },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */

@@ -1,3 +1,4 @@
+import { isEngineSocket } from "../../../src/model/service/host-power.ts";
 import { mainServiceOf } from "../../compose/core/companions.ts";
 import { dictOf } from "../../compose/core/dict.ts";
 import {
@@ -8,7 +9,7 @@ import {
 } from "../../compose/core/model.ts";
 import { isWithin } from "../../compose/core/paths.ts";
 import { boundDirectory } from "../../compose/core/project/long-forms.ts";
-import type { ServiceNote } from "./notes.ts";
+import type { Differ, ServiceNote } from "./notes.ts";
 import { isGlobal, servicesOf, withServices } from "./services.ts";
 
 /** Finds the services that mean "this host". The remaining bind mounts are all of the hosts' paths. */
@@ -33,7 +34,6 @@ const OF_THE_SYSTEM = [
   /^\/etc\/(?:passwd|group|shadow|hosts|hostname|machine-id|os-release|resolv\.conf|ssl)$/,
   /\.sock(?:et)?$|^\/tmp\/\.X11-unix$/,
 ];
-const ENGINE_SOCKET = /\/(?:docker|podman)\.sock$|^(?:\/var)?\/run$/;
 
 function isOnAllHosts(path: string): boolean {
   return ON_ALL_HOSTS.some(one => isWithin(one, path));
@@ -70,9 +70,7 @@ function reasonOf(file: ComposeFile): (service: ComposeService) => string | null
   const services = servicesOf(file);
   // A global service with the socket sees the containers of all hosts.
   const [watcher] =
-    services.find(
-      ([, one]) => !isGlobal(one) && hostPathsOf(file, one).some(path => ENGINE_SOCKET.test(path)),
-    ) ?? [];
+    services.find(([, one]) => !isGlobal(one) && hostPathsOf(file, one).some(isEngineSocket)) ?? [];
   const [listener] = services.find(([, one]) => usesHostNetwork(one) && !isGlobal(one)) ?? [];
   return service => {
     const paths = hostPathsOf(file, service);
@@ -84,7 +82,20 @@ function reasonOf(file: ComposeFile): (service: ComposeService) => string | null
   };
 }
 
-export function hostTies(file: ComposeFile): HostTies {
+/** What a program misses that asks the Engine for the containers of docker compose. */
+function noteSockets(file: ComposeFile, differ: Differ): void {
+  for (const [name, service] of servicesOf(file)) {
+    if (!hostPathsOf(file, service).some(isEngineSocket)) continue;
+    differ(
+      `service ${name}: Docker's socket shows only the containers of one host, so those of other ` +
+        "projects may be missing. They have neither their container_name nor com.docker.compose " +
+        "labels, and docker run can join only networks with attachable: true",
+    );
+  }
+}
+
+export function hostTies(file: ComposeFile, differ: Differ): HostTies {
+  noteSockets(file, differ);
   const reason = reasonOf(file);
   const tied = new Map<string, string>();
   const hostPaths = new Set<string>();

@@ -41,6 +41,7 @@ export function planText({ project, translation, sources, outcome, orphans }: Pl
         ...stay,
       ],
     ],
+    ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
     [
       outcome.takesOver ? "Changes of the stack, which another command has made" : "Changes",
       [...outcome.objects, ...outcome.changes],
@@ -57,7 +58,8 @@ export function planText({ project, translation, sources, outcome, orphans }: Pl
 function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly string[] {
   const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
     const path = notes.paths.find(one => one.volume === volume);
-    const isUnsent = localData.some(one => one.volume === volume);
+    const isUnsent =
+      localData.some(one => one.volume === volume) || (path?.is === "kept" && host !== "");
     const files = path?.is === "filled" ? ", with the project's files" : "";
     const what = path === undefined ? volume : `${path.shown} is volume ${volume}${files}`;
     return `${what}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;

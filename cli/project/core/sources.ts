@@ -39,6 +39,19 @@ export interface FileSource {
   readonly shown: string;
   /** Relative paths below it that other mounts cover. Only an empty file or directory is sent for each. */
   readonly covered: readonly string[];
+  /** Absent if the files are mounted read-only. */
+  readonly fills?: VolumeFill;
+}
+
+/** A volume that follows the project. It gets no databases. */
+export interface VolumeFill {
+  readonly volume: string;
+  /** The relative paths that are data. */
+  readonly data: readonly string[];
+  /** The images that services have for it now. */
+  readonly deployed: readonly string[];
+  /** The volume has a single file, and an empty one is sent in place of this machine's. */
+  readonly isBlank?: true;
 }
 
 export interface Sources {
@@ -54,14 +67,19 @@ export interface ReadyImage {
   readonly platforms: readonly PlatformSpec[];
   /** The paths of its VOLUME instructions. */
   readonly volumes: readonly string[];
+  /** For the mounts of files that fill a volume (`markLabels`). */
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 /** By the names of the sources, both of images and of files. */
 export type ReadyImages = ReadonlyMap<string, ReadyImage>;
 
-/** What a path of this machine is. */
+/** What a path is looked at for: read-only files, a new volume, or one that follows the project. */
+export type Purpose = "read" | "new" | "follow";
+
+/** What a path of this machine is. `access` is an `accessText`. */
 export type PathFacts =
-  | { readonly is: "missing" | "empty directory" | "directory" }
-  | { readonly is: "file"; readonly bytes: number }
+  | { readonly is: "missing" | "empty directory" | "directory"; readonly access?: string }
+  | { readonly is: "file"; readonly bytes: number; readonly isDatabase?: true }
   /** It cannot be sent, for example because it has a database or is too large. */
   | { readonly is: "local data"; readonly why: string };

@@ -1,6 +1,11 @@
 import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
 import { FILES_LABEL } from "../../../src/model/service/options/project-files.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
+import {
+  ACCESS_LABEL,
+  DATA_PATHS_LABEL,
+  PATH_LABEL,
+} from "../../../src/model/volumes/file-marks.ts";
 import { type Dict, dictOf, listOf, textOf } from "../../compose/core/dict.ts";
 import { composeError, quoted } from "../../compose/core/errors.ts";
 import {
@@ -15,13 +20,14 @@ import { uniqueName } from "./names.ts";
 import type { Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
 import { hasReplicas, serviceOfContainer, withServices } from "./services.ts";
+import type { ReadyImage } from "./sources.ts";
 
 /** Gives all data a volume with a name, and replaces the mounts of the project's paths. */
 
 export interface StorageDeps {
   readonly project: Project;
   /** The image in the cluster for a source of files. */
-  imageOf(source: string): string;
+  filesOf(source: string): Pick<ReadyImage, "image" | "labels">;
   /** The paths that the image of a service declares as volumes. */
   volumesOf(service: string): readonly string[];
 }
@@ -29,18 +35,54 @@ export interface StorageDeps {
 /** Begins the keys of generated volumes. Those of a file cannot have it. */
 const GENERATED = "/";
 
+/**
+ * The labels stay as they are deployed unless something is new. So a checkout without git, or without the
+ * owners that another one has set, changes nothing.
+ */
+function labelsOf(path: ProjectPath, deps: StorageDeps): Readonly<Record<string, string>> {
+  const { is, source, subpath, deployed } = path;
+  const files = source === null ? null : deps.filesOf(source.name);
+  const labels: Record<string, string> = {
+    ...path.labels,
+    ...files?.labels,
+    ...(files && { [FILES_LABEL]: files.image }),
+  };
+  const old = deployed.find(one =>
+    is === "kept"
+      ? one.image === null && one.subpath === subpath
+      : one.image !== null && one.image === (files?.image ?? one.image),
+  )?.labels;
+  // COMPAT(0.3): its mounts have none of these labels.
+  const isNew = (key: string): boolean =>
+    old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
+  const isHeld = is === "filled" && files === null;
+  return old !== undefined && (isHeld || ![ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew))
+    ? old
+    : labels;
+}
+
 function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): ServiceVolume {
   const { target = "", read_only = false } = mount;
-  const image = path.source === null ? "" : deps.imageOf(path.source.name);
-  if (path.volume === null) return { type: "image", source: image, target, read_only: true };
-  const filled = image === "" ? {} : { volume: { nocopy: true, labels: { [FILES_LABEL]: image } } };
-  return { type: "volume", source: GENERATED + path.volume, target, read_only, ...filled };
+  const { is, source, subpath } = path;
+  if (path.volume === null)
+    return {
+      type: "image",
+      source: deps.filesOf(source?.name ?? "").image,
+      target,
+      read_only: true,
+    };
+  const volume = {
+    labels: labelsOf(path, deps),
+    ...((is === "filled" || subpath !== "") && { nocopy: true }),
+    ...(subpath !== "" && { subpath }),
+  };
+  return { type: "volume", source: GENERATED + path.volume, target, read_only, volume };
 }
 
 /** A written path is a volume of its own. Services that mount a directory above it must see that too. */
 function nestedMounts(service: ComposeService, { paths }: ProjectPaths): readonly ServiceVolume[] {
   const targets = mountTargets(service);
-  const written = [...paths.values()].filter(({ volume }) => volume !== null);
+  const written = [...paths.values()].filter(one => one.volume !== null && one.subpath === "");
   return (service.volumes ?? []).flatMap(mount => {
     const { type, source = "", target = "" } = mount;
     if (type !== "bind" || !paths.has(source)) return [];

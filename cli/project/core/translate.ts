@@ -24,6 +24,7 @@ import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
 import type { Differ, Notes, ServiceNote } from "./notes.ts";
 import { type ContentReader, objectSpecs } from "./objects.ts";
+import { filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import type { Project } from "./project.ts";
 import { type Look, type ProjectPath, type ProjectPaths, projectPaths } from "./project-paths.ts";
 import { servicesOf, withServices } from "./services.ts";
@@ -57,13 +58,17 @@ export function fullName({ name: project }: Project, service: string): string {
 }
 
 /** The images and files that a project needs. `pull` replaces the policies of the file. */
-export function sourcesOf(project: Project, look: Look, pull?: ImageSource["pull"]): Sources {
+export function sourcesOf(
+  project: Project,
+  look: Look,
+  pull?: ImageSource["pull"],
+  memory = NO_MEMORY,
+): Sources {
+  const paths = selectedPaths(project, projectPaths(project, look, memory));
   const order = startOrder(project.file).filter(name => project.selected.has(name));
   return {
     images: projectImages(project, order, pull).sources,
-    files: selectedPaths(project, projectPaths(project, look)).flatMap(
-      ({ source }) => source ?? [],
-    ),
+    files: [...new Set(paths.flatMap(({ source }) => source ?? []))],
   };
 }
 
@@ -74,6 +79,27 @@ function selectedPaths({ selected }: Project, { paths }: ProjectPaths): readonly
   const isNested = ({ path, volume }: ProjectPath): boolean =>
     volume !== null && mounted.some(one => isWithin(one.path, path));
   return all.filter(one => mounted.includes(one) || isNested(one));
+}
+
+/** Where a service does not see what another one writes. */
+function unsharedPaths(
+  paths: readonly ProjectPath[],
+  { sent }: PathMemory,
+  stack: string,
+): readonly string[] {
+  return paths.flatMap(({ path, shown, volume, services }) => {
+    const writer = paths.find(one => one.volume !== null && isWithin(one.path, path));
+    if (volume === null && writer !== undefined) {
+      return (
+        `${shown} is sent read-only, so ${services.join(", ")} will not see ` +
+        `what containers write to it through ${writer.shown}`
+      );
+    }
+    if (volume !== null && sent.has(filesName(stack, shown))) {
+      return `${shown} becomes a volume, which its readers see after their next swarmd compose up`;
+    }
+    return [];
+  });
 }
 
 function withInnerNames(file: ComposeFile, project: string, differ: Differ): ComposeFile {
@@ -146,6 +172,7 @@ export function translate(
   look: Look,
   ready: ReadyImages,
   read: ContentReader,
+  memory = NO_MEMORY,
 ): Translation {
   const { name: stack } = project;
   const differences = [...ignoredIn(project)];
@@ -155,14 +182,15 @@ export function translate(
   const built = new Set(images.sources.filter(({ build }) => build).map(({ name }) => name));
   const readyOf = (source: string): ReadyImage =>
     ready.get(source) ?? { image: source, platforms: [], volumes: [] };
-  const planned = projectPaths(project, look);
+  const planned = projectPaths(project, look, memory);
   const stored = withStorage(planned, {
     project,
-    imageOf: source => readyOf(source).image,
+    filesOf: readyOf,
     volumesOf: service => readyOf(sourceOf(service)).volumes,
   });
   const ties = hostTies(
     withLabels(withLifecycles(withNetworks(stored, project, differ), differ), differ),
+    differ,
   );
   const { file: whole, stopping } = withUpdateOrders(ties.file, {
     builtImage: service => (built.has(sourceOf(service)) ? sourceOf(service) : null),
@@ -175,23 +203,28 @@ export function translate(
   const isSelected = ({ service }: ServiceNote): boolean => project.selected.has(service);
   const tied = ties.tied.filter(isSelected);
   unusedAddresses(file).forEach(differ);
+  const networks = planNetworks(stack, withInnerNames(file, stack, differ));
+  // With --no-deps, a selected service still starts after others that are not.
   const named = withInnerNames(
-    withServices(file, (one, name) => ({ ...one, image: sourceOf(name) })),
+    withServices(whole, (one, name) => ({ ...one, image: sourceOf(name) })),
     stack,
-    differ,
+    () => undefined,
   );
-  const networks = planNetworks(stack, named);
+  const deployed = new Set([...project.selected].map(name => fullName(project, name)));
   const volumes = volumesOf(stack, file);
   const request = {
     Networks: [...networks.own.values()],
     Secrets: objectSpecs(file, "secrets", { project, read, differ }),
     Configs: objectSpecs(file, "configs", { project, read, differ }),
-    Services: planServices(stack, named).map(({ trial }) => withImage(trial, readyOf)),
+    Services: planServices(stack, named)
+      .map(({ trial }) => withImage(trial, readyOf))
+      .filter(spec => deployed.has(String(spec["Name"]))),
     OnOneHost: tied.map(({ service }) => fullName(project, service)),
     HostPaths: tied.length === 0 ? [] : ties.hostPaths,
     ExternalVolumes: volumes.external,
   };
   const paths = selectedPaths(project, planned);
+  unsharedPaths(paths, memory, stack).forEach(differ);
   return {
     request: decodeJson(STACK_REQUEST_SHAPE, request) ?? {},
     serviceNames: new Map(Object.keys(file.services).map(name => [name, fullName(project, name)])),

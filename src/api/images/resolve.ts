@@ -46,8 +46,9 @@ export async function resolveImage(exchange: Exchange, image: string): Promise<I
   const { signal } = exchange;
   if (isClusterImage(image)) {
     if (!mayOffer(exchange, givenName(image))) return resolutionOf(null, "");
+    const isOwn = exchange.limited === null || (await images.isGenuine(image, signal));
     const [offered, used] = await Promise.all([
-      images.offerContent(image, signal),
+      isOwn ? images.offerContent(image, signal) : null,
       images.inUse(givenName(image), signal),
     ]);
     return {

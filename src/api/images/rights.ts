@@ -4,13 +4,13 @@ import type { Person } from "../../model/access/person.ts";
 import { isAtLeast, roleAnywhere } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { imagesOf } from "../../model/service/images.ts";
-import { isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { repositoryOf } from "../../model/text/reference.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import type { Exchange } from "../exchange.ts";
 import { managerOf } from "../node-state.ts";
-import { askOnlyRegistry, askRegistry } from "./distribution.ts";
+import { askOnlyRegistry, askRegistry, mayOffer } from "./distribution.ts";
 
 /**
  * A node runs the copy of an image that it has, also if the registry refuses it. So another project's private
@@ -53,4 +53,23 @@ export async function checkPush(exchange: Exchange, person: Person, image: strin
     ((await askOnlyRegistry(exchange, image)).status === 200 ? IN_REGISTRY : null);
   if (reason === null) return;
   throw new SwarmError("permission_denied", `${person.name} may not push ${image}: ${reason}`);
+}
+
+/** Throws permission_denied if a person names an image of the cluster with the digest of another one. */
+export async function checkDigest(exchange: Exchange, image: string): Promise<void> {
+  const { limited, deps, signal } = exchange;
+  if (limited === null || (await managerOf(deps).images.isGenuine(image, signal))) return;
+  throw new SwarmError(
+    "permission_denied",
+    `this manager has no image ${givenName(image)} with that digest: send it first (swarmd image push)`,
+  );
+}
+
+/** The same for all images of a service. The leader refuses the names of other projects. */
+export async function checkDigests(exchange: Exchange, sent: object): Promise<void> {
+  const { limited } = exchange;
+  if (limited === null || !isAtLeast(roleAnywhere(limited), "operate")) return;
+  for (const image of imagesOf(readService(normalizeServiceSpec(sent)))) {
+    if (isClusterImage(image) && mayOffer(exchange, image)) await checkDigest(exchange, image);
+  }
 }

@@ -6,7 +6,7 @@ import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { askRegistry } from "../images/distribution.ts";
 import { resolveImage } from "../images/resolve.ts";
-import { checkPush } from "../images/rights.ts";
+import { checkDigest, checkPush } from "../images/rights.ts";
 import { managerOf } from "../node-state.ts";
 import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 
@@ -43,6 +43,7 @@ async function loadLayers(exchange: Exchange): Promise<void> {
   }
   // The layers of another project's image are not for everybody.
   await checkName(exchange, givenName(base));
+  await checkDigest(exchange, base);
   await loadChecked(exchange, await managerOf(deps).images.firstLayers(base, skip, signal));
 }
 

@@ -1,6 +1,7 @@
 import { STACK_REQUEST_SHAPE } from "../../model/answers/stack-request.ts";
-import { boolParam, countParam } from "../http/query.ts";
-import { checkImages } from "../images/rights.ts";
+
+import { boolParam, countParam, textParam } from "../http/query.ts";
+import { checkDigests, checkImages } from "../images/rights.ts";
 import { type ApiRoute, operationRoute, ownRoute } from "../route.ts";
 
 /** Routes of swarmd for whole stacks and their releases. */
@@ -15,16 +16,26 @@ export const STACK_ROUTES = [
       "Returns whether each service of the stack is ready, and the newest release or `?release=N`. " +
       "`?specs=true`: also the specs, with the digests of all images.",
   }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}/paths",
+    operation: "stack.paths",
+    query: { content: textParam() },
+    args: ({ params, query }) => ({ ...params, ...query }),
+    help:
+      "Returns the volumes of a compose project's paths, and whether each follows the project or is " +
+      "data. `?content=VOLUME`: only that one, with the files that it got and has.",
+  }),
   ownRoute({
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/deploy",
     access: "operations",
-    query: { plan: boolParam, takeOver: boolParam },
+    query: { plan: boolParam, takeOver: boolParam, interruptJobs: boolParam },
     body: STACK_REQUEST_SHAPE,
     help:
       "Takes the networks, secrets, configs and services of a compose project, checks all, and deploys " +
       "them as one release. `?plan=true`: changes nothing. `?takeOver=true`: also if another command " +
-      "has made the stack.",
+      "has made the stack. `?interruptJobs=true`: also while a job of the stack runs.",
     answer: async ({ params, query, body: request }, exchange) => {
       if (exchange.limited !== null) {
         const { specs } = await exchange.run("stack.status", {
@@ -35,10 +46,16 @@ export const STACK_ROUTES = [
         for (const spec of request.Services ?? []) {
           const present = specs.find(({ Name }) => Name === spec.Name) ?? {};
           await checkImages(exchange, spec, present, request.RegistryAuth?.[spec.Name ?? ""] ?? "");
+          // Images are sent after the plan.
+          if (!query.plan) await checkDigests(exchange, spec);
         }
       }
       const id = exchange.deps.ids.newId();
-      const options = { isPlan: query.plan, takesOver: query.takeOver };
+      const options = {
+        isPlan: query.plan,
+        takesOver: query.takeOver,
+        interruptsJobs: query.interruptJobs,
+      };
       return exchange.run("stack.deploy", { ...params, ...options, id, request });
     },
   }),
@@ -62,13 +79,16 @@ export const STACK_ROUTES = [
     pattern: "/swarmd/v1/stacks/{name}/rollback",
     page: "write",
     operation: "stack.rollback",
-    query: { to: countParam(0), plan: boolParam },
+    query: { to: countParam(0), plan: boolParam, interruptJobs: boolParam },
     args: ({ params, query }, { deps }) => ({
       ...params,
       id: deps.ids.newId(),
       to: query.to,
       isPlan: query.plan,
+      interruptsJobs: query.interruptJobs,
     }),
-    help: "Returns the stack to its previous release, or to `?to=N`. `?plan=true`: changes nothing.",
+    help:
+      "Returns the stack to its previous release, or to `?to=N`. `?plan=true`: changes nothing. " +
+      "`?interruptJobs=true`: also while a job of the stack runs.",
   }),
 ] as const satisfies readonly ApiRoute[];

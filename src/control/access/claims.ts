@@ -12,7 +12,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { visibleServices } from "../core/lookup.ts";
 import { checkRoutes } from "./host-names.ts";
 import { type Asked, powersIn } from "./powers.ts";
-import { needsAdmin, outside, volumeOfAdmins } from "./refusals.ts";
+import { needsAdmin, outside, volumeOfAdmins, wildcardOfAdmins } from "./refusals.ts";
 
 /** Refuses what the service gets with `spec`, unless it is the person's. The service keeps what it has. */
 export function checkClaims(
@@ -30,10 +30,12 @@ export function checkClaims(
   const namesOf = (kind: ClaimKind): readonly string[] =>
     added.filter(claim => claim.kind === kind).map(claim => claim.name);
   const foreign = added.find(claim => !isOwn(asked, claim, spec, least));
-  if (foreign !== undefined) throw outside(person, `${foreign.kind} ${foreign.name}`);
-  // A wildcard takes the names of all projects.
-  const wildcards = namesOf("host name").filter(isWildcard);
-  if (wildcards.length > 0) throw needsAdmin(`service ${name} would get`, wildcards);
+  if (foreign !== undefined) {
+    const noun = foreign.kind === "dependency" ? "service" : foreign.kind;
+    throw outside(person, `${noun} ${foreign.name}`);
+  }
+  const wildcard = namesOf("host name").find(isWildcard);
+  if (wildcard !== undefined) throw wildcardOfAdmins(wildcard);
   checkRoutes(asked, namesOf("host name"), least);
   const shared = namesOf("volume").find(volume => isOfPowerful(view, volume));
   if (shared !== undefined) throw volumeOfAdmins(shared);
@@ -54,7 +56,7 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
     case "dependency": {
       const found = findDependency(one => view.serviceByName(one), spec, name);
       if (found !== undefined) return ownsOne([found.spec.Name ?? ""]);
-      // The services of a stack come in any order.
+      // The services of a stack come in any order. The name is stored in full.
       return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
     }
     case "secret of users": {

@@ -1,10 +1,17 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { Person, Role } from "../../model/access/person.ts";
+import { roleInCluster } from "../../model/access/projects.ts";
 
 /** The error for somebody who needs a greater role. `name` is that of an object; empty for the cluster. */
 export function needsRole(person: Person, role: Role, name: string): SwarmError {
   const [project = ""] = name.split("_", 1);
   const where = project === "" ? "" : ` --project ${project}`;
+  // Keys for one project are often those of CI, which should not get the whole cluster.
+  if (name === "" && roleInCluster(person) === null) {
+    return refused(
+      `${person.name} needs the role ${role} in the whole cluster: ask an admin to do this`,
+    );
+  }
   return refused(
     `${person.name} needs the role ${role} ` +
       `${name === "" ? "in the whole cluster" : `for ${name}`}: an admin can grant it (swarmd access ` +
@@ -32,6 +39,13 @@ export function hostOutside(person: Person, host: string): SwarmError {
 /** The error for a host name that suits the person's project, and another one too. */
 export function hostInUse(host: string): SwarmError {
   return refused(`host name ${host} also belongs to another project: only an admin may do this`);
+}
+
+export function wildcardOfAdmins(host: string): SwarmError {
+  return refused(
+    `host name ${host} is a wildcard, which can take the names of other projects: only a cluster ` +
+      "admin may set it",
+  );
 }
 
 export function volumeOfAdmins(volume: string): SwarmError {

@@ -1,11 +1,13 @@
 import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, roleOn } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
 import { operatedAs } from "../../model/service/edit-spec.ts";
 import { withStoredValues } from "../../model/service/hidden-values.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { withFullNames, withFullNamesOf } from "../../model/service/short-names.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
@@ -22,7 +24,8 @@ import { needsAdmin, needsRole, outside } from "./refusals.ts";
 
 /** Which services people may create, and what they may change of them. */
 
-export function checkNewService(asked: Asked, args: SentSpec): void {
+/** Returns the spec to store. */
+export function checkNewService<Args extends SentSpec>(asked: Asked, args: Args): Args {
   checkNetworks(asked, args.spec);
   const spec = readSpec(asked.view, args);
   const { name } = readService(spec);
@@ -30,6 +33,25 @@ export function checkNewService(asked: Asked, args: SentSpec): void {
   if (role === null) throw outside(asked.person, `service ${name}`);
   if (!isAtLeast(role, "deploy")) throw needsRole(asked.person, "deploy", name);
   checkClaims(asked, spec, {}, "deploy");
+  return withOwnNames(asked, args, spec, {});
+}
+
+/**
+ * A short name is looked up later, when it may be that of another project's secret or service. So those
+ * that the person adds are stored with the name of the stack. What an admin wrote stays.
+ */
+function withOwnNames<Args extends SentSpec>(
+  { person }: Asked,
+  args: Args,
+  spec: ServiceSpec,
+  present: ServiceSpec,
+): Args {
+  const { Labels } = withFullNames(
+    spec,
+    present,
+    (name, had) => !had.includes(name) && !isAtLeast(roleOn(person, name), "deploy"),
+  );
+  return { ...args, spec: { ...fieldsOf(args.spec), Labels } };
 }
 
 type Update = SentSpec & Ref & { readonly registryAuth?: string };
@@ -61,14 +83,15 @@ export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args
   const known = withStoredValues(args.spec, service.spec);
   const told = withOwnCredentials({ ...args, spec: known }, service.spec);
   checkNetworks(asked, known, service.spec);
-  const spec = readSpec(view, told, args.ref);
-  if (isOperated(service.spec, spec)) return told;
+  const spec = withFullNamesOf(readSpec(view, told, args.ref), service.spec);
+  const allowed = withOwnNames(asked, told, spec, service.spec);
+  if (isOperated(service.spec, spec)) return allowed;
   if (!isAtLeast(role, "deploy")) throw needsMore(asked, service);
   checkClaims(asked, spec, service.spec, "deploy");
   // If the update fails, the cluster returns to this version.
   const { previousSpec } = previousSpecAfter(service, spec, asked);
   if (previousSpec !== null) checkClaims(asked, previousSpec, service.spec, "deploy");
-  return told;
+  return allowed;
 }
 
 /** A rollback brings back only what somebody with the role `deploy` could set. */

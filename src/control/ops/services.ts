@@ -250,10 +250,7 @@ export const SERVICE_OPERATIONS = {
     access: {
       role: "deploy",
       on: ofAnyProject,
-      check: (asked, args) => {
-        checkNewService(asked, args);
-        return args;
-      },
+      check: checkNewService,
     },
     run: createService,
   }),
@@ -284,11 +281,8 @@ export const SERVICE_OPERATIONS = {
     access: {
       role: ({ ref }) => (ref === "" ? "deploy" : "operate"),
       on: (asked, args) => (args.ref === "" ? [] : ofService(asked, args)),
-      check: (asked, args) => {
-        if (args.ref !== "") return checkServiceUpdate(asked, args);
-        checkNewService(asked, args);
-        return args;
-      },
+      check: (asked, args) =>
+        args.ref === "" ? checkNewService(asked, args) : checkServiceUpdate(asked, args),
       show: shownPlan,
     },
     run: planService,

@@ -1,7 +1,11 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { findDependency, startsAfter } from "../../model/service/start-order.ts";
 import type { Change } from "../../model/state/change.ts";
+import type { Service } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { isKept, mountedNames } from "../../model/volumes/users.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../state/core/transaction-codec.ts";
 import type { OperationContext } from "../context.ts";
 import { checkCompanions } from "../core/companions.ts";
@@ -10,6 +14,7 @@ import type { Lock } from "../core/locks.ts";
 import { nameOf } from "../core/releases/history.ts";
 import { isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
 import { concerning, trialOf } from "../trial.ts";
+import { refuse } from "./data-places.ts";
 
 /** A service needs two changes, and the history a few. */
 const STEPS_MAX = MAX_CHANGES_PER_TRANSACTION / 2 - 10;
@@ -42,9 +47,38 @@ export async function checkedChanges(
     await concerning(`service ${nameOf(spec)}`, () => {
       checkConflicts(view, { id: service.id, spec, isRollback, ...present });
       checkCompanions(view, service, spec);
+      if (present && !isRollback) checkHandover(ctx.view, view, { before, service });
     });
   }
   return changes;
+}
+
+/** The service that takes a kept volume waits for the old task, so its update must not wait in turn. */
+function checkHandover(
+  old: StateView,
+  view: StateView,
+  { before, service }: { readonly before: Service; readonly service: Service },
+): void {
+  const left = [...mountedNames(before).keys()].filter(
+    name => !mountedNames(service).has(name) && isKept(view, name),
+  );
+  if (left.length === 0) return;
+  const awaited = new Set([service]);
+  for (const { spec } of awaited) {
+    for (const name of startsAfter(spec)) {
+      awaited.add(findDependency(full => view.serviceByName(full), spec, name) ?? service);
+    }
+  }
+  for (const name of left) {
+    const isNew = ({ id }: Service): boolean =>
+      old.servicesMounting(name).every(one => one.id !== id);
+    const taker = view.servicesMounting(name).find(one => awaited.has(one) && isNew(one));
+    if (taker === undefined) continue;
+    refuse(
+      `it gives volume ${name} to ${nameOf(taker.spec)} and starts after it, so each would wait for ` +
+        "the other. Deploy once without that dependency, and then add it",
+    );
+  }
 }
 
 /** Runs while nothing else writes the stack, or what its services could conflict with. */

@@ -3,7 +3,7 @@ import { isLimited, roleOn } from "../../model/access/projects.ts";
 import type { StackRequest } from "../../model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { backupOf } from "../../model/volumes/backups.ts";
+import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
@@ -18,14 +18,21 @@ export function refuse(text: string): never {
   throw new SwarmError("failed_precondition", text);
 }
 
+interface FoundVolumes {
+  /** The host of each; empty for a new one. */
+  readonly volumes: Readonly<Record<string, string>>;
+  /** Containers of other programs that still use them, as text. */
+  readonly obstacles: readonly string[];
+}
+
 /**
- * The host of each kept volume of a project; empty for a new one. The Engines are asked for those that
- * no service has yet, because docker compose may have made them. Throws if one cannot be taken over.
+ * Finds the kept volumes of a project. The Engines are asked for those that no service has yet, because
+ * docker compose may have made them. Throws if one cannot be taken over.
  */
 export async function findVolumes(
   ctx: OperationContext,
   { Services = [], ExternalVolumes = [] }: StackRequest,
-): Promise<Readonly<Record<string, string>>> {
+): Promise<FoundVolumes> {
   const { view, person } = ctx;
   // Other volumes are refused later, or the services have them already.
   const names = [...new Set(Services.flatMap(keptVolumesOf))]
@@ -34,16 +41,14 @@ export async function findVolumes(
   const unused = names.filter(name => view.servicesMounting(name).length === 0);
   const nodes = unused.length === 0 ? [] : readyNodes(ctx);
   const reports = answered(await reportsOf(ctx, nodes, unused, 0));
+  const obstacles: string[] = [];
   const hostFor = (name: string): string => {
     const copies = [...reports].flatMap(([id, { volumes }]) =>
       volumes.filter(one => one.name === name).map(one => ({ ...one, host: hostOf(view, id) })),
     );
     for (const { host, containers } of copies) {
       if (containers.length === 0) continue;
-      refuse(
-        `container ${containers.join(", ")} on ${host} uses volume ${name}. Stop it first, for ` +
-          "example with docker compose down, which keeps the volume",
-      );
+      obstacles.push(`container ${containers.join(", ")} on ${host} uses volume ${name}`);
     }
     const [home] = homesOf(view, name);
     if (home !== undefined) return hostOfVolume(view, home);
@@ -63,15 +68,19 @@ export async function findVolumes(
     }
     return unknown[0]?.host ?? "";
   };
-  return Object.fromEntries(names.map(name => [name, hostFor(name)]));
+  return { volumes: Object.fromEntries(names.map(name => [name, hostFor(name)])), obstacles };
 }
 
-/** After `compose down -v`, a volume starts empty although the bucket has its data. */
+/** Says if there is no bucket. After `compose down -v`, a volume starts empty although one has its data. */
 export function backupNotes(
   view: StateView,
   hosts: Readonly<Record<string, string>>,
 ): readonly string[] {
-  return Object.keys(hosts)
+  const names = Object.keys(hosts);
+  if (names.length > 0 && bucketOf(view) === undefined) {
+    return ["the data has no backup, because the cluster has no bucket: swarmd bucket set"];
+  }
+  return names
     .filter(name => hosts[name] === "" && backupOf(view, name)?.last)
     .map(name => `the bucket has earlier data of ${name}: swarmd volume backup --list ${name}`);
 }

@@ -7,6 +7,8 @@ import { affinityWarnings } from "../../model/service/affinity.ts";
 import { restarted, withForceUpdateOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { withSharedFiles } from "../../model/service/shared-files.ts";
+import { withFullNamesOf } from "../../model/service/short-names.ts";
 import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
@@ -25,6 +27,7 @@ import {
   releasesOf,
   servicesOfStack,
 } from "../core/releases/history.ts";
+import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { standingOf } from "../core/releases/standing.ts";
 import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
 import { lookForRequirements } from "../ops/host-requirements.ts";
@@ -33,6 +36,7 @@ import { readSpec, type SentSpec } from "../read-spec.ts";
 import { againIfStale, concerning, idsFrom, trialOf } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 import { backupNotes, findVolumes, refuse } from "./data-places.ts";
+import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
 
@@ -45,6 +49,8 @@ export interface DeployArgs {
   readonly isPlan: boolean;
   /** Also if another command has made the stack. */
   readonly takesOver: boolean;
+  /** Also while a job of the stack runs. */
+  readonly interruptsJobs?: boolean;
 }
 
 /**
@@ -69,7 +75,12 @@ export async function deployProject(
   if (takesOver && !isPlan && !args.takesOver && !isRun) {
     refuse(`stack ${stack} was not made by swarmd compose: add --take-over`);
   }
-  const volumes = await findVolumes(ctx, sent);
+  const { volumes, obstacles } = await findVolumes(ctx, sent);
+  if (!isPlan && obstacles.length > 0) {
+    refuse(
+      `${obstacles[0]}. Stop it first, for example with docker compose down, which keeps the volume`,
+    );
+  }
   const place = await chooseHost(ctx, sent, volumes);
   const Services = sent.Services.map(spec =>
     sent.OnOneHost?.includes(nameOf(spec)) ? onHost(spec, place.host) : spec,
@@ -90,14 +101,25 @@ export async function deployProject(
     volumes,
     ...place,
     takesOver,
-    warnings: [...warnings, ...ofServices, ...backupNotes(ctx.view, volumes)],
+    warnings: [
+      ...warnings,
+      ...ofServices,
+      ...backupNotes(ctx.view, volumes),
+      ...watcherNotes(trial.view, stack),
+    ],
   };
-  if (isPlan) return { ...facts, ...plan };
+  if (isPlan) return { ...facts, ...plan, obstacles };
+  const spareJobs = ({ changes }: StackOutcome): void => {
+    if (changes.length > 0 && !isRun && args.interruptsJobs !== true)
+      checkNoJobRuns(ctx.view, stack);
+  };
+  spareJobs(plan);
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);
   for (const spec of Services) await lookForRequirements(ctx, spec);
   const attempt = async (): Promise<StackOutcome> => {
     const { writes: changes, ...outcome } = await planRelease(ctx, deployment);
+    spareJobs(outcome);
     if (changes.length > 0) await ctx.submit(changes);
     return outcome;
   };
@@ -164,6 +186,13 @@ async function stepsOf(
     });
     names.add(name);
   }
+  const leftOut = servicesOfStack(trial.view, stack)
+    .map(({ spec }) => spec)
+    .filter(spec => !deployment.isRun && !names.has(nameOf(spec)));
+  const changed = steps.flatMap(({ after }) => after ?? []);
+  for (const spec of withSharedFiles(leftOut, changed)) {
+    await concerning(`service ${nameOf(spec)}`, () => take(stepFor(trial, spec, deployment)));
+  }
   return { steps, services: servicesOfStack(trial.view, stack).map(({ spec }) => spec) };
 }
 
@@ -176,7 +205,8 @@ function stepFor(trial: OperationContext, sent: ServiceSpec, deployment: Deploym
   if ([sent, before?.spec ?? sent].some(({ Labels }) => stackOf(Labels) !== stack)) {
     refuse(`a service of this name does not belong to stack ${stack}`);
   }
-  const spec = withForceUpdateOf(withNewestObjects(view, sent), before?.spec);
+  const named = withFullNamesOf(withNewestObjects(view, sent), before?.spec);
+  const spec = withForceUpdateOf(named, before?.spec);
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withOpenCount(spec), fallbackName: name, registryAuth };
   const read = (allowed: SentSpec, ref = ""): ServiceSpec => readSpec(view, allowed, ref);

@@ -21,10 +21,12 @@ import {
   releasesOf,
   servicesOfStack,
 } from "../core/releases/history.ts";
+import { runningJobs } from "../core/releases/running-jobs.ts";
 import { standingOf } from "../core/releases/standing.ts";
 import { operation } from "../operation.ts";
 import { againIfStale } from "../trial.ts";
 import { deployProject } from "./deploy.ts";
+import { pathVolumesOf } from "./path-volumes.ts";
 import { rollBackStack } from "./rollback.ts";
 
 /** Nodes are asked for volumes, paths and devices. */
@@ -78,6 +80,7 @@ function statusOf(
       const { state, text } = standingOf(view, service, nowMs);
       return { name: nameOf(service.spec), state, text };
     }),
+    runningJobs: runningJobs(view, args.name),
     specs: args.withSpecs ? services.map(({ spec }) => withRegistryAuth(spec, "")) : [],
   };
 }
@@ -121,15 +124,22 @@ export const STACK_OPERATIONS = {
     access: {
       role: "view",
       on: ofStack,
-      show: (asked, { release, services, specs }) => ({
+      show: (asked, { release, services, runningJobs: jobs = [], specs }) => ({
         release: release && shownRelease(asked, release),
         services: services
           .filter(({ name }) => sees(asked, name))
           .map(one => ({ ...one, text: shownText(asked, one.text) })),
+        runningJobs: jobs.filter(name => sees(asked, name)),
         specs: specs.filter(spec => sees(asked, nameOf(spec))).map(spec => shownSpec(asked, spec)),
       }),
     },
     run: statusOf,
+  }),
+  "stack.paths": operation({
+    kind: "leader",
+    timeoutMs: DEPLOY_TIMEOUT_MS,
+    access: { role: "deploy", on: ofStack },
+    run: pathVolumesOf,
   }),
   /** Each object of the request also needs the rights of its own operation. */
   "stack.deploy": operation({

@@ -13,6 +13,7 @@ import {
   releasesOf,
   servicesOfStack,
 } from "../core/releases/history.ts";
+import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { linesOf, stepsBackTo } from "../core/releases/steps.ts";
 import { againIfStale, idsFrom } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
@@ -24,6 +25,8 @@ export interface RollbackArgs {
   /** 0: the last release that has worked before the present specs. */
   readonly to: number;
   readonly isPlan: boolean;
+  /** Also while a job of the stack runs. */
+  readonly interruptsJobs?: boolean;
 }
 
 function targetOf({ view }: OperationContext, { name, to }: RollbackArgs): Release {
@@ -56,6 +59,7 @@ export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promis
     const writes = await checkedChanges(ctx, steps, options);
     const changes = linesOf(stack, steps);
     if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes };
+    if (args.interruptsJobs !== true) checkNoJobRuns(view, stack);
     const changed = steps.flatMap(({ after }) => after ?? []);
     const kept = servicesOfStack(view, stack).filter(one =>
       steps.every(step => step.before !== one),

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import { aborted, type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import { sleep } from "../../base/clock.ts";
@@ -245,7 +246,8 @@ export class ManagerSide {
   }
 
   async #openManager(start: StartMode): Promise<Manager> {
-    const { dataDir, raftTickMs: tickMs } = this.#config;
+    const { dataDir, socket, raftTickMs: tickMs } = this.#config;
+    const runDir = dirname(socket);
     const { record, logger, ...deps } = this.#deps;
     if (this.#state.raftId === 0) {
       // The log of an earlier membership does not belong to this one.
@@ -259,7 +261,7 @@ export class ManagerSide {
     const member = raftJoined ? "restart" : "join";
     const mode = start === "bootstrap" ? start : member;
     return Manager.open(
-      { dataDir, clusterId, self, listenAddr, start: mode, knownPeers: [], tickMs },
+      { dataDir, runDir, clusterId, self, listenAddr, start: mode, knownPeers: [], tickMs },
       { ...deps, logger: logger.child({ part: "manager" }) },
     );
   }

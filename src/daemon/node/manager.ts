@@ -1,10 +1,13 @@
+import { join } from "node:path";
 import { aborted, TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { PRODUCT_VERSION } from "../../base/version.ts";
+import { Catalog } from "../../bucket/catalog.ts";
 import { ClusterBackup } from "../../bucket/cluster-backup.ts";
+import { lastOrderOf } from "../../bucket/core/marks.ts";
 import { ForwardingClient } from "../../control/client.ts";
 import { newLeaderPlanners } from "../../control/core/leader-planners.ts";
 import type { LogSource, NodeAsker } from "../../control/ports.ts";
@@ -25,6 +28,7 @@ import type { NotifyDeps } from "../../notify/notifier.ts";
 import { watchQuorum } from "../../notify/quorum-watch.ts";
 import { callWebhook } from "../../notify/webhook.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
+import { Stalls } from "../../orchestrator/stalls.ts";
 import { RaftCore } from "../../raft/core/raft-core.ts";
 import { DRIVER_DEFAULTS, type StartMode } from "../../raft/driver/options.ts";
 import { nextTurn } from "../../raft/driver/turns.ts";
@@ -55,6 +59,7 @@ import { GROUP_ACCESS, groupHandlers } from "../group/ask-group.ts";
 import { leaderAddrOf, MEMBERSHIP_ACCESS, membershipHandlers } from "../group/group-service.ts";
 import { Leadership } from "../leader/leadership.ts";
 import type { OldSwarmDeps } from "../leader/old-swarm-watch.ts";
+import { PlanFile } from "../leader/plan-file.ts";
 import { StateCaBackend } from "./ca-backend.ts";
 import { logLimitsOf, oldSnapshotsOf } from "./log-limits.ts";
 import { ManagerRecord } from "./manager-record.ts";
@@ -71,6 +76,7 @@ export const RAFT_ACCESS = {
 
 export interface ManagerOptions {
   readonly dataDir: string;
+  readonly runDir: string;
   readonly clusterId: string;
   readonly self: PeerInfo;
   readonly listenAddr: string;
@@ -110,6 +116,7 @@ export class Manager {
   readonly #options: ManagerOptions;
   readonly #sealer: AesGcmSealer;
   readonly #leadership: Leadership;
+  readonly #planFile: PlanFile;
   readonly #notify: NotifyDeps;
 
   private constructor(options: ManagerOptions, deps: ManagerDeps, parts: ManagerParts) {
@@ -124,8 +131,10 @@ export class Manager {
     this.store = store;
     const { clusterId } = options;
     const whose = { clusterId, nodeId, productVersion: PRODUCT_VERSION, passphrase: "" };
+    const cacheDir = bucketCacheOf(options.dataDir);
+    const catalog = new Catalog(cacheDir, clock, () => lastOrderOf(store.view));
     const cluster = new ClusterBackup(
-      { clusterId, cacheDir: bucketCacheOf(options.dataDir) },
+      { clusterId, cacheDir },
       {
         ...deps,
         view: store.view,
@@ -134,6 +143,7 @@ export class Manager {
     );
     const managers: NotifyDeps["managers"] = () => service.status().managers;
     this.#notify = { nodeId, store, managers, call: callWebhook, clock, logger };
+    this.#planFile = new PlanFile(join(options.runDir, "plan"), logger);
     const leadership = new Leadership(
       { nodeId },
       {
@@ -141,7 +151,9 @@ export class Manager {
         ...this.#notify,
         raft,
         cluster,
+        catalog,
         planners: () => newLeaderPlanners(newDueTimesReader()),
+        stalls: new Stalls({ clock, logger, marker: this.#planFile }),
       },
     );
     this.#leadership = leadership;
@@ -151,7 +163,7 @@ export class Manager {
     const asker = (): NodeAsker | null => leadership.dispatcher;
     const service = new ControlService(
       { nodeId },
-      { store, raft, tokens, openAccount: accountOpener({ clock }), logs, asker, clock },
+      { store, raft, tokens, openAccount: accountOpener({ clock }), catalog, logs, asker, clock },
     );
     const peers = (): readonly PeerInfo[] => store.members();
     this.control = new ForwardingClient(
@@ -323,6 +335,7 @@ export class Manager {
       stopListening();
       stopCommits();
       await endLeadership();
+      this.#planFile.close();
       await group.close().finally(() => {
         this.control.close();
         this.tunnels.close();

@@ -14,6 +14,7 @@ import { containerNames } from "../../worker/docker/container-names.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
 import type { PulledImages } from "../../worker/docker/pulled-images.ts";
 import type { KeptLogs } from "../../worker/logs/kept-logs.ts";
+import type { ProjectFiles } from "../../worker/project-files/project-files.ts";
 import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
 import type { SessionClient } from "../../worker/session/client.ts";
 import { reaches } from "../../worker/session/reach.ts";
@@ -29,6 +30,7 @@ export interface NodeAnswersDeps {
   readonly bucket: Pick<BucketWork, "answers">;
   readonly pulled: Pick<PulledImages, "answers">;
   readonly keptLogs: Pick<KeptLogs, "answers">;
+  readonly projectFiles: Pick<ProjectFiles, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
@@ -46,6 +48,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.pulled.answers,
     ...deps.keptLogs.answers,
     ...deps.bucket.answers,
+    ...deps.projectFiles.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
     "host-paths": lookAtPaths,

@@ -195,6 +195,7 @@ export class WorkerSide {
           executor,
           pulled,
           keptLogs,
+          projectFiles: this.#projectFiles,
           dataPath,
           usage,
           taskMetrics: (question, signal) => readTaskMetrics(question, running, signal),

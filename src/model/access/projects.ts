@@ -50,13 +50,18 @@ function greatest(roles: readonly Role[]): Role | null {
   return ROLES.findLast(role => roles.includes(role)) ?? null;
 }
 
+/** The tags that `swarmd compose` gives, also as the beginning of an image's tag on a node. */
+const MADE_BY_COMPOSE = /:swarmd-(?:build|files)(?:$|[.@])/;
+
 /**
  * Whether the person may use an image that no registry has. `shop:2`, `shop_web:2` and `shop/web:2` belong to
- * the project `shop`. Images that belong to no project are for everybody.
+ * the project `shop`, if somebody has a right in it. The builds and files of `swarmd compose` always do.
+ * Images that belong to no project are for everybody.
  */
 export function mayUseImage(person: Person, image: string): boolean {
   const first = ownerNameOf(image);
-  const isOfProject = (person.projects ?? []).some(project => owns(project, first));
+  const isOfProject =
+    MADE_BY_COMPOSE.test(image) || (person.projects ?? []).some(project => owns(project, first));
   return !isOfProject || isAtLeast(roleOn(person, first), "operate");
 }
 

@@ -30,6 +30,7 @@ export type ProblemKind =
   | "release"
   | "run"
   | "data"
+  | "port"
   | "site"
   | "expiry"
   | "backup"

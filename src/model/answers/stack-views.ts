@@ -30,6 +30,8 @@ export interface StackStatus {
   /** The one that was asked for, or the newest. */
   readonly release: ReleaseView | null;
   readonly services: readonly ServiceStanding[];
+  /** The jobs for which a deployment or rollback waits. COMPAT(0.3): absent. */
+  readonly runningJobs?: readonly string[];
   /** If they were asked for. Images have their digests, also those that no registry has. */
   readonly specs: readonly ServiceSpec[];
 }
@@ -53,6 +55,8 @@ export interface DeployOutcome extends StackOutcome {
   /** Whether another command has made the stack. */
   readonly takesOver: boolean;
   readonly warnings: readonly string[];
+  /** In a plan: the containers that must stop before the deployment, as text. COMPAT(0.3): absent. */
+  readonly obstacles?: readonly string[];
 }
 
 export interface RollbackOutcome extends StackOutcome {

@@ -4,11 +4,13 @@
 export const WARNING_HEADER = "swarmd-warning";
 /** The id of an export of a volume, by which the client learns why its archive broke off. */
 export const EXPORT_HEADER = "swarmd-export";
+/** The moment of the backup that an export has, in epoch milliseconds. */
+export const BACKUP_TIME_HEADER = "swarmd-backup-time";
 /** The refusal, for clients that react to it. Servers set it from `details.refusal` of the error. */
 export const REFUSAL_HEADER = "swarmd-refusal";
 
 /**
- * Refusals that share their status with others, each with a part of its text in Docker.
+ * Refusals that share their status with others, each with a part of its text.
  * COMPAT(0.2): managers of release 0.2 send only the text.
  */
 const DOCKER_TEXTS = {
@@ -18,6 +20,7 @@ const DOCKER_TEXTS = {
   "node-not-down": "is not down and can't be removed",
   "only-labels": "only updates to Labels are allowed",
   "keeps-mode": "service mode change is not allowed",
+  "job-running": "or add --interrupt-jobs",
 } as const;
 
 export type Refusal = keyof typeof DOCKER_TEXTS;

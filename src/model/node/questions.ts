@@ -1,6 +1,6 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
 import { fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
-import { decodeSnapshot, type Repository, SNAPSHOTS_MAX, type Snapshot } from "./backup-work.ts";
+import type { VolumeMark } from "../state/volume-rows.ts";
 import type { HeardReport, NetworkReport, ProbePlan, ProbeReport } from "./data-path.ts";
 import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";
 import {
@@ -11,6 +11,11 @@ import {
 } from "./edge-requests.ts";
 import { decodeTraffic, type SiteTraffic } from "./edge-traffic.ts";
 import { decodeKeptLogs, KEPT_PAGE_BYTES, type KeptLog } from "./kept-logs.ts";
+import {
+  decodePathVolume,
+  type PathVolumeAnswer,
+  type PathVolumeQuestion,
+} from "./path-volumes.ts";
 import type { ConnectQuestion } from "./tunnel.ts";
 import {
   decodeNodeUsage,
@@ -97,6 +102,11 @@ const KINDS = {
       volumes: itemsOf(fieldsOf(value)["volumes"], question.names.length, decodeFoundVolume),
     }),
   }),
+  /** The node writes these marks beside the data of its volumes. */
+  "mark-volumes": kind<
+    { readonly marks: readonly { readonly name: string; readonly mark: VolumeMark }[] },
+    Nothing
+  >({ timeoutMs: 10_000, decode: nothing }),
   /** Sizes that take longer than `waitMs` are left out. With 0, nothing is measured. */
   "measure-volumes": kind<
     { readonly names: readonly string[]; readonly waitMs: number },
@@ -122,20 +132,6 @@ const KINDS = {
     timeoutMs: 15_000,
     decode: nothing,
   }),
-  /** Creates the repository of the cluster's state if necessary. Returns the cluster that wrote it last. */
-  "open-bucket": kind<{ readonly repository: Repository }, { readonly clusterId: string }>({
-    timeoutMs: 20_000,
-    decode: value => ({ clusterId: textOf(fieldsOf(value)["clusterId"]) }),
-  }),
-  /** The backups of a volume, the newest first. */
-  snapshots: kind<{ readonly repository: Repository }, { readonly snapshots: readonly Snapshot[] }>(
-    {
-      timeoutMs: 20_000,
-      decode: value => ({
-        snapshots: itemsOf(fieldsOf(value)["snapshots"], SNAPSHOTS_MAX, decodeSnapshot),
-      }),
-    },
-  ),
   /** Which of these paths the host has, and which of those are not empty directories. */
   "host-paths": kind<
     { readonly paths: readonly string[]; readonly creates: boolean },
@@ -146,6 +142,16 @@ const KINDS = {
       const { present, filled } = fieldsOf(value);
       if (present === undefined) return null;
       return { present: names(present, paths.length), filled: names(filled, paths.length) };
+    },
+  }),
+  /** Whether the volume of a project's path follows the project, and what is in it. */
+  "path-volume": kind<PathVolumeQuestion, PathVolumeAnswer>({
+    timeoutMs: 45_000,
+    decode: decodePathVolume,
+    pages: {
+      next: (first, { total }, { content }) =>
+        content.length < total ? { ...first, offset: content.length } : null,
+      join: (all, page) => ({ ...page, content: [...all.content, ...page.content] }),
     },
   }),
   /** Which of these devices and runtimes (`hostRequirements`) the host lacks. */

@@ -18,6 +18,8 @@ interface MountFeature extends EngineFeature {
   readonly isAsked: (mount: Mount) => boolean;
 }
 
+export const VOLUME_SUBPATH: EngineFeature = { name: "a volume's subpath", since: 26 };
+
 const MOUNT_FEATURES: readonly MountFeature[] = [
   {
     name: "a bind mount's bind-recursive=readonly",
@@ -25,8 +27,7 @@ const MOUNT_FEATURES: readonly MountFeature[] = [
     isAsked: mount => mount.BindOptions?.ReadOnlyForceRecursive === true,
   },
   {
-    name: "a volume's subpath",
-    since: 26,
+    ...VOLUME_SUBPATH,
     isAsked: mount => (mount.VolumeOptions?.Subpath ?? "") !== "",
   },
   {

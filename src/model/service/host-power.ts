@@ -125,3 +125,8 @@ function isElsewhere(driver: string, options: Readonly<Record<string, string>>):
 export function hostPowers(service: Settings): readonly string[] {
   return PARTS.flatMap(part => part(service));
 }
+
+/** Whether a container that mounts this path of its host reaches the Engine. */
+export function isEngineSocket(path: string): boolean {
+  return /\/(?:docker|podman)\.sock$|^(?:\/var)?\/run$/.test(path);
+}

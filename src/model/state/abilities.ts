@@ -21,6 +21,12 @@ const ABILITY_FLAGS = [
   "keepsLogs",
   // Backs up volumes to the bucket, and restores them.
   "backsUp",
+  // Writes on its disk whether a volume is a home or was left.
+  "marksVolumes",
+  // Sends and expects a list of files before each copy of a move.
+  "listsFiles",
+  // Exports files of a backup.
+  "exportsBackups",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

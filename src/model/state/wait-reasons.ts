@@ -69,6 +69,11 @@ const WAIT_REASONS = {
     meaning: "The volume was moved away from that node, and its new home is lost.",
     remedy: "Go back to the old copy (`swarmd volume use`), or remove it: `swarmd volume rm`.",
   },
+  doubt: {
+    text: "waits for its newest data: {doubt}",
+    meaning: "The cluster's state was restored, and the volume may have moved after it was saved.",
+    remedy: "Let all nodes connect, or choose a copy: `swarmd volume use`.",
+  },
   restore: {
     text: "waits for swarmd volume restore {volume}, because no node has that volume",
     meaning: "The volume is lost, and the bucket has a backup of it.",
@@ -153,6 +158,11 @@ const WAIT_REASONS = {
     text: "waits until {replica} is ready",
     meaning: "The replicas start one after another (`swarmd.start=ordered`).",
     remedy: "Check that replica.",
+  },
+  writer: {
+    text: "waits for the end of {service}, which still uses volume {volume}",
+    meaning: "The volume has passed from that service to this one, as by a rename.",
+    remedy: "None, unless the update of that service is paused: then fix or remove it.",
   },
   engineLost: {
     text: "the Docker Engine of this node does not answer",

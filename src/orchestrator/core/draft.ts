@@ -13,6 +13,7 @@ import {
   isWanted,
 } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { type FormerWriter, formerWriter } from "./handover.ts";
 import type { HeldVersions } from "./held-versions.ts";
 import { besideMain } from "./main-task.ts";
 import { awaitsEnds, isEnding, mayRun } from "./nodes.ts";
@@ -108,6 +109,7 @@ export class ServiceDraft {
   #list: readonly Slot[] | null = null;
   #service: Service;
   #wakeAtMs: number | null = null;
+  #formerWriter: FormerWriter | null | undefined;
 
   constructor(view: StateView, service: Service, ctx: PlanContext) {
     this.view = view;
@@ -155,11 +157,20 @@ export class ServiceDraft {
     return [...(this.#slots.get(key)?.tasks ?? []), ...this.#departingFrom(key)];
   }
 
+  /** The task of another service that must end before this one may use its volumes. */
+  get formerWriter(): FormerWriter | null {
+    if (this.#formerWriter === undefined)
+      this.#formerWriter = formerWriter(this.view, this.#service);
+    return this.#formerWriter;
+  }
+
   /**
-   * Whether the container of an earlier task of the slot may still be stopping. A node that is down
-   * counts only for services that keep their data: they wait until it is known that the container has ended.
+   * Whether the container of an earlier task of the slot, or of a former writer, may still be stopping. A
+   * node that is down counts only for services that keep their data: they wait until it is known that the
+   * container has ended.
    */
   isEnding(key: string): boolean {
+    if (this.formerWriter !== null) return true;
     const unwanted = (this.#slots.get(key)?.tasks ?? []).filter(
       task => !isWanted(task.desiredState),
     );

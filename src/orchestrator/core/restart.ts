@@ -3,6 +3,7 @@ import { mayOverlap } from "../../model/service/relocation.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
@@ -347,6 +348,10 @@ function promoteWhenDue(draft: ServiceDraft, task: Task, run: RunState): void {
     return;
   }
   if (isVacant(draft, key)) draft.setDesired(task, run);
+  else if (draft.formerWriter !== null && task.status.state === "ready") {
+    const { task: old, volume } = draft.formerWriter;
+    draft.explain(task, waitReason("writer", { service: old.serviceName, volume }));
+  }
 }
 
 /** Whether the service fixes an address of its task. */

@@ -12,12 +12,14 @@ import {
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { servicesOfVolumes } from "../../model/volumes/users.ts";
+import { mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
+import { heirsOf } from "./handover.ts";
 import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
 import { explainOrder, planMembers, removableNow } from "./members.ts";
+import { mayRun } from "./nodes.ts";
 import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { planReplicas } from "./replicated.ts";
 import { outdatedNewTasks, withRunningSpec } from "./start-order-planner.ts";
@@ -92,7 +94,7 @@ function planRemoval(view: StateView, service: Service): Plan {
 }
 
 function keysOf(event: RowEvent, view: StateView): Iterable<string> {
-  if (event.table === "services") return [event.id];
+  if (event.table === "services") return [event.id, ...takersOf(event.before, event.after, view)];
   if (event.table === "tasks") return keysOfTask(event.before, event.after, view);
   if (event.table === "nodes") return keysOfNode(event.id, event.before, event.after, view);
   if (event.table === "volumes") {
@@ -107,6 +109,17 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   return [];
 }
 
+/** A service that mounts a volume again is no longer a former writer for the others. */
+function takersOf(
+  before: Service | null,
+  after: Service | null,
+  view: StateView,
+): readonly string[] {
+  if (before === null || after === null || before.spec === after.spec) return [];
+  const added = [...mountedNames(after).keys()].filter(name => !mountedNames(before).has(name));
+  return servicesOfVolumes(view, added);
+}
+
 /**
  * Reports only changes that the planner reads: creation, deletion, desired state, node, relocation, start,
  * readiness and end.
@@ -114,6 +127,9 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
 function keysOfTask(before: Task | null, after: Task | null, view: StateView): Iterable<string> {
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
+  if (before !== null && mayRun(view, before) && (after === null || !mayRun(view, after))) {
+    return [...servicesOfTask(task, view), ...heirsOf(view, task)];
+  }
   if (before === null || after === null) return servicesOfTask(task, view);
   const isAsBefore =
     before.status.state === after.status.state && before.status.health === after.status.health;
@@ -142,8 +158,11 @@ function servicesOfTask({ serviceId, serviceName }: Task, view: StateView): read
  */
 const STATEFUL_MILESTONES: readonly TaskState[] = ["assigned", "ready", "running"];
 
-function isMilestone({ status, serviceId, stateful }: Task, view: StateView): boolean {
+function isMilestone(task: Task, view: StateView): boolean {
+  const { status, desiredState, serviceId, stateful, requiredVolumes } = task;
   if (stateful === true && STATEFUL_MILESTONES.includes(status.state)) return true;
+  // A prepared task can show that it waits for the former writer of its volume.
+  if (status.state === "ready" && desiredState === "ready") return requiredVolumes !== undefined;
   if (status.state !== "running") return isTerminal(status.state);
   const service = view.table("services").get(serviceId);
   return service !== undefined && waitsForRunning(service);

@@ -105,7 +105,7 @@ export interface DockerExecutorDeps {
   readonly info?: EngineInfo;
   readonly files: TaskFileStore;
   /** Absent: no task mounts files of a project. */
-  readonly projectFiles?: Pick<ProjectFiles, "prepare" | "fill">;
+  readonly projectFiles?: Pick<ProjectFiles, "prepare" | "fill" | "finish">;
   readonly networks: TaskNetworks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -200,7 +200,10 @@ export class DockerExecutor implements Executor {
     const answer = await this.#inspect(ref.containerId || ref.name, signal);
     const owner = { clusterId: this.#clusterId, taskId: ref.taskId };
     if (answer === null || !belongsTo(answer.Config.Labels, owner)) return ABSENT_CONTAINER;
-    return containerView(answer);
+    const view = containerView(answer);
+    // Whoever waits for the end of a command must find what it has written.
+    if (view.phase === "exited") await this.#projectFiles?.finish(ref.taskId);
+    return view;
   }
 
   async #inspect(idOrName: string, signal: AbortSignal): Promise<InspectAnswer | null> {
@@ -221,7 +224,10 @@ export class DockerExecutor implements Executor {
       );
     }
     const images = new Set(imagesOf(service));
-    await Promise.all([...images].map(one => this.#images.pull(one, registryAuth, signal)));
+    const pulls = [...images].map(one => this.#images.pull(one, registryAuth, signal));
+    // The task goes on after a failed pull, with the image that is here. It needs its files by then.
+    await Promise.allSettled(pulls);
+    await Promise.all(pulls.reverse());
   }
 
   /** Refuses options that this Engine does not know. An old Engine would ignore them. */
@@ -412,6 +418,7 @@ export class DockerExecutor implements Executor {
     // Remove the files first. After a crash in between, the container is still there and its
     // removal is repeated.
     await this.#files.remove(taskId);
+    await this.#projectFiles?.finish(taskId);
     this.#complete.delete(containerId);
     if (containerId === "") return;
     await this.#keepLog(containerId, taskId, signal);

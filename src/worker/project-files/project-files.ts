@@ -1,26 +1,31 @@
+import { realpath } from "node:fs/promises";
+import { join } from "node:path";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Mount } from "../../model/api/service-spec.ts";
+import type { Answerers } from "../../model/node/questions.ts";
 import { FILES_LABEL, filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { accessOf, marksOf, PATH_LABEL } from "../../model/volumes/file-marks.ts";
+import { isAtOrBelow, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
 import { type ContainerCreateBody, containerConfig } from "../core/container-config.ts";
 import type { TaskWork } from "../core/task-work.ts";
+import { createSubpath, grantAccess, rememberData } from "./data-volume.ts";
+import { Directory } from "./directory.ts";
 import { ImageReader } from "./image-reader.ts";
+import { linkMountedFile, mountedFileOf, reserveMountedFile } from "./mounted-file.ts";
+import { orMissing } from "./new-files.ts";
+import { RunCopies } from "./run-copies.ts";
 import { Turns } from "./turns.ts";
-import { type Unpacked, UnpackedImages } from "./unpacked-images.ts";
-import {
-  fillVolume,
-  linkMountedFile,
-  mountedFileOf,
-  previewFill,
-  reserveMountedFile,
-} from "./volume-fill.ts";
+import { UnpackedImages } from "./unpacked-images.ts";
+import { adoptVolume, type Filling, fillVolume, previewFill } from "./volume-fill.ts";
+import { isOutOfReach, VolumeReports } from "./volume-reports.ts";
 
 const SWEEP_MS = 5 * 60_000;
-/** Where a container has the volumes of its single files, so that the Engine knows that they are in use. */
+/** Where a container also has the volumes that it mounts through a bind, so that they count as in use. */
 const VOLUMES_PATH = "/.swarmd";
 
 export interface ProjectFilesDeps {
@@ -40,12 +45,18 @@ export class ProjectFiles {
   readonly #deps: ProjectFilesDeps;
   readonly #reader: ImageReader;
   readonly #unpacked: UnpackedImages;
+  readonly #copies: RunCopies;
   readonly #volumes = new Turns();
+  readonly #endings = new Turns();
+  readonly answers: Answerers<"path-volume">;
 
   constructor(options: { readonly dir: string }, deps: ProjectFilesDeps) {
     this.#deps = deps;
     this.#reader = new ImageReader(deps.engine);
     this.#unpacked = new UnpackedImages(options.dir, this.#reader);
+    this.#copies = new RunCopies(`${options.dir}-runs`);
+    const reports = new VolumeReports(deps.engine);
+    this.answers = { "path-volume": (question, signal) => reports.answer(question, signal) };
   }
 
   /** Replaces the mounts of project files with some that every Engine knows, and creates their volumes. */
@@ -54,43 +65,109 @@ export class ProjectFiles {
     body: ContainerCreateBody,
     signal: AbortSignal,
   ): Promise<ContainerWithFiles> {
-    if (imagesIn(work).length === 0) return { body, notes: [] };
+    if (!hasPaths(work)) return { body, notes: [] };
     const mounts: Mount[] = [];
     const hidden = new Map<string, Mount>();
     const notes = new Set<string>();
     for (const mount of body.HostConfig.Mounts ?? []) {
       const files = await this.#filesOf(work, body, mount, signal);
-      if (files === null || mount.Type === "image") {
-        mounts.push(files === null ? mount : bind(files.path, { ...mount, ReadOnly: true }));
+      if (files === null) {
+        mounts.push(isOfPath(mount) ? plainVolume(mount) : mount);
+        continue;
+      }
+      if (mount.Type === "image") {
+        mounts.push(bind(files.path, { ...mount, ReadOnly: true }));
         continue;
       }
       const volume = plainVolume(mount);
       const dir = await this.#createVolume(volume, signal);
-      const differences = await this.#volumes.take(dir, () => previewFill(dir, files));
-      if (differences !== "") notes.add(`volume ${mount.Source} ${differences}`);
-      mounts.push(files.isFile ? bind(mountedFileOf(dir), mount) : volume);
-      if (!files.isFile) continue;
-      await reserveMountedFile(dir);
-      hidden.set(dir, { ...volume, Target: `${VOLUMES_PATH}/${mount.Source}`, ReadOnly: true });
+      const source = await this.#volumes.take(dir, async () => {
+        await adoptVolume(dir, files);
+        const { differences, changes } = await previewFill(dir, files);
+        if (differences !== "") notes.add(`volume ${mount.Source} ${differences}`);
+        const differs = changes.some(path => isAtOrBelow(subpathOf(mount), path));
+        if (differs && isOneOff(work)) return this.#copyFor(work, mount, dir, files);
+        if (!files.isFile) return null;
+        await reserveMountedFile(dir);
+        return mountedFileOf(dir);
+      });
+      mounts.push(source === null ? volume : bind(source, mount));
+      if (source === null) continue;
+      const ReadOnly =
+        files.isFile || (mount.ReadOnly === true && hidden.get(dir)?.ReadOnly !== false);
+      const VolumeOptions = { NoCopy: true };
+      hidden.set(dir, { ...volume, VolumeOptions, Target: hiddenPathOf(mount), ReadOnly });
     }
     const HostConfig = { ...body.HostConfig, Mounts: [...mounts, ...hidden.values()] };
     return { body: { ...body, HostConfig }, notes: [...notes] };
   }
 
+  /** Returns what a one-off task mounts instead of the volume; null if its files lack the subpath. */
+  async #copyFor(
+    { assigned }: TaskWork,
+    mount: Mount,
+    volume: string,
+    files: Filling,
+  ): Promise<string | null> {
+    const mountedAt = files.isFile ? "" : hiddenPathOf(mount);
+    const order = { taskId: assigned.task.id, volume, mountedAt };
+    const copy = await realpath(await this.#copies.create(order, dir => fillVolume(dir, files)));
+    const source = join(copy, files.isFile ? SINGLE_FILE : subpathOf(mount));
+    // The Engine follows links in the source of a bind.
+    const isInside = isAtOrBelow(copy, source) && (await orMissing(realpath(source))) === source;
+    return isInside ? source : null;
+  }
+
   /** Fills the task's volumes. This waits until its start, when the task before it has stopped. */
   async fill(work: TaskWork, signal: AbortSignal): Promise<void> {
-    if (imagesIn(work).length === 0) return;
+    if (!hasPaths(work)) return;
     // The container of a companion's main task does not matter for its mounts.
     const body = containerConfig({ mainContainerId: "", ...work }, []);
     for (const mount of body.HostConfig.Mounts ?? []) {
       const files = mount.Type === "volume" ? await this.#filesOf(work, body, mount, signal) : null;
-      if (files === null) continue;
+      if (files === null) {
+        if (isOfPath(mount)) await this.#prepareData(work, body, mount, signal);
+        continue;
+      }
       const dir = await this.#directoryOf(mount.Source ?? "", signal);
       await this.#volumes.take(dir, async () => {
-        await fillVolume(dir, files);
+        const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
+        if (!isOneOff(work)) await fillVolume(dir, files);
+        if (hasCopy) return;
         if (files.isFile) await linkMountedFile(dir);
+        else await Directory.use(dir, root => createSubpath(root, subpathOf(mount)));
       });
     }
+  }
+
+  async #prepareData(
+    work: TaskWork,
+    { Image, User = "" }: ContainerCreateBody,
+    mount: Mount,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const volume = await inspectVolume(this.#deps.engine, mount.Source ?? "", signal);
+    if (volume === null || obstacleOf(volume) !== "") return;
+    const [dir, path] = [volume.Mountpoint, subpathOf(mount)];
+    const access = accessOf(marksOf(mount.VolumeOptions?.Labels ?? {}, 1)[0]?.access);
+    const writer = async () => (mount.ReadOnly ? null : this.#reader.ownerOf(Image, User, signal));
+    const prepare = async (root: Directory): Promise<void> => {
+      await createSubpath(root, path);
+      if (!isOneOff(work)) await rememberData(root, path);
+      await root.below(path, inner => grantAccess(inner, access, writer));
+    };
+    await this.#volumes
+      .take(dir, () => Directory.use(dir, prepare))
+      .catch((error: unknown) => {
+        if (!isOutOfReach(error, dir)) throw error;
+      });
+  }
+
+  /** Call this when the task's container has ended: its volumes get what it wrote to copies of them. */
+  finish(taskId: string): Promise<void> {
+    return this.#endings.take(taskId, () =>
+      this.#copies.finish(taskId, (dir, work) => this.#volumes.take(dir, work)),
+    );
   }
 
   async #filesOf(
@@ -98,11 +175,13 @@ export class ProjectFiles {
     { Image, User = "" }: ContainerCreateBody,
     mount: Mount,
     signal: AbortSignal,
-  ): Promise<Unpacked | null> {
+  ): Promise<Filling | null> {
     const image = filesOf(mount);
     // The managers have not checked the rights to an image that a template names.
     if (image === null || !imagesIn(work).includes(image)) return null;
-    return this.#unpacked.get(image, await this.#reader.ownerOf(Image, User, signal), signal);
+    const owner = await this.#reader.ownerOf(Image, User, signal);
+    const labels = mount.VolumeOptions?.Labels ?? {};
+    return { ...(await this.#unpacked.get(image, owner, signal)), labels };
   }
 
   /** Returns the volume's directory. One that exists stays as it is. */
@@ -156,12 +235,35 @@ function imagesIn({ assigned }: TaskWork): readonly string[] {
   return readService(assigned.spec).mounts.flatMap(mount => filesOf(mount) ?? []);
 }
 
+function isOfPath({ Type, VolumeOptions }: Mount): boolean {
+  return Type === "volume" && VolumeOptions?.Labels?.[PATH_LABEL] !== undefined;
+}
+
+function hasPaths(work: TaskWork): boolean {
+  return imagesIn(work).length > 0 || readService(work.assigned.spec).mounts.some(isOfPath);
+}
+
+function isOneOff({ assigned }: TaskWork): boolean {
+  return readService(assigned.spec).oneOff !== null;
+}
+
+function subpathOf({ VolumeOptions }: Mount): string {
+  return VolumeOptions?.Subpath ?? "";
+}
+
+function hiddenPathOf({ Source }: Mount): string {
+  return `${VOLUMES_PATH}/${Source}`;
+}
+
 function bind(Source: string, { Target = "", ReadOnly = false }: Mount): Mount {
   return { Type: "bind", Source, Target, ReadOnly };
 }
 
-/** The label would soon be outdated: those of a volume never change. */
+/** The labels about files would soon be outdated: those of a volume never change. */
 function plainVolume(mount: Mount): Mount {
-  const { [FILES_LABEL]: _image, ...Labels } = mount.VolumeOptions?.Labels ?? {};
-  return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels, NoCopy: true } };
+  const labels = Object.entries(mount.VolumeOptions?.Labels ?? {}).filter(
+    ([key]) => key === PATH_LABEL || !key.startsWith(FILES_LABEL),
+  );
+  const own = { Labels: Object.fromEntries(labels), ...(filesOf(mount) && { NoCopy: true }) };
+  return { ...mount, VolumeOptions: { ...mount.VolumeOptions, ...own } };
 }

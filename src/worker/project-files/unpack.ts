@@ -2,13 +2,14 @@ import { join } from "node:path";
 import { SwarmError } from "../../base/errors.ts";
 import { MB } from "../../base/units.ts";
 import { syncDir } from "../../files/durable.ts";
+import type { FileEntry } from "../../model/node/file-entry.ts";
 import {
   FILES_MAX,
   FILES_MAX_BYTES,
   FILES_PATH,
 } from "../../model/service/options/project-files.ts";
+import { type FileTree, parentOf } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
-import { type FileEntry, type FileTree, parentOf } from "../core/fill-plan.ts";
 import type { TarEntry } from "./image-reader.ts";
 import { createDirectory, createFile, createLink, hashOf } from "./new-files.ts";
 

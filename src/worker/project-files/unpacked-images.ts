@@ -1,10 +1,11 @@
 import { lstat, mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDir } from "../../files/durable.ts";
+import type { FileEntry } from "../../model/node/file-entry.ts";
 import { nameOnNode } from "../../model/service/options/cluster-image.ts";
 import { FILES_PATH } from "../../model/service/options/project-files.ts";
+import type { FileTree } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
-import type { FileEntry, FileTree } from "../core/fill-plan.ts";
 import type { ImageReader } from "./image-reader.ts";
 import { createFile, hashOf, orMissing, PRIVATE_DIRECTORY } from "./new-files.ts";
 import { Turns } from "./turns.ts";

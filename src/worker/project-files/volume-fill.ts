@@ -1,121 +1,145 @@
 import { type BigIntStats, createReadStream } from "node:fs";
-import {
-  link,
-  lstat,
-  mkdir,
-  readlink,
-  rename,
-  rm,
-  rmdir,
-  unlink,
-  writeFile,
-} from "node:fs/promises";
-import { dirname, join, posix } from "node:path";
-import { text } from "node:stream/consumers";
+import { readlink, rename, rmdir, unlink } from "node:fs/promises";
+import { join, posix } from "node:path";
 import { errnoOf, SwarmError } from "../../base/errors.ts";
-import { MIB } from "../../base/units.ts";
+import type { FileEntry } from "../../model/node/file-entry.ts";
 import {
-  type FileEntry,
+  ACCESS_LABEL,
+  type Access,
+  accessOf,
+  DATA_PATHS_LABEL,
+  dataPathsOf,
+  marksOf,
+} from "../../model/volumes/file-marks.ts";
+import {
   type FillManifest,
   type FillPlan,
-  manifestText,
   NO_MANIFEST,
   parentOf,
   planFill,
-  readManifest,
-} from "../core/fill-plan.ts";
+  SINGLE_FILE,
+} from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
 import {
   createDirectory,
   createFile,
   createLink,
+  hashOf,
   type Ownership,
-  PRIVATE_DIRECTORY,
   setOwnership,
 } from "./new-files.ts";
 import type { Unpacked } from "./unpacked-images.ts";
-import { OWN_PREFIX, scanVolume, type VolumeScan } from "./volume-scan.ts";
+import {
+  isEmpty,
+  manifestOf,
+  OWN_PREFIX,
+  removeTemporary,
+  saveManifest,
+  storedManifest,
+  TEMPORARY,
+} from "./volume-manifest.ts";
+import { scanVolume, type VolumeScan } from "./volume-scan.ts";
 
-/** It is in the volume, so that moves and backups carry it. */
-export const MANIFEST = `${OWN_PREFIX}json`;
-const TEMPORARY = `${OWN_PREFIX}tmp`;
-const MANIFEST_MODE = 0o644;
-const MANIFEST_MAX_BYTES = 32 * MIB;
-/** The name of a single file in its volume. */
-export const SINGLE_FILE = "file";
 /** Each new plan leaves out the files that a running container has changed during the last one. */
 const PLANS_MAX = 5;
+const HOLDS_DATA = "holds data, and gets no files of the project";
+
+/** The files for a volume. */
+export interface Filling extends Unpacked {
+  /** Those of the mount. */
+  readonly labels: Readonly<Record<string, string>>;
+}
 
 interface Fill {
   readonly root: Directory;
-  readonly files: Unpacked;
+  readonly files: Filling;
   readonly scan: VolumeScan;
   readonly plan: FillPlan;
+  /** For the directory of the volume itself. */
+  readonly own: Access;
 }
 
-/** Where the volume in that directory will differ from the files after a fill; empty if nowhere. */
-export function previewFill(dir: string, files: Unpacked): Promise<string> {
+export interface FillPreview {
+  /** Where the volume will differ from the files; empty if nowhere. */
+  readonly differences: string;
+  /** The paths that are written or removed. */
+  readonly changes: readonly string[];
+}
+
+/** Makes an empty volume one that follows the project. Without a manifest it would count as data. */
+export function adoptVolume(dir: string, files: Filling): Promise<void> {
   return Directory.use(dir, async root => {
-    const manifest = await manifestOf(root, files);
-    if (manifest.image === files.image) return manifest.differences;
-    return (await newFill(root, manifest, files)).plan.after.differences;
+    if ((await storedManifest(root)) !== null || !(await isEmpty(root))) return;
+    if (!files.isFile) await setOwnership(root.handle, { ...files.owner, mode: files.mode });
+    await saveManifest(root, NO_MANIFEST, files.owner);
+  });
+}
+
+/** What a fill of the volume in that directory would do. */
+export function previewFill(dir: string, files: Filling): Promise<FillPreview> {
+  return Directory.use(dir, async root => {
+    const manifest = await manifestFor(root, files);
+    if (manifest.data.includes("")) return { differences: HOLDS_DATA, changes: [] };
+    if (manifest.image === versionOf(files))
+      return { differences: manifest.differences, changes: [] };
+    const { after, during } = (await newFill(root, manifest, files)).plan;
+    return { differences: after.differences, changes: [...during.pending.keys()] };
   });
 }
 
 /** Gives a volume the files. It keeps all that containers have written. Only one call may run for it. */
-export function fillVolume(dir: string, files: Unpacked): Promise<void> {
+export function fillVolume(dir: string, files: Filling): Promise<void> {
   return Directory.use(dir, async root => {
     for (let plans = 0; ; plans += 1) {
-      const manifest = await manifestOf(root, files);
-      if (manifest.image === files.image) return;
+      const manifest = await manifestFor(root, files);
+      if (manifest.image === versionOf(files) || manifest.data.includes("")) return;
       if (plans === PLANS_MAX) {
         throw new SwarmError("unavailable", "a container keeps changing the project's files");
       }
       const fill = await newFill(root, manifest, files);
-      const isNew = manifest === NO_MANIFEST && !fill.plan.during.isWritten;
-      if (isNew && !files.isFile)
-        await setOwnership(root.handle, { ...files.owner, mode: files.mode });
-      await saveManifest(fill, fill.plan.during);
-      if (await carryOut(fill)) await saveManifest(fill, fill.plan.after);
+      await saveManifest(root, fill.plan.during, files.owner);
+      if (await carryOut(fill)) await saveManifest(root, fill.plan.after, files.owner);
     }
   });
 }
 
-async function manifestOf(root: Directory, { isFile }: Unpacked): Promise<FillManifest> {
+/** The same image with other owners or other data is another version. */
+function versionOf({ image, labels }: Filling): string {
+  const marks = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
+  return marks.some(Boolean) ? `${image} ${hashOf(JSON.stringify(marks))}` : image;
+}
+
+async function manifestFor(root: Directory, { isFile }: Filling): Promise<FillManifest> {
   // No container can remove a file that is a mount, and none can start without it.
-  if (isFile && (await root.stat(SINGLE_FILE)) === null) return NO_MANIFEST;
-  const found = await root.read(MANIFEST, MANIFEST_MAX_BYTES, content =>
-    text(content as AsyncIterable<Buffer>),
+  const isMissing = isFile && (await root.stat(SINGLE_FILE)) === null;
+  return isMissing && (await isEmpty(root)) ? NO_MANIFEST : manifestOf(root);
+}
+
+async function newFill(root: Directory, manifest: FillManifest, files: Filling): Promise<Fill> {
+  const { isFile, labels } = files;
+  const entries = [...(await files.tree())].sort(([a], [b]) => (a < b ? -1 : 1));
+  // The marks begin with those of the directory itself.
+  const marks = marksOf(labels, entries.length + (isFile ? 0 : 1));
+  const own = isFile ? {} : accessOf(marks[0]?.access);
+  const tree = new Map(
+    entries
+      .map(([path, entry], i) => [path, { ...entry, ...marks[isFile ? i : i + 1] }] as const)
+      .filter(([path]) => !path.startsWith(OWN_PREFIX))
+      .map(([path, entry]) => [path || SINGLE_FILE, entry]),
   );
-  return found === null ? NO_MANIFEST : readManifest(found);
-}
-
-/** Programs that copy their whole directory must be able to read it. */
-async function saveManifest({ root, files }: Fill, manifest: FillManifest): Promise<void> {
-  await removeTemporary(root);
-  await createFile(root.at(TEMPORARY), [Buffer.from(manifestText(manifest))], {
-    ...files.owner,
-    mode: MANIFEST_MODE,
-  });
-  await rename(root.at(TEMPORARY), root.at(MANIFEST));
-  await root.handle.sync();
-}
-
-async function removeTemporary(root: Directory): Promise<void> {
-  const found = await root.stat(TEMPORARY);
-  if (found !== null) await (found.isDirectory() ? rmdir : unlink)(root.at(TEMPORARY));
-}
-
-async function newFill(root: Directory, manifest: FillManifest, files: Unpacked): Promise<Fill> {
-  const entries = [...(await files.tree())].filter(([path]) => !path.startsWith(OWN_PREFIX));
-  const wanted = new Map(entries.map(([path, entry]) => [path || SINGLE_FILE, entry]));
-  const scan = await scanVolume(root, [manifest.sent, manifest.pending, wanted]);
-  return { root, files, scan, plan: planFill(manifest, scan, files.image, wanted) };
+  const data = dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path));
+  const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree]);
+  const plan = planFill(manifest, scan.tree, { image: versionOf(files), tree, data });
+  return { root, files, scan, plan, own };
 }
 
 /** Returns false if a container has changed one of the paths since the scan. */
 async function carryOut(fill: Fill): Promise<boolean> {
-  const { root, scan, plan } = fill;
+  const { root, scan, plan, own } = fill;
+  if (Object.keys(own).length > 0) {
+    const { uid, gid, mode } = await root.handle.stat();
+    await setOwnership(root.handle, { uid, gid, mode, ...own });
+  }
   const removed = new Set(plan.removals);
   let isComplete = true;
   const change = async (
@@ -176,12 +200,14 @@ async function write(
   dir: Directory,
   name: string,
 ): Promise<boolean> {
-  if (old?.isDirectory())
-    return (await dir.below(name, inner => inner.handle.chmod(entry.mode))) !== null;
   // The start script of a container may have given the files to another user.
   const parent = await dir.handle.stat();
-  const owner = old ?? (parent.uid === 0 ? files.owner : parent);
-  const ownership: Ownership = { uid: Number(owner.uid), gid: Number(owner.gid), mode: entry.mode };
+  const { uid, gid } = old ?? (parent.uid === 0 ? files.owner : parent);
+  const access = accessOf(entry.access);
+  const mode = entry.mode | (access.mode ?? 0);
+  const ownership: Ownership = { uid: Number(uid), gid: Number(gid), ...access, mode };
+  if (old?.isDirectory())
+    return (await dir.below(name, inner => setOwnership(inner.handle, ownership))) !== null;
   const source = files.isFile ? files.path : join(files.path, path);
   const temporary = root.at(TEMPORARY);
   try {
@@ -199,40 +225,4 @@ async function write(
 /** Opens the file only when it is read. */
 async function* contentOf(path: string): AsyncGenerator<Buffer, void> {
   yield* createReadStream(path);
-}
-
-/**
- * The path that containers mount for the single file of the volume in that directory. The Engine follows
- * links in the source of a mount, so it is a hard link outside the volume's data, and goes with the volume.
- */
-export function mountedFileOf(dir: string): string {
-  return join(dirname(dir), "swarmd-files", SINGLE_FILE);
-}
-
-/** The Engine creates no container with a mount whose source is missing. */
-export async function reserveMountedFile(dir: string): Promise<void> {
-  const path = mountedFileOf(dir);
-  await mkdir(dirname(path), { recursive: true, mode: PRIVATE_DIRECTORY });
-  await writeFile(path, "", { flag: "wx" }).catch((error: unknown) => {
-    if (errnoOf(error) !== "EEXIST") throw error;
-  });
-}
-
-/** Makes `mountedFileOf` the file that the volume has now. */
-export async function linkMountedFile(dir: string): Promise<void> {
-  await reserveMountedFile(dir);
-  const next = `${mountedFileOf(dir)}.new`;
-  await rm(next, { force: true });
-  try {
-    // link(2) follows no symbolic link, and refuses a directory with EPERM.
-    await Directory.use(dir, root => link(root.at(SINGLE_FILE), next));
-    if ((await lstat(next)).isFile()) return await rename(next, mountedFileOf(dir));
-  } catch (error) {
-    if (errnoOf(error) !== "EPERM") throw error;
-  } finally {
-    // A rename between two links of one file leaves both.
-    await rm(next, { force: true });
-  }
-  const path = join(dir, SINGLE_FILE);
-  throw new SwarmError("failed_precondition", `${path} is not a regular file: remove it`);
 }

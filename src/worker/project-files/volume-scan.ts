@@ -1,15 +1,18 @@
 import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
 import { opendir, readlink } from "node:fs/promises";
+import type { FileEntry } from "../../model/node/file-entry.ts";
 import { FILES_MAX_BYTES } from "../../model/service/options/project-files.ts";
-import type { FileEntry, VolumeContent } from "../core/fill-plan.ts";
+import type { FileTree } from "../../model/volumes/fill-plan.ts";
 import type { Directory } from "./directory.ts";
 import { hashOf } from "./new-files.ts";
+import { OWN_PREFIX } from "./volume-manifest.ts";
 
-/** Begins the names of swarmd's own files at the top of a volume. */
-export const OWN_PREFIX = ".swarmd-files.";
+/** An entry that none of the trees has. */
+const UNKNOWN: FileEntry = { kind: "other", hash: "", bytes: 0, mode: 0 };
 
-export interface VolumeScan extends VolumeContent {
+export interface VolumeScan {
+  readonly tree: FileTree;
   /** The state of each entry before it was read. */
   readonly stats: ReadonlyMap<string, BigIntStats>;
 }
@@ -21,13 +24,12 @@ export async function scanVolume(
 ): Promise<VolumeScan> {
   const tree = new Map<string, FileEntry>();
   const stats = new Map<string, BigIntStats>();
-  let hasOthers = false;
   const visit = async (dir: Directory, prefix: string): Promise<void> => {
     for await (const { name } of await opendir(dir.path)) {
       const path = `${prefix}${name}`;
       if (path.startsWith(OWN_PREFIX)) continue;
       const versions = known.flatMap(one => one.get(path) ?? []);
-      hasOthers ||= versions.length === 0;
+      if (versions.length === 0) tree.set(path, UNKNOWN);
       const found = versions.length === 0 ? null : await dir.stat(name);
       if (found === null) continue;
       stats.set(path, found);
@@ -36,7 +38,7 @@ export async function scanVolume(
     }
   };
   await visit(root, "");
-  return { tree, stats, hasOthers };
+  return { tree, stats };
 }
 
 async function entryOf(

@@ -351,12 +351,17 @@ t.test("backups", async t => {
     problem: "late",
     ...times,
     ...flags,
+    checkDueMs: null,
   };
   const problemsWith = (fields: object) =>
     new Cluster().add().problems({ backups: [{ ...backup, ...fields }] });
   t.match(problemsWith({}), [{ kind: "backup", owner: "shop_db", detail: "late" }]);
   t.match(problemsWith({ isLost: true }), [{ cause: "down" }]);
   t.same(problemsWith({ problem: "" }), []);
+  const paused = (pauseMs: number) =>
+    problemsWith({ problem: "", pauseLimitMs: 5_000, last: { atMs: 0, bytes: 1, pauseMs } });
+  t.same(paused(2_500), []);
+  t.match(paused(2_600), [{ level: "note", text: /paused it for 2.6 s/, detail: /fail at 5 s/ }]);
 });
 
 t.test("a project sees its own problems, without the names of other services", async t => {

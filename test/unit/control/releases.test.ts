@@ -277,6 +277,10 @@ t.test("a volume of docker compose is taken over, unless it is in use or exists 
   cluster.volumes.delete(second);
   cluster.strangers.set(`${third}/shop_db`, ["shop-db-1"]);
   t.match(await refused(up()), /container shop-db-1 on .* uses volume shop_db/);
+  t.match(await up({ isPlan: true }), {
+    obstacles: [/container shop-db-1 on .* uses volume shop_db/],
+    changes: ["db: new"],
+  });
   cluster.strangers.clear();
   t.same((await up()).volumes, { shop_db: third });
   t.match(cluster.pass().running(serviceOf(cluster, "db").id), [{ nodeId: third }]);

@@ -1,19 +1,30 @@
 import fc from "fast-check";
 import t from "tap";
+import type { FileEntry } from "../../../src/model/node/file-entry.ts";
 import {
-  type FileEntry,
   type FileTree,
   type FillManifest,
-  manifestText,
   NO_MANIFEST,
   parentOf,
   planFill,
-  readManifest,
-} from "../../../src/worker/core/fill-plan.ts";
+} from "../../../src/model/volumes/fill-plan.ts";
+import { manifestText, readManifest } from "../../../src/worker/core/fill-manifest.ts";
 
 const PATHS = ["a", "a/a", "a/a/a", "a/b", "a.b", "b", "b/a"];
-const DIRECTORY: FileEntry = { kind: "directory", hash: "", bytes: 0, mode: 0o755 };
-const file = (hash: string): FileEntry => ({ kind: "file", hash, bytes: 1, mode: 0o644 });
+const DIRECTORY: FileEntry = {
+  kind: "directory",
+  hash: "",
+  bytes: 0,
+  mode: 0o755,
+  isTracked: true,
+};
+const file = (hash: string): FileEntry => ({
+  ...DIRECTORY,
+  kind: "file",
+  hash,
+  bytes: 1,
+  mode: 0o644,
+});
 
 function isPlaced(tree: FileTree, path: string): boolean {
   return parentOf(path) === "" || tree.get(parentOf(path))?.kind === "directory";
@@ -39,7 +50,7 @@ function fill(
   wanted: FileTree,
   changes = Number.POSITIVE_INFINITY,
 ): FillManifest {
-  const plan = planFill(manifest, { tree: new Map(volume), hasOthers: false }, "image", wanted);
+  const plan = planFill(manifest, new Map(volume), { image: "image", tree: wanted, data: [] });
   const steps = [...plan.removals.map(path => [path, null] as const), ...plan.writes];
   for (const [path, entry] of steps.slice(0, changes)) {
     const hasContent = [...volume.keys()].some(other => parentOf(other) === path);
@@ -56,7 +67,7 @@ const sorted = (tree: FileTree): string =>
 const history = fc.array(fc.tuple(trees, fc.nat(8)), { maxLength: 5 });
 
 t.test(
-  "after any crashes, a volume that no container wrote to gets exactly the project",
+  "after any crashes, a volume that no container wrote to gets exactly the tracked files",
   async t => {
     fc.assert(
       fc.property(history, trees, (earlier, last) => {
@@ -65,8 +76,8 @@ t.test(
           (known, [tree, changes]) => fill(known, volume, tree, changes),
           NO_MANIFEST,
         );
-        const { isWritten, differences } = fill(manifest, volume, last);
-        return sorted(volume) === sorted(last) && !isWritten && differences === "";
+        const { differences } = fill(manifest, volume, last);
+        return sorted(volume) === sorted(last) && differences === "";
       }),
       { numRuns: 2_000 },
     );
@@ -93,4 +104,20 @@ t.test("no later fill changes a file that a container wrote", async t => {
     { numRuns: 2_000 },
   );
   t.pass();
+});
+
+t.test("a journal is neither put beside a database, nor does it lose its database", async t => {
+  const version = (hash: string): FileTree =>
+    new Map([
+      ["app.db", file(hash)],
+      ["app.db-wal", file(hash)],
+    ]);
+  const own = new Map([["app.db", file("production")]]);
+  fill(NO_MANIFEST, own, version("developer"));
+  t.same([...own.keys()], ["app.db"]);
+  const sent = new Map<string, FileEntry>();
+  const manifest = fill(NO_MANIFEST, sent, new Map([["app.db", file("seed")]]));
+  sent.set("app.db-wal", file("production"));
+  fill(fill(manifest, sent, version("developer")), sent, new Map());
+  t.same([...sent.values()], [file("seed"), file("production")]);
 });

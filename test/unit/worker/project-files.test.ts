@@ -21,13 +21,14 @@ import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import type { Mount } from "../../../src/model/api/service-spec.ts";
 import { nameOnNode } from "../../../src/model/service/options/cluster-image.ts";
 import { FILES_LABEL, FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
+import { markLabels } from "../../../src/model/volumes/file-marks.ts";
 import type { ContainerCreateBody } from "../../../src/worker/core/container-config.ts";
 import { ownerOf } from "../../../src/worker/core/file-owner.ts";
 import { DockerExecutor } from "../../../src/worker/docker/executor.ts";
 import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";
 import { NoNetworks } from "../../../src/worker/networks.ts";
 import { ProjectFiles } from "../../../src/worker/project-files/project-files.ts";
-import { MANIFEST } from "../../../src/worker/project-files/volume-fill.ts";
+import { MANIFEST } from "../../../src/worker/project-files/volume-manifest.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 import { aTask } from "../../support/tasks.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -119,9 +120,11 @@ async function aNode(t: Test) {
       takeImage: async () => undefined,
     },
   );
-  const imageOf = (entries: Entry[]): string => {
+  const marks = new Map<string, Readonly<Record<string, string>>>();
+  const imageOf = (entries: Entry[], isTracked = false): string => {
     const image = `shop_files:swarmd-files@sha384:${String(archives.size).padEnd(96, "a")}`;
     archives.set(nameOnNode(image), entries);
+    marks.set(image, markLabels(entries.map(() => ({ isTracked }))));
     return image;
   };
   const workOf = (mount: Mount, User = "") => {
@@ -134,7 +137,7 @@ async function aNode(t: Test) {
         Type: "volume",
         Source: "v",
         Target: "/app",
-        VolumeOptions: { Labels: { a: "b", [FILES_LABEL]: image } },
+        VolumeOptions: { Labels: { a: "b", [FILES_LABEL]: image, ...marks.get(image) } },
       },
       user,
     );
@@ -229,7 +232,7 @@ t.test("a volume is filled at the start, and follows the project", async t => {
     back: null,
     "back/y": "y",
   };
-  const work = volumeWork(imageOf(tree(first)));
+  const work = volumeWork(imageOf(tree(first), true));
   const { id } = await executor.create(work, signal);
   t.match(state.volume, { Name: "v" });
   t.same(state.mounts, [

@@ -9,6 +9,7 @@ import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
+import { oldCopyProblems } from "./volumes.ts";
 
 /** What the replicated state does not contain. */
 export interface ProblemFacts {
@@ -28,10 +29,11 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   const ofServices = serviceProblems(view, nowMs);
   return [
     ...hostProblems(view, managers, ofServices),
+    ...oldCopyProblems(view),
     ...ofServices,
     ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),
-    ...backupProblems(backups),
+    ...backupProblems(view, backups),
     ...receiverProblems(view),
     ...oldSwarmProblems(view),
     ...expiryProblems(view, certificates, nowMs),

@@ -1,5 +1,6 @@
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { publicDatabasePorts } from "../../../model/service/database-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
@@ -21,6 +22,7 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
     add("update", failedUpdate(service));
     add("run", failedRun(view, service));
     add("data", lackOfData(view, service), "#/storage");
+    add("port", publicDatabase(service));
   }
   return problems;
 }
@@ -64,6 +66,20 @@ function lackOfData(view: StateView, { id, spec }: Service): Finding | null {
     text: `${spec.Name} may run without its data`,
     detail: task.volumeNote ?? "",
     command: "swarmd volume ls --all",
+  };
+}
+
+/** A note, because a firewall may be in front of the hosts. */
+function publicDatabase({ spec }: Service): Finding | null {
+  const ports = publicDatabasePorts(spec);
+  if (ports.length === 0) return null;
+  return {
+    kind: "port",
+    level: "note",
+    text: `${spec.Name} publishes ${ports.join(" and ")} on every address of the hosts`,
+    detail:
+      "Unless a firewall blocks it, anybody can connect. Remove the port, or publish it at 127.0.0.1.",
+    command: `swarmd service inspect --pretty ${spec.Name}`,
   };
 }
 

@@ -1,5 +1,4 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
-import { readService } from "../../../model/service/read-service.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Change, RowEvent } from "../../../model/state/change.ts";
 import {
@@ -13,11 +12,11 @@ import {
 import type { Release, ReleaseFailure } from "../../../model/state/release-rows.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
-import { isTerminal } from "../../../model/state/task-state.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { checkReferences } from "../references.ts";
 import { isStep, nameOf, releasesOf, servicesOfStack } from "./history.ts";
+import { isJobRunning } from "./running-jobs.ts";
 import { type Standing, standingOf } from "./standing.ts";
 import { stepChanges, stepsBackTo } from "./steps.ts";
 
@@ -131,18 +130,6 @@ function startedJobs(view: StateView, release: Release): readonly string[] {
     .map(({ spec }) => nameOf(spec));
 }
 
-/** A migration that is stopped half-way does more harm than a rollback that comes later. */
-function isJobRunning(view: StateView, release: Release): boolean {
-  return stepsOf(view, release).some(({ id, spec }) => {
-    if (!readService(spec).isJob) return false;
-    return view.tasksOfService(id).some(({ desiredState, status, nodeId }) => {
-      const isReachable = view.table("nodes").get(nodeId)?.status.state === "ready";
-      const hasProcess = status.pid > 0 || status.state === "running";
-      return desiredState === "complete" && hasProcess && !isTerminal(status.state) && isReachable;
-    });
-  });
-}
-
 function planFailure(
   view: StateView,
   releases: readonly Release[],
@@ -157,7 +144,7 @@ function planFailure(
     changes: [patch(last, { state: "failed", failure: { ...failure, reason } })],
   });
   if (target === undefined || last.origin !== "compose up") return stays(failure.reason);
-  if (isJobRunning(view, last)) return EMPTY_PLAN;
+  if (stepsOf(view, last).some(step => isJobRunning(view, step))) return EMPTY_PLAN;
   const all = stepsBackTo(view, target, nowMs);
   try {
     for (const { after } of all) if (after !== undefined) checkReferences(view, after);

@@ -23,12 +23,12 @@ export const COMPOSE_FEATURE = "compose projects";
 /** Without the label, the task could go to a node that does not know the files of projects. */
 function checkProjectFiles({ labels, mounts }: CheckedService): void {
   for (const mount of mounts.filter(one => filesOf(one) !== null)) {
-    const { Type = "volume", Source, Target, VolumeOptions, ImageOptions } = mount;
+    const { Type = "volume", Source, Target, ImageOptions } = mount;
     const subject = `the mount at ${Target} has files of a project`;
     if (labels[COMPOSE_LABEL] !== "true") {
       throw badRequest(`${subject}, so the service needs the label ${COMPOSE_LABEL}=true`);
     }
-    if (VolumeOptions?.Subpath || ImageOptions?.Subpath) {
+    if (ImageOptions?.Subpath) {
       throw badRequest(`${subject}, so it cannot have a subpath`);
     }
     if (Type !== "image" && (Type !== "volume" || !Source)) {

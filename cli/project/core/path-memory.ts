@@ -1,0 +1,125 @@
+import type { PathVolumeView } from "../../../src/model/answers/path-volumes.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { PathState, PathVolumeFacts } from "../../../src/model/node/path-volumes.ts";
+import { givenName } from "../../../src/model/service/options/cluster-image.ts";
+import { FILES_TAG, filesOf } from "../../../src/model/service/options/project-files.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { scoped, unscoped } from "../../../src/model/state/stack-names.ts";
+import { PATH_LABEL } from "../../../src/model/volumes/file-marks.ts";
+import { isAtOrBelow, isSameContent } from "../../../src/model/volumes/fill-plan.ts";
+import { repositoryName, uniqueName } from "./names.ts";
+
+/** What the cluster remembers about the paths of a project: in the deployed specs, and in the volumes. */
+
+export interface DeployedMount {
+  readonly target: string;
+  readonly subpath: string;
+  /** Null for data. */
+  readonly image: string | null;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export interface KnownVolume {
+  readonly mounts: readonly DeployedMount[];
+  /** Absent if no host has the volume yet. */
+  readonly view?: PathVolumeView;
+}
+
+export interface PathMemory {
+  /** By name. */
+  readonly volumes: ReadonlyMap<string, KnownVolume>;
+  /** The names of the images that services mount read-only. */
+  readonly sent: ReadonlySet<string>;
+  /** Whether the volumes that deployed services mount keep their files. */
+  readonly keepsFiles?: boolean;
+}
+
+export const NO_MEMORY: PathMemory = { volumes: new Map(), sent: new Set() };
+
+export function volumeOfPath(project: string, shown: string): string {
+  return scoped(project, uniqueName(shown));
+}
+
+export function filesName(project: string, shown: string): string {
+  return `${repositoryName(project, "files")}/${uniqueName(shown)}:${FILES_TAG}`;
+}
+
+/** @param views - null if the managers cannot tell. */
+export function pathMemory(
+  specs: readonly ServiceSpec[],
+  views: readonly PathVolumeView[] | null,
+): PathMemory {
+  const volumes = new Map<string, KnownVolume>(
+    views?.map(view => [view.name, { mounts: [], view }]),
+  );
+  const sent = new Set<string>();
+  // A job that has completed may name older files than its volume has, so jobs come last.
+  const services = specs
+    .map(spec => readService(spec))
+    .sort((a, b) => Number(a.isJob) - Number(b.isJob));
+  for (const { mounts, isGlobal } of services) {
+    for (const mount of mounts) {
+      const { Type, Source: name = "", Target: target = "", VolumeOptions } = mount;
+      const { Subpath: subpath = "", Labels: labels = {} } = VolumeOptions ?? {};
+      const image = filesOf(mount);
+      if (Type === "image" && image !== null) sent.add(givenName(image));
+      if (Type !== "volume") continue;
+      const facts = isGlobal ? "each host has its own" : "a manager runs an older swarmd";
+      const unknown = (isGlobal || views === null) && { name, host: "", engine: "", facts };
+      const known = volumes.get(name) ?? { mounts: [], ...(unknown && { view: unknown }) };
+      volumes.set(name, {
+        ...known,
+        mounts: [...known.mounts, { target, subpath, image, labels }],
+      });
+    }
+  }
+  return { volumes, sent };
+}
+
+/** Null if the host has not told them. */
+export function factsOf(volume: KnownVolume | undefined): PathVolumeFacts | null {
+  const facts = volume?.view?.facts;
+  return typeof facts === "object" ? facts : null;
+}
+
+/** The path that the volume is labelled with. COMPAT(0.3): empty for its volumes. */
+export function labelledPath(volume: KnownVolume): string {
+  const ofMounts = volume.mounts.map(({ labels }) => labels[PATH_LABEL]).find(Boolean);
+  return factsOf(volume)?.path || ofMounts || "";
+}
+
+/** Whether the volume gets the project's files. One that has ever been data does not. */
+export function followsProject(volume: KnownVolume): boolean {
+  const holds = factsOf(volume)?.holds;
+  if (holds === "data" || volume.mounts.some(one => one.image === null && one.subpath === ""))
+    return false;
+  return holds === "files" || holds === "file" || volume.mounts.some(({ image }) => image !== null);
+}
+
+/** The entries at and below a path of a volume that follows the project. Null if they are not known. */
+export function statesBelow(volume: KnownVolume, path: string): readonly PathState[] | null {
+  return volume.view?.content?.filter(one => isAtOrBelow(path, one.path)) ?? null;
+}
+
+export function isWritten({ sent, now }: PathState): boolean {
+  return !isSameContent(sent, now);
+}
+
+/** Whether the volume may have something that the project lacks. */
+export function mayHaveData(volume: KnownVolume): boolean {
+  const holds = factsOf(volume)?.holds;
+  if (volume.view === undefined || holds === "nothing") return false;
+  return holds === "data" || (statesBelow(volume, "")?.some(isWritten) ?? true);
+}
+
+const GUESSED_WORDS_MAX = 6;
+
+/** COMPAT(0.3): its volumes have no label. These are the usual paths that such a name may stand for. */
+export function guessedPaths(project: string, volume: string): readonly string[] {
+  const [first = "", ...words] = unscoped(project, volume).split("-").slice(0, -1);
+  if (words.length >= GUESSED_WORDS_MAX) return [];
+  return words.reduce(
+    (paths, word) => paths.flatMap(path => [..."/-_."].map(sign => `${path}${sign}${word}`)),
+    [`./${first}`, `./.${first}`, `../${first}`, "./"],
+  );
+}

@@ -1,0 +1,36 @@
+import type { FileEntry } from "../../../src/model/node/file-entry.ts";
+import type { PathState } from "../../../src/model/node/path-volumes.ts";
+import {
+  type FillTarget,
+  NO_MANIFEST,
+  namedPaths,
+  planFill,
+} from "../../../src/model/volumes/fill-plan.ts";
+
+/** For the plan: what a fill does to a volume with this content. */
+export function volumeChanges(
+  content: readonly PathState[],
+  target: FillTarget,
+): readonly string[] {
+  const treeOf = (key: "sent" | "now"): Map<string, FileEntry> =>
+    new Map(content.flatMap(({ path, [key]: entry }) => (entry ? [[path, entry] as const] : [])));
+  const [sent, present] = [treeOf("sent"), treeOf("now")];
+  // The host has not looked into what containers have created.
+  for (const [path, entry] of target.tree)
+    if (entry.kind === "directory" && !sent.has(path) && present.has(path))
+      present.set(path, entry);
+  const plan = planFill({ ...NO_MANIFEST, sent }, present, target);
+  const written = [...plan.writes].flatMap(([path, { kind }]) =>
+    kind === "directory" ? [] : path,
+  );
+  const lists: readonly (readonly [string, readonly string[], string])[] = [
+    ["adds", written.filter(path => !present.has(path)), ""],
+    ["replaces", written.filter(path => present.has(path)), ""],
+    ["removes", plan.removals.filter(path => sent.get(path)?.kind !== "directory").reverse(), ""],
+    ["keeps", plan.stale, ", which the project no longer has, and git did not track"],
+    ["keeps a container's version of", plan.kept, ""],
+  ];
+  return lists.flatMap(([verb, paths, why]) =>
+    paths.length === 0 ? [] : `${verb} ${namedPaths(paths)}${why}`,
+  );
+}

@@ -1,0 +1,46 @@
+import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { ApiError } from "../client.ts";
+import type { CliContext } from "../context.ts";
+import { type PathMemory, pathMemory } from "./core/path-memory.ts";
+import type { Project } from "./core/project.ts";
+import { volumesToRead } from "./core/project-paths.ts";
+
+/** Asks the cluster about the volumes of a project's paths. */
+export class PathVolumes {
+  readonly #context: CliContext;
+  readonly #project: Project;
+  readonly #read = new Map<string, Promise<PathVolumeView | undefined>>();
+
+  constructor(context: CliContext, project: Project) {
+    this.#context = context;
+    this.#project = project;
+  }
+
+  async memory(deployed: readonly ServiceSpec[]): Promise<PathMemory> {
+    const views = await this.#ask("");
+    const needed = volumesToRead(this.#project, pathMemory(deployed, views));
+    const full = (views ?? []).map(async view =>
+      needed.includes(view.name) ? ((await this.withContent(view.name)) ?? view) : view,
+    );
+    return pathMemory(deployed, views && (await Promise.all(full)));
+  }
+
+  /** Undefined if there is no such volume. Its host reads all files that it has sent there. */
+  withContent(name: string): Promise<PathVolumeView | undefined> {
+    const view = this.#read.get(name) ?? this.#ask(name).then(views => views?.[0]);
+    this.#read.set(name, view);
+    return view;
+  }
+
+  async #ask(content: string): Promise<readonly PathVolumeView[] | null> {
+    const input = { params: { name: this.#project.name }, query: { content } };
+    try {
+      return await this.#context.client().own("GET /swarmd/v1/stacks/{name}/paths", input);
+    } catch (error) {
+      // COMPAT(0.3): its managers have neither this route nor its operation.
+      if (error instanceof ApiError && [404, 501].includes(error.status)) return null;
+      throw error;
+    }
+  }
+}

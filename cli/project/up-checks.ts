@@ -1,0 +1,98 @@
+import { resolve } from "node:path";
+import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { publicDatabasePorts } from "../../src/model/service/database-ports.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { shellWord } from "../../src/system/shells.ts";
+import { confirm } from "../confirm.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import type { Project } from "./core/project.ts";
+import type { Translation } from "./core/translate.ts";
+
+/** What `swarmd compose up` refuses or asks before it changes anything. */
+
+/** A network that docker compose has used on one host is not one of the cluster. */
+export async function checkNetworks(context: CliContext, names: readonly string[]): Promise<void> {
+  if (names.length === 0) return;
+  const networks = await context.client().get<{ Name: string; Scope: string }[]>("/networks");
+  const missing = names.find(
+    name => !networks.some(({ Name, Scope }) => Name === name && Scope === "swarm"),
+  );
+  if (missing === undefined) return;
+  throw new CliError(
+    `network ${missing} is declared as external, but the cluster does not have it: ` +
+      `swarmd network create ${missing}`,
+  );
+}
+
+/** This machine may be the server on which docker compose has run the project so far. */
+export function importLines(
+  { directory }: Project,
+  { localData }: Translation,
+  { volumes }: DeployOutcome,
+): readonly string[] {
+  const fresh = localData.filter(({ volume }) => volumes[volume] === "");
+  if (fresh.length === 0) return [];
+  const lines = fresh.flatMap(({ shown, volume, why }) => {
+    const path = directory === process.cwd() ? shown : resolve(directory, shown);
+    return [
+      `${shown} is not sent, because ${why}. To bring this data, stop what uses it, and run:`,
+      `  swarmd volume import HOST/${volume} ${/^[\w./-]+$/.test(path) ? path : shellWord(path)}`,
+    ];
+  });
+  const paths = fresh.map(({ shown }) => JSON.stringify(shown)).join(", ");
+  const without = `To start without it, add to the file: x-swarmd: {data: [${paths}]}`;
+  return [...lines, without];
+}
+
+/** After a rename, the old service would go on writing beside the new one. */
+export function refuseSecondWriter(
+  wanted: readonly ServiceSpec[],
+  deployed: readonly ServiceSpec[],
+  orphans: readonly string[],
+): void {
+  const written = (spec: ServiceSpec | undefined): readonly string[] => {
+    const { data, mounts } = readService(spec);
+    const own = mounts.filter(({ Type, ReadOnly }) => Type === "volume" && ReadOnly !== true);
+    return data === "keep" ? own.flatMap(({ Source }) => Source || []) : [];
+  };
+  const present = (name = ""): readonly string[] =>
+    written(deployed.find(({ Name }) => Name === name));
+  for (const spec of wanted) {
+    const taken = written(spec).filter(volume => !present(spec.Name).includes(volume));
+    for (const orphan of orphans) {
+      const volume = present(orphan).find(one => taken.includes(one));
+      if (volume === undefined) continue;
+      throw new CliError(
+        `${spec.Name} would write to volume ${volume} beside ${orphan}, which is not in the file. If it ` +
+          "is the same service with a new name, add --remove-orphans. To run both, put both in the file",
+      );
+    }
+  }
+}
+
+export function askToTakeOver(context: CliContext, name: string): Promise<void> {
+  if (context.streams.stdin.isTTY === true) return confirm(context, `Take over stack ${name}?`);
+  throw new CliError(
+    `stack ${name} was not made by swarmd compose: check the changes, and add --take-over`,
+  );
+}
+
+/** Warns of ports of databases that become public. In a terminal it also asks, if `mayAsk`. */
+export async function checkDatabasePorts(
+  context: CliContext,
+  { wanted, deployed }: Readonly<Record<"wanted" | "deployed", readonly ServiceSpec[]>>,
+  mayAsk: boolean,
+): Promise<void> {
+  const open = new Set(deployed.flatMap(publicDatabasePorts));
+  const lines = wanted.flatMap(spec =>
+    publicDatabasePorts(spec)
+      .filter(port => !open.has(port))
+      .map(port => `warning: ${spec.Name} would publish ${port} on every address of the hosts`),
+  );
+  if (lines.length === 0) return;
+  for (const line of lines) context.warn(line);
+  context.warn("Other services need no published port. Remove it, or write 127.0.0.1:PORT:PORT");
+  if (mayAsk && context.streams.stdin.isTTY === true) await confirm(context, "Publish it anyway?");
+}

@@ -1,0 +1,57 @@
+import { errorMessage } from "../../base/errors.ts";
+import type { PathVolumeView } from "../../model/answers/path-volumes.ts";
+import { askNode } from "../../model/node/ask.ts";
+import { scoped } from "../../model/state/stack-names.ts";
+import type { SlotVolume } from "../../model/state/volume-rows.ts";
+import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { askerOf, type OperationContext } from "../context.ts";
+
+/** What `swarmd compose` adds to the name of the stack. */
+const PATH_NAME = /^[a-z0-9-]+-[0-9a-f]{6}$/;
+/** Without the content, a node only looks at the manifest. */
+const FACTS_TIMEOUT_MS = 5_000;
+
+export interface PathVolumesArgs {
+  readonly name: string;
+  /** Only this volume, with its content. Empty: all, without. */
+  readonly content: string;
+}
+
+/** The volumes that paths of a compose project have, also those that no service mounts any more. */
+export async function pathVolumesOf(
+  ctx: OperationContext,
+  { name: stack, content }: PathVolumesArgs,
+): Promise<readonly PathVolumeView[]> {
+  const prefix = scoped(stack, "");
+  const names = ctx.view
+    .table("volumes")
+    .unordered()
+    .map(({ name }) => name)
+    .filter(name => name.startsWith(prefix) && PATH_NAME.test(name.slice(prefix.length)))
+    .filter(name => content === "" || name === content);
+  const homes = [...new Set(names)].sort().flatMap(name => homesOf(ctx.view, name).slice(0, 1));
+  const views = await Promise.all(homes.map(home => viewOf(ctx, home, content !== "")));
+  ctx.signal.throwIfAborted();
+  return views.filter(view => view !== null);
+}
+
+/** Null if the volume is gone. */
+async function viewOf(
+  ctx: OperationContext,
+  home: SlotVolume,
+  withContent: boolean,
+): Promise<PathVolumeView | null> {
+  const { name, nodeId } = home;
+  const node = ctx.view.table("nodes").get(nodeId);
+  const engine = node?.description?.engineVersion ?? "";
+  const place = { name, host: hostOfVolume(ctx.view, home), engine };
+  if (node?.status.state !== "ready") return { ...place, facts: "it is down" };
+  const question = { kind: "path-volume", name, ...(withContent && { offset: 0 }) } as const;
+  const timeoutMs = withContent ? undefined : FACTS_TIMEOUT_MS;
+  try {
+    const { facts, content } = await askNode(askerOf(ctx), nodeId, question, ctx.signal, timeoutMs);
+    return facts && { ...place, facts, ...(withContent && { content }) };
+  } catch (error) {
+    return { ...place, facts: errorMessage(error) };
+  }
+}

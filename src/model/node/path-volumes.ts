@@ -1,0 +1,80 @@
+import { countOf, fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import type { FileEntry } from "./file-entry.ts";
+
+/** What a node knows about the volume of a project's path (docs/design/project-files.md). */
+
+export interface PathVolumeFacts {
+  /** As users write it. COMPAT(0.3): empty for a volume that it has created. */
+  readonly path: string;
+  /** `files` and `file` follow the project. */
+  readonly holds: "files" | "file" | "data" | "nothing";
+  /** The paths in it that have become data. */
+  readonly data: readonly string[];
+}
+
+/** A path in a volume that follows the project. */
+export interface PathState {
+  readonly path: string;
+  /** Absent if a container has created it. */
+  readonly sent?: FileEntry;
+  /** Absent if a container has deleted it. */
+  readonly now?: FileEntry;
+}
+
+export interface PathVolumeQuestion {
+  readonly name: string;
+  /** Asks for the content too, from this entry on. */
+  readonly offset?: number;
+}
+
+export interface PathVolumeAnswer {
+  /** Null if the node does not have the volume. */
+  readonly facts: PathVolumeFacts | null;
+  readonly content: readonly PathState[];
+  /** The number of entries on all pages. */
+  readonly total: number;
+}
+
+/** Beyond this, entries that containers have created are left out. */
+export const PATH_STATES_MAX = 50_000;
+const DATA_PATHS_MAX = 1_000;
+
+function decodeEntry(value: unknown): FileEntry {
+  const { kind, hash, bytes, mode, isTracked, access } = fieldsOf(value);
+  return {
+    kind: kind === "file" || kind === "directory" || kind === "link" ? kind : "other",
+    hash: textOf(hash),
+    bytes: countOf(bytes),
+    mode: countOf(mode),
+    ...(isTracked === true && { isTracked }),
+    ...(access !== undefined && { access: textOf(access) }),
+  };
+}
+
+function decodeState(value: unknown): PathState {
+  const { path, sent, now } = fieldsOf(value);
+  return {
+    path: textOf(path),
+    ...(sent !== undefined && { sent: decodeEntry(sent) }),
+    ...(now !== undefined && { now: decodeEntry(now) }),
+  };
+}
+
+function decodeFacts(value: unknown): PathVolumeFacts {
+  const { path, holds, data } = fieldsOf(value);
+  return {
+    path: textOf(path),
+    holds: holds === "files" || holds === "file" || holds === "nothing" ? holds : "data",
+    data: itemsOf(data, DATA_PATHS_MAX, one => textOf(one)),
+  };
+}
+
+export function decodePathVolume(value: unknown): PathVolumeAnswer | null {
+  const { facts, content, total } = fieldsOf(value);
+  if (facts === undefined) return null;
+  return {
+    facts: facts === null ? null : decodeFacts(facts),
+    content: itemsOf(content, PATH_STATES_MAX, decodeState),
+    total: countOf(total, PATH_STATES_MAX),
+  };
+}

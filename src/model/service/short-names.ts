@@ -1,0 +1,45 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { scoped, stackOf } from "../state/stack-names.ts";
+import { affinityLabel } from "./options/affinity.ts";
+import { USERS_LABEL } from "./options/host-guard.ts";
+import { AFTER_LABEL } from "./options/start-order.ts";
+
+/*
+ * In a stack, these labels may name a service or secret without the name of the stack. If the stack has
+ * none of that name when it is looked up, one outside the stack counts.
+ */
+const LABELS = [AFTER_LABEL, affinityLabel("near"), affinityLabel("apart"), USERS_LABEL];
+
+/** The name with which each entry of such a label begins. */
+const NAME = /(?=[\w.-])(?<=(?:^|,)\s*)[\w.-]+/g;
+
+/**
+ * Writes names in full, so that they can only mean objects of the stack.
+ *
+ * @param isChosen - gets a name, and those that `present` has in the same label.
+ */
+export function withFullNames(
+  spec: ServiceSpec,
+  present: ServiceSpec,
+  isChosen: (name: string, had: readonly string[]) => boolean,
+): ServiceSpec {
+  const stack = stackOf(spec.Labels);
+  if (stack === "") return spec;
+  const Labels = { ...spec.Labels };
+  for (const key of LABELS) {
+    const [text, had] = [Labels[key], present.Labels?.[key]?.match(NAME) ?? []];
+    if (text === undefined) continue;
+    Labels[key] = text.replace(NAME, name => (isChosen(name, had) ? scoped(stack, name) : name));
+  }
+  return { ...spec, Labels };
+}
+
+/** Names that the service has in full stay so. A file then means the same, whoever deploys it. */
+export function withFullNamesOf(spec: ServiceSpec, present: ServiceSpec = {}): ServiceSpec {
+  const stack = stackOf(spec.Labels);
+  return withFullNames(
+    spec,
+    present,
+    (name, had) => !had.includes(name) && had.includes(scoped(stack, name)),
+  );
+}

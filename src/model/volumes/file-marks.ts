@@ -1,0 +1,81 @@
+import type { FileMarks } from "../node/file-entry.ts";
+
+/**
+ * What a mount says about the files of a project besides their content. It is in labels and not in the
+ * image, so that checkouts with other owners, or without git, still make the same image.
+ */
+
+/** The path of the project whose volume this is, as users write it. The Engine's volume keeps this label. */
+export const PATH_LABEL = "swarmd.files.path";
+/** The paths in the volume that are data, one on each line. `.` is the whole of it. */
+export const DATA_PATHS_LABEL = "swarmd.files.data";
+/** These two have a value for each entry of the image, in the order of their paths (`runsText`). */
+export const TRACKED_LABEL = "swarmd.files.tracked";
+export const ACCESS_LABEL = "swarmd.files.access";
+
+type Labels = Readonly<Record<string, string>>;
+
+export interface Access {
+  readonly uid?: number;
+  readonly gid?: number;
+  readonly mode?: number;
+}
+
+const OCTAL = 8;
+
+/** `1000:1000:`, `::777`. Empty if nothing is set. */
+export function accessText({ uid, gid, mode }: Access): string {
+  const text = [uid, gid, mode?.toString(OCTAL)].join(":");
+  return text === "::" ? "" : text;
+}
+
+/** An invalid text sets nothing. A mode cannot have setuid. */
+export function accessOf(text = ""): Access {
+  const [, uid, gid, mode] = /^(\d{0,9}):(\d{0,9}):([0-7]{3})?$/.exec(text) ?? [];
+  return {
+    ...(uid && { uid: Number(uid) }),
+    ...(gid && { gid: Number(gid) }),
+    ...(mode && { mode: Number.parseInt(mode, OCTAL) }),
+  };
+}
+
+/** `2=a,1=` for a, a and an empty value. */
+function runsText(values: readonly string[]): string {
+  const starts = values.flatMap((value, i) => (value === values[i - 1] ? [] : i));
+  return starts.map((at, i) => `${(starts[i + 1] ?? values.length) - at}=${values[at]}`).join();
+}
+
+/** None unless the text has exactly that many values. */
+function runsOf(text: string, count: number): readonly string[] {
+  const runs = [...text.matchAll(/(\d+)=([^,]*)/g)].map(([, n, value = ""]) => ({ n, value }));
+  if (runs.reduce((sum, { n }) => sum + Number(n), 0) !== count) return [];
+  return runs.flatMap(({ n, value }) => Array<string>(Number(n)).fill(value));
+}
+
+/** The labels for the entries of an image, sorted by path. The first is the mounted path itself. */
+export function markLabels(entries: readonly FileMarks[]): Labels {
+  const label = (key: string, values: readonly string[]): Labels =>
+    values.some(Boolean) ? { [key]: runsText(values) } : {};
+  const tracked = entries.map(({ isTracked }) => (isTracked ? "git" : ""));
+  const access = entries.map(one => one.access ?? "");
+  return { ...label(TRACKED_LABEL, tracked), ...label(ACCESS_LABEL, access) };
+}
+
+/** The reverse of `markLabels`, for an image with that many entries. */
+export function marksOf(labels: Labels, count: number): readonly FileMarks[] {
+  const tracked = runsOf(labels[TRACKED_LABEL] ?? "", count);
+  const access = runsOf(labels[ACCESS_LABEL] ?? "", count);
+  return Array.from({ length: count }, (_, i) => ({
+    ...(tracked[i] && { isTracked: true }),
+    ...(access[i] && { access: access[i] }),
+  }));
+}
+
+export function dataPathsLabel(paths: readonly string[]): Labels {
+  return paths.length === 0 ? {} : { [DATA_PATHS_LABEL]: paths.map(one => one || ".").join("\n") };
+}
+
+/** Relative to the volume. The empty path is all of it. */
+export function dataPathsOf(labels: Labels): readonly string[] {
+  return labels[DATA_PATHS_LABEL]?.split("\n").map(one => (one === "." ? "" : one)) ?? [];
+}

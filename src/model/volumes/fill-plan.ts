@@ -1,0 +1,191 @@
+import type { FileEntry } from "../node/file-entry.ts";
+
+/** Decides how a volume gets a new version of a project's files without losing what containers wrote. */
+
+/** The name of a single file in its volume. */
+export const SINGLE_FILE = "file";
+
+/** By relative paths. */
+export type FileTree = ReadonlyMap<string, FileEntry>;
+
+/** The record in a volume of what it got. */
+export interface FillManifest {
+  /** The version of the files that the volume has; empty during a fill. */
+  readonly image: string;
+  readonly sent: FileTree;
+  /** The changes of a fill that has not ended. Each may have happened or not. Null is a removal. */
+  readonly pending: ReadonlyMap<string, FileEntry | null>;
+  /** The paths that have become data. No fill touches them again. The empty path is the whole volume. */
+  readonly data: readonly string[];
+  /** Where the volume differs from the image, for users; empty if nowhere. */
+  readonly differences: string;
+}
+
+export const NO_MANIFEST: FillManifest = {
+  image: "",
+  sent: new Map(),
+  pending: new Map(),
+  data: [],
+  differences: "",
+};
+
+/** A version of the files of a path. */
+export interface FillTarget {
+  readonly image: string;
+  readonly tree: FileTree;
+  /** These paths are data. They are only created if they are missing. */
+  readonly data: readonly string[];
+}
+
+export interface FillPlan {
+  /** Store this before the first change. */
+  readonly during: FillManifest;
+  /** Do these first. A directory comes after its content. */
+  readonly removals: readonly string[];
+  /** A directory comes before its content. */
+  readonly writes: FileTree;
+  readonly after: FillManifest;
+  /** The project has another version of these, which the volume does not get. */
+  readonly kept: readonly string[];
+  /** Files that the project no longer has, and that stay. */
+  readonly stale: readonly string[];
+}
+
+export function isSameContent(a: FileEntry | undefined, b: FileEntry | undefined): boolean {
+  return a?.kind === b?.kind && a?.hash === b?.hash;
+}
+
+export function parentOf(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf("/")));
+}
+
+/** Whether a relative path is `directory` or lies below it. */
+export function isAtOrBelow(directory: string, path: string): boolean {
+  return directory === "" || path === directory || path.startsWith(`${directory}/`);
+}
+
+/** The database to which a file with this name would be applied; null if it is not a journal. */
+export function databaseOfJournal(path: string): string | null {
+  return /^(.*\.\w+)(?:-wal|-shm|-journal|\.wal)$/s.exec(path)?.[1] ?? null;
+}
+
+/** A rename cannot exchange a directory and a file, so the old one is removed first. */
+function needsRemoval(old: FileEntry, next: FileEntry): boolean {
+  return (old.kind === "directory") !== (next.kind === "directory");
+}
+
+/** What was sent, with those changes of an interrupted fill that have happened. */
+export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTree): FileTree {
+  const known = new Map(sent);
+  for (const [path, next] of pending) {
+    const [old, now] = [sent.get(path), present.get(path)];
+    if (isSameContent(old, now)) continue;
+    if (next !== null && isSameContent(next, now)) known.set(path, next);
+    else if (now === undefined && old && (next === null || needsRemoval(old, next)))
+      known.delete(path);
+  }
+  return new Map([...known].filter(([path]) => !data.some(one => isAtOrBelow(one, path))));
+}
+
+/** The paths that may go: they can be had again, and so can all that is in them. Content comes first. */
+function removable(
+  present: FileTree,
+  mayGo: (path: string, entry: FileEntry) => boolean,
+): ReadonlySet<string> {
+  const [going, occupied] = [new Set<string>(), new Set<string>()];
+  for (const [path, entry] of [...present].sort(([a], [b]) => (a < b ? 1 : -1))) {
+    if (!occupied.has(path) && mayGo(path, entry)) going.add(path);
+    else occupied.add(parentOf(path));
+  }
+  return going;
+}
+
+/**
+ * @param present - the paths of the manifest and of the target that exist, and all other entries of the
+ * directories among them.
+ */
+export function planFill(manifest: FillManifest, present: FileTree, target: FillTarget): FillPlan {
+  const { image, tree: wanted } = target;
+  const data = [...new Set([...manifest.data, ...target.data])];
+  const sent = sentSoFar({ ...manifest, data }, present);
+  // A container's changes of a database may be in the journal only.
+  const inUse = new Set([...present.keys()].map(databaseOfJournal));
+  const isUntouched = (path: string): boolean =>
+    isSameContent(sent.get(path), present.get(path)) && !inUse.has(path);
+  const removals = removable(present, (path, now) => {
+    const next = wanted.get(path);
+    const isLeft = next === undefined || needsRemoval(now, next);
+    return isLeft && isUntouched(path) && sent.get(path)?.isTracked === true;
+  });
+  const next = new Map(
+    [...sent].filter(([path]) => !removals.has(path) && (wanted.has(path) || isUntouched(path))),
+  );
+  const writes = new Map<string, FileEntry>();
+  const kept: string[] = [];
+  const directories = new Set([""]);
+  for (const [path, asked] of [...wanted].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const [old, now] = [sent.get(path), present.get(path)];
+    const isPlaced = directories.has(parentOf(path));
+    if (data.some(one => isAtOrBelow(one, path))) {
+      if (isPlaced && now === undefined && target.data.includes(path)) writes.set(path, asked);
+      continue;
+    }
+    const entry = withMarksOf(old, asked);
+    const isCurrent = isSameContent(entry, now);
+    const database = databaseOfJournal(path);
+    const isStray = database !== null && present.has(database);
+    const isBlocked = now !== undefined && needsRemoval(now, entry) && !removals.has(path);
+    const mayWrite = isPlaced && isUntouched(path) && !isBlocked && !isStray;
+    if (!isCurrent && !mayWrite) {
+      if (!isSameContent(entry, old)) kept.push(path);
+      continue;
+    }
+    const isSame = isCurrent && old?.mode === entry.mode && old.access === entry.access;
+    if (mayWrite && !isSame) writes.set(path, entry);
+    if (entry.kind === "directory") directories.add(path);
+    next.set(path, entry);
+  }
+  const pending = new Map([...[...removals].map(path => [path, null] as const), ...writes]);
+  const stale = [...next].flatMap(([path, { kind }]) =>
+    wanted.has(path) || kind === "directory" ? [] : path,
+  );
+  const differences = differencesOf(kept, stale);
+  return {
+    during: { image: "", sent, pending, data, differences: "" },
+    removals: [...removals],
+    writes,
+    after: { image, sent: next, pending: new Map(), data, differences },
+    kept,
+    stale,
+  };
+}
+
+/** A checkout that knows less, such as that of a CI job, takes no mark away. */
+function withMarksOf(old: FileEntry | undefined, entry: FileEntry): FileEntry {
+  if (old?.kind !== entry.kind) return entry;
+  const { access, isTracked } = old;
+  return {
+    ...(access && { access }),
+    ...(isTracked && isSameContent(old, entry) && { isTracked }),
+    ...entry,
+  };
+}
+
+const NAMED_MAX = 3;
+const NAME_MAX_CHARS = 100;
+
+/** `a, b, c and 4 more` */
+export function namedPaths(paths: readonly string[]): string {
+  const names = paths.slice(0, NAMED_MAX).map(path => path.slice(-NAME_MAX_CHARS));
+  const more = paths.length - names.length;
+  return `${names.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}
+
+function differencesOf(kept: readonly string[], stale: readonly string[]): string {
+  return [
+    ...(kept.length > 0
+      ? [`keeps a container's version of ${namedPaths(kept)}, not the project's`]
+      : []),
+    ...(stale.length > 0 ? [`keeps ${namedPaths(stale)}, which the project no longer has`] : []),
+  ].join(", and ");
+}

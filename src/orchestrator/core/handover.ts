@@ -1,0 +1,55 @@
+import type { Service, Task } from "../../model/state/rows.ts";
+import { isTerminal } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { homesOf, tasksMounting } from "../../model/volumes/homes.ts";
+import { volumesOfTask } from "../../model/volumes/slot-volumes.ts";
+import { isKept, mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
+import { mayRun } from "./nodes.ts";
+
+/*
+ * A kept volume passes from one service to another by a rename, an edit or a rollback. The lock file of
+ * a database does not protect across containers, so the new writer waits until the old one has ended.
+ */
+
+export interface FormerWriter {
+  readonly task: Task;
+  readonly volume: string;
+}
+
+/** A task that may still run on a volume which its service has left, and which this one has taken. */
+export function formerWriter(view: StateView, service: Service): FormerWriter | null {
+  const names = [...mountedNames(service).keys()].filter(name => isKept(view, name));
+  const nodes = new Set(names.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId));
+  for (const nodeId of nodes) {
+    const tasks = tasksMounting(view, nodeId, names);
+    const own = tasks.filter(({ serviceId }) => serviceId === service.id);
+    for (const task of tasks) {
+      if (task.serviceId === service.id || task.hasLeftVolumes || !mayRun(view, task)) continue;
+      const volume = volumesOfTask(view, task).find(
+        name =>
+          names.includes(name) &&
+          hasLeft(view, task, name) &&
+          !own.some(other => volumesOfTask(view, other).includes(name) && ranBeside(other, task)),
+      );
+      if (volume !== undefined) return { task, volume };
+    }
+  }
+  return null;
+}
+
+/** The ids of the services that may wait for the end of this task. */
+export function heirsOf(view: StateView, task: Task): readonly string[] {
+  const left = volumesOfTask(view, task).filter(name => hasLeft(view, task, name));
+  return servicesOfVolumes(view, left);
+}
+
+function hasLeft(view: StateView, { serviceId }: Task, volume: string): boolean {
+  const service = view.table("services").get(serviceId);
+  return service === undefined || service.pendingDelete || !mountedNames(service).has(volume);
+}
+
+/** Services that have shared a volume do not wait for each other. */
+function ranBeside(task: Task, other: Task): boolean {
+  if (task.runningSinceMs === 0 || other.runningSinceMs === 0) return false;
+  return !isTerminal(task.status.state) || task.endedAtMs > other.runningSinceMs;
+}

@@ -1,0 +1,48 @@
+import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
+import type { FileEntry } from "../../model/node/file-entry.ts";
+import { type FillManifest, NO_MANIFEST } from "../../model/volumes/fill-plan.ts";
+
+/** The stored form of what a volume got. */
+
+const DIFFERENCES_MAX_CHARS = 1_000;
+
+export function manifestText({ sent, pending, ...rest }: FillManifest): string {
+  return JSON.stringify({ ...rest, sent: [...sent], pending: [...pending] });
+}
+
+/** Containers can write a manifest. Without a valid one, all files count as theirs. */
+export function readManifest(text: string): FillManifest {
+  try {
+    // COMPAT(0.3): its manifests have no `data`, and no marks of entries.
+    const { image, sent, pending, data = [], differences } = fieldsOf(JSON.parse(text));
+    const entries = (list: unknown): [string, FileEntry | null][] =>
+      (list as [unknown, unknown][]).map(([path, one]) => [
+        String(path),
+        one === null ? null : entryOf(one),
+      ]);
+    return {
+      image: String(image),
+      sent: new Map(entries(sent).flatMap(([path, one]) => (one === null ? [] : [[path, one]]))),
+      pending: new Map(entries(pending)),
+      data: (data as unknown[]).map(String),
+      differences: String(differences).slice(0, DIFFERENCES_MAX_CHARS),
+    };
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
+    return NO_MANIFEST;
+  }
+}
+
+function entryOf(value: unknown): FileEntry {
+  const { kind, hash, bytes, mode, isTracked, access } = fieldsOf(value);
+  if (kind !== "file" && kind !== "directory" && kind !== "link")
+    throw new TypeError("invalid kind");
+  return {
+    kind,
+    hash: String(hash),
+    bytes: Number(bytes),
+    mode: Number(mode),
+    ...(isTracked === true && { isTracked }),
+    ...(access !== undefined && { access: textOf(access) }),
+  };
+}

@@ -1,0 +1,55 @@
+import { mkdir } from "node:fs/promises";
+import { posix } from "node:path";
+import { errnoOf } from "../../base/errors.ts";
+import type { Access } from "../../model/volumes/file-marks.ts";
+import { isAtOrBelow } from "../../model/volumes/fill-plan.ts";
+import type { FileOwner } from "../core/file-owner.ts";
+import type { Directory } from "./directory.ts";
+import { setOwnership } from "./new-files.ts";
+import { isEmpty, saveManifest, storedManifest } from "./volume-manifest.ts";
+
+/** Prepares a path of a project that is data. The path is relative to its volume. */
+
+/** That of a new volume, and of a directory that the Engine creates. */
+const USUAL_MODE = 0o755;
+const PERMISSIONS = 0o777;
+
+/** In a volume that has followed the project, no later fill touches the path, also after a rollback. */
+export async function rememberData(root: Directory, path: string): Promise<void> {
+  const manifest = await storedManifest(root);
+  if (manifest === null || manifest.data.some(one => isAtOrBelow(one, path))) return;
+  const { uid, gid } = await root.handle.stat();
+  await saveManifest(root, { ...manifest, data: [...manifest.data, path] }, { uid, gid });
+}
+
+/** The Engine mounts only a subpath that exists. A new directory gets the owner and mode of its parent. */
+export async function createSubpath(root: Directory, subpath: string): Promise<void> {
+  const [name = "", ...rest] = posix.normalize(subpath).split("/").filter(Boolean);
+  if (/^\.{0,2}$/.test(name)) return;
+  const { uid, gid, mode } = await root.handle.stat();
+  try {
+    await mkdir(root.at(name));
+    await root.below(name, dir => setOwnership(dir.handle, { uid, gid, mode: mode & PERMISSIONS }));
+  } catch (error) {
+    if (errnoOf(error) !== "EEXIST") throw error;
+  }
+  await root.below(name, dir => createSubpath(dir, rest.join("/")));
+}
+
+/**
+ * Gives a directory the owner and mode that it has in the project. Without any, an empty one of root
+ * goes to the user who is to write there. What a container has set for its data stays.
+ */
+export async function grantAccess(
+  dir: Directory,
+  access: Access,
+  writer: () => Promise<FileOwner | null>,
+): Promise<void> {
+  const { uid, gid, mode } = await dir.handle.stat();
+  const present = { uid, gid, mode: mode & PERMISSIONS };
+  const isUsual = uid === 0 && present.mode === USUAL_MODE;
+  const isUnused = await isEmpty(dir);
+  if (!isUsual && !isUnused) return;
+  const owner = isUsual && isUnused ? await writer() : null;
+  await setOwnership(dir.handle, { ...present, ...owner, ...access });
+}

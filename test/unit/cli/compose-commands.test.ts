@@ -1,0 +1,118 @@
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { addCommands } from "../../../cli/program.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+
+const FILE = `name: shop
+services:
+  db: { image: "db:1", pull_policy: never, ports: ["15432:5432"], volumes: ["data:/data"] }
+  web: { image: "web:1", pull_policy: never, depends_on: [db] }
+  proxy: { image: "proxy:1", pull_policy: never, volumes: ["/var/run/docker.sock:/var/run/docker.sock"] }
+volumes: { data: {} }
+`;
+const STACK = "GET /swarmd/v1/stacks/shop";
+const DEPLOY = "POST /swarmd/v1/stacks/shop/deploy";
+const STATUS = { release: null, services: [], specs: [] };
+const PLAN = {
+  release: 1,
+  changes: ["db: new"],
+  objects: [],
+  volumes: {},
+  host: "m1",
+  newPaths: [],
+  takesOver: false,
+  warnings: [],
+};
+const DB = {
+  Name: "shop_db",
+  EndpointSpec: { Ports: [{ PublishedPort: 15432, TargetPort: 5432 }] },
+};
+
+async function compose(t: Test, line: string, answers: Record<string, unknown> = {}, files = {}) {
+  const all = { [STACK]: STATUS, [DEPLOY]: PLAN, "GET /nodes": [], ...answers };
+  const { socket, seen } = await fakeDaemon(t, all);
+  const file = join(t.testdir({ "compose.yaml": FILE, ...files }), "compose.yaml");
+  const ran = await runProgram(socket, ["compose", "-f", file, ...line.split(" ")], addCommands);
+  const sent = seen.filter(({ url }) => url.includes("/deploy") && !url.includes("plan="));
+  return { ...ran, seen, sent };
+}
+
+t.test("while docker compose runs, there is a plan, and images can be sent", async t => {
+  const answers = {
+    [DEPLOY]: { ...PLAN, obstacles: ["container old on m1 uses volume shop_data"] },
+  };
+  const plan = /Must stop first.*\n {2}container old on m1.*\nChanges:\n {2}db: new/;
+  const nothing = { length: 0 };
+  t.match(await compose(t, "up --dry-run", answers), { out: plan, error: null, sent: nothing });
+  t.match(await compose(t, "up --no-start", answers), { error: null, sent: nothing });
+  t.match(await compose(t, "up", answers), { error: { message: /Stop it first/ }, sent: nothing });
+});
+
+t.test("run does not start with an empty volume in place of a local database", async t => {
+  const files = {
+    "compose.yaml": FILE.replace("data:/data", "./data:/data"),
+    data: { PG_VERSION: "17" },
+  };
+  const answers = { [DEPLOY]: { ...PLAN, volumes: { "shop_data-88200a": "" } } };
+  t.match(await compose(t, "run -d db true", answers, files), {
+    error: { message: /volume import HOST\/shop_data-88200a / },
+    sent: { length: 0 },
+  });
+});
+
+t.test("the plan says what Docker's socket does not show", async t => {
+  t.match((await compose(t, "up --dry-run")).out, /service proxy: Docker's socket shows only/);
+});
+
+t.test("a script is warned of a new public port of a database", async t => {
+  const err = /shop_db would publish port 15432 \(PostgreSQL\)/;
+  t.match(await compose(t, "up -d"), { err, error: null, sent: { length: 1 } });
+  t.notMatch((await compose(t, "up -d", { [STACK]: { ...STATUS, specs: [DB] } })).err, err);
+});
+
+t.test("a renamed service does not start beside the old one", async t => {
+  const ContainerSpec = { Mounts: [{ Type: "volume", Source: "shop_data", Target: "/data" }] };
+  const old = {
+    Name: "shop_pg",
+    Labels: { "swarmd.data": "keep" },
+    TaskTemplate: { ContainerSpec },
+  };
+  const answers = { [STACK]: { ...STATUS, specs: [old] } };
+  const message = /shop_db would write to volume shop_data beside shop_pg/;
+  t.match(await compose(t, "up -d", answers), { error: { message }, sent: { length: 0 } });
+  const { sent } = await compose(t, "up -d --remove-orphans", answers);
+  t.match(sent, [{ body: { Remove: ["shop_pg"] } }]);
+});
+
+t.test("--no-deps deploys only the named services", async t => {
+  t.match((await compose(t, "up -d --no-deps web")).error?.message, /web would wait for db/);
+  const line = "--progress plain up -d --no-deps --quiet-pull --wait-timeout 60 web";
+  const { sent, error } = await compose(t, line, { [STACK]: { ...STATUS, specs: [DB] } });
+  t.error(error);
+  t.match(sent, [{ body: { Services: { length: 1, 0: { Name: "shop_web" } } } }]);
+});
+
+t.test("config lists images and volumes, and writes JSON", async t => {
+  t.equal((await compose(t, "config --images")).out, "db:1\nproxy:1\nweb:1\n");
+  t.equal((await compose(t, "config --volumes")).out, "data\n");
+  const { out } = await compose(t, "config --format json");
+  t.match(JSON.parse(out), { name: "shop", services: { web: { image: "web:1" } } });
+});
+
+t.test("ps filters by status, and down removes single services", async t => {
+  const specs = [DB, { Name: "shop_web" }];
+  const services = specs.map(Spec => ({ ID: Spec.Name, Spec }));
+  const answers = {
+    [STACK]: { ...STATUS, specs },
+    "GET /services": services,
+    "GET /services/shop_web": services[1],
+    "DELETE /services/shop_web": {},
+    "GET /tasks": [{ ServiceID: "shop_db", Status: { State: "running" } }],
+  };
+  t.equal((await compose(t, "ps --services --status running", answers)).out, "db\n");
+  t.equal((await compose(t, "ps --services --status exited", answers)).out, "web\n");
+  const { seen, error } = await compose(t, "down web", answers);
+  const removed = seen.filter(({ method }) => method === "DELETE").map(({ url }) => url);
+  t.same([removed, error], [["/services/shop_web"], null]);
+  t.match((await compose(t, "down -v web", answers)).error?.message, /for the whole project/);
+});

@@ -1,0 +1,212 @@
+import t from "tap";
+import { serviceProblems } from "../../../src/control/core/problems/services.ts";
+import { mayUseImage } from "../../../src/model/access/projects.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
+import { FILES_LABEL, filesOf } from "../../../src/model/service/options/project-files.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { findUsersSecret } from "../../../src/model/service/site-users.ts";
+import { EDGE_ID } from "../../../src/model/state/edge.ts";
+import { refused } from "../../support/control-calls.ts";
+import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
+import { aNetwork } from "../../support/rows.ts";
+
+type Services = Record<string, ServiceForm>;
+
+const CI = { name: "ci", rights: [{ role: "deploy", project: "shop" }] } as const;
+const writer = (image: string, volume = "shop_data"): ServiceForm => ({ image, volume });
+
+async function deployed(services: Services): Promise<ProjectCluster> {
+  const cluster = new ProjectCluster();
+  await cluster.up(services);
+  for (const { nodeId, name } of cluster.pass(10).store.view.table("volumes").unordered()) {
+    cluster.volumes.set(nodeId, new Map(cluster.volumes.get(nodeId)).set(name, 1));
+  }
+  return cluster;
+}
+
+async function addIngress(cluster: ProjectCluster): Promise<void> {
+  const spec = { Name: "ingress", Driver: "overlay", Ingress: true };
+  await cluster.call("network.create", { id: cluster.newId(), spec });
+}
+
+function labelsOf({ store }: ProjectCluster, name: string) {
+  return store.view.serviceByName(`shop_${name}`)?.spec.Labels;
+}
+
+t.test("a renamed service starts after the old one has ended, also in a rollback", async t => {
+  const cluster = await deployed({ db: writer("db:1") });
+  cluster.busy.add("db:1").add("db:2");
+  await cluster.up({ postgres: writer("db:2") }, { Remove: ["shop_db"] });
+  t.same(cluster.pass(10).runs(), ["db db:1"]);
+  const { view } = cluster.store;
+  t.match(view.tasksOfService(view.serviceByName("shop_postgres")?.id ?? ""), [
+    { status: { err: "waits for the end of shop_db, which still uses volume shop_data" } },
+  ]);
+  cluster.changeLeader();
+  t.same(cluster.pass(2).runs(), ["db db:1"]);
+  cluster.busy.delete("db:1");
+  t.same(cluster.pass(10).runs(), ["postgres db:2"]);
+  await cluster.rollBack();
+  t.same(cluster.pass(10).runs(), ["postgres db:2"]);
+  cluster.busy.clear();
+  t.same(cluster.pass(10).runs(), ["db db:1"]);
+});
+
+t.test("a volume passes between services that stay, and back", async t => {
+  const cluster = await deployed({ a: writer("a:1"), b: { image: "b:1" } });
+  cluster.busy.add("a:1").add("b:2");
+  await cluster.up({ a: { image: "a:2" }, b: writer("b:2") });
+  t.same(cluster.pass(10).runs(), ["a a:1"]);
+  cluster.busy.delete("a:1");
+  t.same(cluster.pass(10).runs(), ["a a:2", "b b:2"]);
+  await cluster.rollBack();
+  t.same(cluster.pass(10).runs(), ["b b:2"], "the earlier run of a does not count as sharing");
+  cluster.busy.clear();
+  t.same(cluster.pass(10).runs(), ["a a:1", "b b:1"]);
+});
+
+t.test("two services exchange their volumes", async t => {
+  const cluster = await deployed({ a: writer("a:1", "shop_x"), b: writer("b:1", "shop_y") });
+  await cluster.up({ a: writer("a:2", "shop_y"), b: writer("b:2", "shop_x") });
+  t.same(cluster.pass(10).runs(), ["a a:2", "b b:2"]);
+});
+
+t.test("a service that has shared the volume does not wait", async t => {
+  const cluster = await deployed({ web: writer("web:1"), worker: writer("worker:1") });
+  cluster.busy.add("worker:1");
+  await cluster.up({ web: writer("web:2") }, { Remove: ["shop_worker"] });
+  t.same(cluster.pass(10).runs(), ["web web:2", "worker worker:1"]);
+});
+
+t.test("a handover in which each would wait for the other is refused", async t => {
+  const cluster = await deployed({ app: writer("app:1") });
+  const split = { store: writer("store:1"), app: { image: "app:2", after: "store" } };
+  t.match(
+    await refused(cluster.up(split)),
+    /gives volume shop_data to shop_store and starts after/,
+  );
+});
+
+t.test("no deployment or rollback interrupts a job, unless it is told to", async t => {
+  const shop = (version: number, db = 1): Services => ({
+    db: { image: `db:${db}` },
+    migrate: { image: `migrate:${version}`, isJob: true },
+  });
+  const cluster = await deployed(shop(1));
+  cluster.busy.add("migrate:2");
+  await cluster.up(shop(2));
+  const { index } = cluster.pass(5).store.view;
+  const more = { Secrets: [{ Name: "shop_k", Data: "YQ==" }] };
+  for (const change of [
+    () => cluster.up(shop(3), more),
+    () => cluster.up(shop(2, 2)),
+    () => cluster.rollBack(),
+  ]) {
+    t.match(await refused(change()), /job shop_migrate is still running/);
+  }
+  t.match(await cluster.up(shop(3), { isPlan: true }), { release: 3 });
+  t.match(await cluster.up(shop(2)), { release: 0 });
+  t.equal(cluster.store.view.index, index, "nothing was written");
+  const status = await cluster.call("stack.status", { name: "shop", release: 0, withSpecs: false });
+  t.same(status.runningJobs, ["shop_migrate"]);
+  const args = { name: "shop", id: cluster.newId(), to: 1, isPlan: false, interruptsJobs: true };
+  t.match(await cluster.call("stack.rollback", args), { release: 3 });
+});
+
+t.test("a service that is left out does not bring back the old files of a volume", async t => {
+  const cluster = new ProjectCluster();
+  const withFiles = (digit: string, name: string, form: ServiceForm = {}): ServiceSpec => {
+    const spec = projectSpec(name, writer("app:1"));
+    const Labels = { [FILES_LABEL]: `shop_files/a:swarmd-files@sha384:${digit.repeat(96)}` };
+    const Mounts = readService(spec).mounts.map(one => ({ ...one, VolumeOptions: { Labels } }));
+    const ContainerSpec = { Image: "app:1", Mounts };
+    const { TaskTemplate, Mode = {} } = projectSpec(name, form);
+    return { ...spec, Mode, TaskTemplate: { ...TaskTemplate, ContainerSpec } };
+  };
+  const versionOf = (name: string): string | undefined => {
+    const [mount = {}] = readService(cluster.store.view.serviceByName(`shop_${name}`)?.spec).mounts;
+    return filesOf(mount)?.at(-1);
+  };
+  const seed = withFiles("1", "seed", { isJob: true });
+  await cluster.up({}, { Services: [withFiles("1", "web"), withFiles("1", "worker"), seed] });
+  await cluster.pass(10).up({}, { Services: [withFiles("2", "web")] });
+  t.same(["web", "worker", "seed"].map(versionOf), ["2", "2", "1"], "a job does not run again");
+  await cluster.pass(10).up({}, { Services: [asOneOff(withFiles("3", "web-run"), false)] });
+  t.equal(versionOf("web"), "2", "a one-off task has its own files");
+});
+
+t.test("a name that a project's key writes never means an object of others", async t => {
+  const labels = {
+    "swarmd.host.users": "blog_later",
+    "swarmd.host": "shop.example.com",
+    "swarmd.apart": "web, blog_db:soft",
+  };
+  const cluster = await deployed({ old: { labels: { "swarmd.apart": "blog_db" } } });
+  const project = { web: { labels } };
+  const edge = { authority: "", authorityRootPem: "", email: "", constraints: [], thumbprint: "" };
+  const account = { accountKeyPem: "", accountUrl: "" };
+  cluster.store.put({ op: "create", table: "edge", row: { id: EDGE_ID, ...edge, ...account } });
+  await addIngress(cluster);
+  cluster.person = CI;
+  await cluster.up({ old: { image: "app:2", labels: { "swarmd.apart": "blog_db" } }, ...project });
+  t.match(labelsOf(cluster, "web"), { "swarmd.apart": "shop_web, shop_blog_db:soft" });
+  t.equal(labelsOf(cluster, "old")?.["swarmd.apart"], "blog_db", "what an admin wrote stays");
+  t.match(await cluster.pass(10).up(project), { release: 0 });
+  cluster.person = null;
+  t.match(await cluster.up(project), { release: 0 }, "an admin has the same result");
+  await cluster.up({}, { Secrets: [{ Name: "blog_later", Data: "YQ==" }] });
+  const { view } = cluster.store;
+  const stored = view.serviceByName("shop_web")?.spec ?? {};
+  t.ok(findUsersSecret(view, stored, "blog_later"), "the name as it was sent would find it");
+  t.notOk(findUsersSecret(view, stored, stored.Labels?.["swarmd.host.users"] ?? "blog_later"));
+});
+
+t.test("builds and files belong to their project, also if it has no key", async t => {
+  const digest = `@sha384:${"a".repeat(96)}`;
+  for (const tag of ["swarmd-build", `swarmd-files${digest}`, "swarmd-build.swarmd-aaaaaaaaaaaa"]) {
+    t.same([mayUseImage(CI, `blog_web:${tag}`), mayUseImage(CI, `shop_web:${tag}`)], [false, true]);
+  }
+  t.ok(mayUseImage(CI, `busybox:latest${digest}`));
+});
+
+t.test("the plan notes data without a bucket, and a proxy that may miss the services", async t => {
+  const cluster = new ProjectCluster();
+  cluster.store.put({ op: "create", table: "networks", row: aNetwork({ id: "proxy" }) });
+  const joined = (name: string, form: ServiceForm) => {
+    const spec = projectSpec(name, form);
+    return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks: [{ Target: "proxy" }] } };
+  };
+  const proxy = {
+    ...joined("proxy", { bind: "/var/run/docker.sock" }),
+    Name: "traefik",
+    Labels: {},
+  };
+  const create = { id: cluster.newId(), spec: proxy, fallbackName: "", registryAuth: "" };
+  await cluster.call("service.create", create);
+  const { warnings } = await cluster.up(
+    {},
+    { Services: [joined("db", writer("db:1"))], isPlan: true },
+  );
+  t.match(warnings, [/no backup.*swarmd bucket set/, /network proxy reads Docker's socket/]);
+  t.same((await cluster.up({ web: {} }, { isPlan: true })).warnings, []);
+});
+
+t.test("a public port of a database is a note", async t => {
+  const cluster = new ProjectCluster();
+  const database = (name: string, PublishedPort: number, labels = {}) => ({
+    ...projectSpec(name, { labels }),
+    EndpointSpec: { Ports: [{ PublishedPort, TargetPort: 5432 }] },
+  });
+  const local = database("local", 5433, { "swarmd.publish.address": "127.0.0.1" });
+  await addIngress(cluster);
+  await cluster.up({}, { Services: [database("db", 15432), local] });
+  const notes = serviceProblems(cluster.store.view, cluster.clock.nowMs());
+  t.match(
+    notes
+      .filter(({ kind }) => kind === "port")
+      .map(({ level, text }) => `${level}: ${text}`)
+      .join(),
+    /^note: shop_db publishes port 15432 \(PostgreSQL\) on every address of the hosts$/,
+  );
+});
