@@ -197,7 +197,9 @@ t.test("a cluster of processes", async t => {
       "--label",
       "swarmd.cron.history=99,99",
     ];
-    const job = ["--name", "tick", "--mode", "replicated-job", ...labels];
+    // A run on a killed leader would last until that one is back, and no other starts meanwhile.
+    const onWorker = ["--constraint", "node.role==worker"];
+    const job = ["--name", "tick", "--mode", "replicated-job", ...onWorker, ...labels];
     await m1.swarmd(["service", "create", "--detach", ...job, APP, "true"]);
     const runs = async (): Promise<CronJob["runs"]> =>
       (await api<readonly CronJob[]>(m1, "GET", "/swarmd/v1/cron?service=tick"))[0]?.runs ?? [];

@@ -33,15 +33,14 @@ t.test("other arguments are refused", async t => {
   }
 });
 
-t.test("a slow machine leaves out repetitions, and says so", async t => {
-  const names = [
-    "test/sim/more-seeds.test.ts",
-    "test/e2e/cluster.test.ts",
-    "test/e2e/data.test.ts",
-  ];
-  const [seeds, ...labs] = names.map(name => ({ name, files: [], run: async () => [] }));
+t.test("a slow machine leaves out what adds least, and says so", async t => {
+  const seeds = "test/sim/more-seeds.test.ts";
+  const [again, other, needed] = ["cluster", "ipv6", "moves"].map(
+    name => `test/e2e/${name}.test.ts`,
+  );
+  const stepOf = (name = "") => ({ name, files: [name], run: async () => [] });
   let minutes = 30;
-  const queues = { busy: seeds === undefined ? [] : [seeds], waiting: labs };
+  const queues = { busy: [stepOf(seeds)], waiting: [again, other, needed].map(stepOf) };
   const { busy, waiting } = withinTimeLimit(queues, () => minutes * 60_000);
   const leftOut = async () => {
     const results = await Promise.all(waiting.map(step => step.run(new AbortController().signal)));
@@ -49,11 +48,11 @@ t.test("a slow machine leaves out repetitions, and says so", async t => {
   };
   t.same(
     [...busy, ...waiting].map(({ name }) => name),
-    [names[2], names[0], names[1]],
+    [needed, other, seeds, again],
   );
   t.same(await leftOut(), []);
-  minutes = 42 - (secondsOf(names[0] ?? "") - 1) / 60;
-  t.same(await leftOut(), names.slice(0, 1), "the longer one would end too late");
+  minutes = 42 - (secondsOf(seeds) - 1) / 60;
+  t.same(await leftOut(), [seeds], "the longest one would end too late");
   minutes = 42;
-  t.same(await leftOut(), names.slice(0, 2));
+  t.same(await leftOut(), [other, seeds, again]);
 });
