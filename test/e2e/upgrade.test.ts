@@ -21,6 +21,7 @@ import {
   swarmd,
   until,
   untilRunning,
+  words,
 } from "../support/e2e.ts";
 import { CurlVisitor } from "../support/edge/curl-visitor.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
@@ -70,7 +71,8 @@ async function rotateTo(t: Test, host: LabHost, root: RootCa): Promise<void> {
 
 /**
  * On a busy machine, the start of a daemon may take longer than the default time until a node is
- * down.
+ * down. Call this before there are tasks: 9a3f0da marks nodes as down 10 s after the change, unless
+ * they have something to report.
  */
 async function patience(host: LabHost): Promise<void> {
   await host.swarmDocker(["swarm", "update", "--dispatcher-heartbeat", "60s"]);
@@ -287,15 +289,15 @@ async function restoreBackup(t: Test, lab: Lab, file: string, objects: unknown):
 async function ownRootOfUser(t: Test, lab: Lab): Promise<void> {
   const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
   await formCluster(lab.hosts());
+  await patience(m1);
   await must(m1, "service", "create", "-d", "--name", "app", "--replicas", "3", "swarmd/app:1");
   await untilRunning(m1, "app", 3);
   await rotateTo(t, m1, await opensslRoot(t, ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]));
   await m3.stop();
   await m3.start();
-  await until("m3 stays away", async () => (await nodeOf(m1, "m3")).Status.State === "down");
-  await patience(m1);
-  // The cluster replaces the tasks of m3.
-  const before = await census([m1, m2]);
+  const { stderr } = await swarmd(m3, ["node", "ls"]);
+  t.match(words(stderr), "does not have a leader", "m3 does not reach the other managers");
+  const before = await census(lab.hosts());
   startAs(PRESENT);
   for (const host of [m3, m2, m1]) {
     await host.stop();
