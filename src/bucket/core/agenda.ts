@@ -66,7 +66,8 @@ export function errandsOf(
       const other = byName.get(name);
       const isSame =
         other?.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs;
-      return isSame && placeOf(view, name).nodeId === place.nodeId;
+      // Each of thousands of replicas may lead to one shared volume, which is followed once.
+      return isSame && !known.has(name) && placeOf(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], isAlike);
     const partAt = (at: number): Errand => {

@@ -3,6 +3,7 @@ import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { Backups } from "../../../src/bucket/backups.ts";
+import { errandsOf } from "../../../src/bucket/core/agenda.ts";
 import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
 import { bucketView, newBackup } from "../../../src/bucket/core/standing.ts";
 import type { ErrandRunDeps } from "../../../src/bucket/errand-run.ts";
@@ -128,6 +129,13 @@ t.test(
     t.same([bucket.prepare, bucket.complete], [[false, true, true, true], 4]);
   },
 );
+
+t.test("a volume that many replicas share is in one backup, like each of their own", async t => {
+  const { sim, view } = world(t, { volumes: ["data", "own-{{.Task.Slot}}"], replicas: 105 });
+  const errands = errandsOf(sim.store.view, view().backups, sim.clock.nowMs());
+  const names = errands.flatMap(errand => errand.names).filter(name => /^(data|own)/.test(name));
+  t.same([names.length, new Set(names).size], [106, 106]);
+});
 
 t.test("a deployment reaches the bucket within minutes", async t => {
   const { sim, lead, pass, node } = world(t);
