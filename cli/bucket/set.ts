@@ -63,7 +63,7 @@ export async function setBucket(
   const { backups, isPaused } = await context.client().own("GET /swarmd/v1/bucket");
   await tellVolumes(context, backups);
   const next = isPaused
-    ? "This cluster was restored, and writes nothing before: swarmd bucket resume"
+    ? "This cluster writes nothing to the bucket before: swarmd bucket resume"
     : "The first backups start now. See: swarmd bucket status";
   context.out(
     `Nothing can be restored without ${path}. Store it in a password manager, away from these hosts.\n` +

@@ -41,6 +41,12 @@ export interface Expected {
   readonly isRecorded: boolean;
 }
 
+/** Who has written to a bucket last. A drill has the id of its original, but is another writer. */
+interface LastUser {
+  readonly clusterId: string | undefined;
+  readonly writer: number | undefined;
+}
+
 /**
  * Knows which backups a bucket has, and who may write to it. Only the leader creates repositories, and
  * marks and removes backups. So nothing counts that a node uploads after it was cut off.
@@ -57,8 +63,8 @@ export class Catalog {
     this.#clock = clock;
   }
 
-  /** Proves that the keys can write and read. Returns the cluster that wrote last; empty if none has. */
-  open(access: BucketAccess, isRecorded: boolean, outer: AbortSignal): Promise<string> {
+  /** Proves that the keys can write and read. */
+  open(access: BucketAccess, isRecorded: boolean, outer: AbortSignal): Promise<LastUser> {
     return this.#quickly(access, outer, async signal => {
       await this.#create(access, { name: CLUSTER_BACKUP, isRecorded }, signal);
       const repository = this.#repository(access, CLUSTER_BACKUP, signal, null);
@@ -73,7 +79,8 @@ export class Catalog {
       const probe = [`${WRITER_DIR}/probe`];
       await files.put(probe);
       await files.remove(probe);
-      return (newest && tagValues(newest, "cluster")[0]) ?? "";
+      const [last] = marksIn(await files.list(WRITER_DIR));
+      return { clusterId: newest && tagValues(newest, "cluster")[0], writer: last?.writer };
     });
   }
 

@@ -105,7 +105,7 @@ const ACTIONS: readonly Action[] = [
     name: "bucket set",
     of: CLUSTER_BACKUP,
     run: ({ catalog, bucket }, signal) => catalog.open(bucket, false, signal),
-    result: "c",
+    result: { clusterId: "c", writer: 1 },
   },
   {
     name: "backup",

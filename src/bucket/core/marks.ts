@@ -6,7 +6,7 @@ import type { StateView } from "../../model/state/view.ts";
 export interface Mark {
   /** Counts the backups of the bucket, so that their order depends on no clock. */
   readonly order: number;
-  /** When the cluster that wrote it got the bucket. This tells a restored cluster from its original. */
+  /** When its cluster was created or restored. This tells a restored cluster from its original. */
   readonly writer: number;
   /** The moment of the data. */
   readonly atMs: number;
@@ -42,7 +42,7 @@ export function lastOrderOf(view: StateView): number {
 }
 
 /**
- * Whether another cluster wrote it since this one got the bucket. Earlier ones are its own past. A copy of
+ * Whether another cluster wrote it since this one began. Earlier ones are its own past. A copy of
  * the cluster's disks is the same writer, but its marks are not in this state.
  */
 export function isForeign(mark: Mark, writer: number, lastOrder: number): boolean {

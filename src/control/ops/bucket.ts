@@ -1,5 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import { checkAccess } from "../../bucket/core/address.ts";
+import { writerOf } from "../../bucket/core/marks.ts";
 import { OFF } from "../../bucket/core/policy.ts";
 import { bucketView, newBackup } from "../../bucket/core/standing.ts";
 import type { BackupView, BucketView } from "../../model/answers/bucket-views.ts";
@@ -61,6 +62,12 @@ function deletions(view: StateView): readonly Change[] {
   return [...view.table("backups").all()].map(({ id }) => ({ op: "delete", table: "backups", id }));
 }
 
+/** It outlasts the bucket, so that `bucket unset` does not make a drill look like its original. */
+function ownWriter(view: StateView): number {
+  const { bucketWriter, createdAtMs } = clusterOf(view);
+  return writerOf(bucketOf(view) ?? { createdAtMs: bucketWriter ?? createdAtMs });
+}
+
 /** Nothing is stored unless the leader can open the bucket. */
 async function setBucket(
   ctx: OperationContext,
@@ -74,7 +81,7 @@ async function setBucket(
   const isSame = (known: Bucket | undefined): boolean =>
     known?.address === access.address && known.password === access.password;
   const isRecorded = isSame(bucketOf(view)) && Boolean(backupOf(view, CLUSTER_BACKUP)?.last);
-  const clusterId = await ctx.catalog.open(access, isRecorded, signal).catch((error: unknown) => {
+  const last = await ctx.catalog.open(access, isRecorded, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     const text = `node ${hostOf(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`;
     if (bucketOf(view)?.address !== access.address || isSame(bucketOf(view))) return refuse(text);
@@ -83,7 +90,7 @@ async function setBucket(
         "swarmd bucket recovery-file FILE",
     );
   });
-  if (clusterId !== "" && clusterId !== clusterOf(view).id) {
+  if (last.clusterId !== undefined && last.clusterId !== clusterOf(view).id) {
     refuse(
       "the bucket has the backups of another cluster. Restore that one with swarmd up --restore, " +
         "or add a new path to the address",
@@ -91,19 +98,14 @@ async function setBucket(
   }
   await ctx.exclusive(["bucket"], async () => {
     const { address, credentials, password } = access;
-    const row = {
-      id: BUCKET_ID,
-      address,
-      credentials,
-      password,
-      isPaused: false,
-      writer: ctx.nowMs,
-    };
     if (isSame(bucketOf(view))) {
       return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields: { credentials } }]);
     }
-    // The keys have been tried, and the backups in it are this cluster's.
-    await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, true, signal);
+    const writer = ownWriter(view);
+    const isPaused = last.writer !== undefined && last.writer !== writer;
+    const row = { id: BUCKET_ID, address, credentials, password, isPaused, writer };
+    if (isPaused) ctx.warn("the last backup in this bucket is from a drill, or from this cluster's original");
+    else await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, true, signal);
     await removeBucket(ctx);
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
@@ -119,8 +121,16 @@ async function setBucket(
 
 /** The bucket goes first, so that the leader adds no rows meanwhile. */
 async function removeBucket(ctx: OperationContext): Promise<None> {
-  if (bucketOf(ctx.view)) await ctx.submit([{ op: "delete", table: "bucket", id: BUCKET_ID }]);
-  await submitInParts(ctx, deletions(ctx.view));
+  const { view } = ctx;
+  if (bucketOf(view)) {
+    // COMPAT(0.3): a bucket that it has set has a writer of its own.
+    const fields = { bucketWriter: ownWriter(view) };
+    await ctx.submit([
+      { op: "patch", table: "cluster", id: clusterOf(view).id, fields },
+      { op: "delete", table: "bucket", id: BUCKET_ID },
+    ]);
+  }
+  await submitInParts(ctx, deletions(view));
   return {};
 }
 
@@ -167,9 +177,7 @@ async function requestBackup(
   { name }: { readonly name: string },
 ): Promise<readonly string[]> {
   if (theBucket(ctx.view).isPaused) {
-    refuse(
-      "this cluster was restored, and writes nothing to the bucket before swarmd bucket resume",
-    );
+    refuse("this cluster writes nothing to the bucket before swarmd bucket resume");
   }
   const listed = status(ctx).backups.filter(one => name === "" || one.name === name);
   const names = listed.filter(({ schedule }) => schedule !== OFF).map(one => one.name);

@@ -38,7 +38,7 @@ export interface BackupView {
 export interface BucketView {
   /** Empty if no bucket is set. */
   readonly address: string;
-  /** The cluster was restored, and writes nothing to the bucket. */
+  /** The cluster writes nothing to the bucket, for example because it was restored. */
   readonly isPaused: boolean;
   readonly backups: readonly BackupView[];
 }

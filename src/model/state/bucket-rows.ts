@@ -12,11 +12,11 @@ export interface BucketAccess {
 
 /** The only row of its table. It exists while a bucket is set (docs/design/bucket.md). */
 export interface Bucket extends RowMeta, BucketAccess {
-  /** The cluster was restored from a backup, and writes nothing to the bucket. */
+  /** The cluster was restored, or has found another one's backups here. It writes nothing to the bucket. */
   readonly isPaused: boolean;
   /**
-   * When this cluster got the bucket, by `bucket set` or a restore. With it, the cluster tells its own
-   * backups from those of its original. COMPAT(0.3): without it, the time of the row's creation.
+   * When this cluster was created or restored. With it, the cluster tells its own backups from those
+   * of its original. COMPAT(0.3): without it, the time of the row's creation.
    */
   readonly writer?: number;
 }

@@ -562,6 +562,8 @@ export interface Cluster extends RowMeta {
     readonly settled: boolean;
     readonly startedAtMs: number;
   };
+  /** The `writer` of each bucket that it gets, so that it knows its own backups. Absent: `createdAtMs`. */
+  readonly bucketWriter?: number;
   /** For the logs of new containers. 0: none. Absent: `DEFAULT_LOG_LIMIT_BYTES`. */
   readonly logLimitBytes?: number;
   /** Whether all overlay networks are encrypted, the ingress network too. */

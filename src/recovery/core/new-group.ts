@@ -62,6 +62,7 @@ export function imageOfNewGroup(
     moves: row => restored.move(row as VolumeMove),
     ...(group.isRestored && {
       tasks: row => restored.task(row as Task),
+      cluster: row => ({ ...row, bucketWriter: nowMs }),
       bucket: row => ({ ...row, ...group.access, isPaused: true, writer: nowMs }),
       backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
     }),

@@ -1,6 +1,6 @@
 import t from "tap";
 import { GIB } from "../../../src/base/units.ts";
-import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
+import { lastOrderOf, writerOf } from "../../../src/bucket/core/marks.ts";
 import { newBackup } from "../../../src/bucket/core/standing.ts";
 import type { BucketCatalog, NodeAsker } from "../../../src/control/ports.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
@@ -23,7 +23,9 @@ function aSnapshot(digit: number, bytes = 100): Snapshot {
 /** `db` runs on w1 with the volumes `data` and `wal`. w2 is empty. */
 async function world(form: DataForm = { data: "keep" }) {
   const bucket = {
-    clusterId: "",
+    clusterId: undefined as string | undefined,
+    /** That of its last mark. */
+    writer: undefined as number | undefined,
     snapshots: [aSnapshot(2), aSnapshot(1)],
     /** Those of `wal`, if they differ. */
     ofWal: null as Snapshot[] | Error | null,
@@ -34,7 +36,7 @@ async function world(form: DataForm = { data: "keep" }) {
   const catalog: BucketCatalog = {
     open: async ({ password }) => {
       if (password !== ACCESS.password) throw new Error("wrong password");
-      return bucket.clusterId;
+      return { clusterId: bucket.clusterId, writer: bucket.writer };
     },
     list: async (_, name) => {
       const found = (name === "wal" && bucket.ofWal) || bucket.snapshots;
@@ -42,8 +44,9 @@ async function world(form: DataForm = { data: "keep" }) {
       return found.map(one => ({ ...one, isForeign: false }));
     },
     isPartial: async (_, __, { id }) => id === bucket.partialId,
-    takeOver: async (_, force) => {
+    takeOver: async (claim, force) => {
       if (bucket.isOfOther && !force) throw new Error("another cluster has written");
+      bucket.writer = writerOf(claim);
       return 7;
     },
   };
@@ -239,4 +242,20 @@ t.test("a bucket that another cluster writes to is resumed only by force", async
   await rig.client.call("bucket.resume", { force: true }, never);
   t.same([isPaused(), rig.isAwaited(), lastOrderOf(rig.store.view)], [false, true, 7]);
   t.same(await rig.client.call("bucket.keys", {}, never), ACCESS);
+});
+
+t.test("a bucket that is set again is written to only if the last mark is this cluster's", async t => {
+  const rig = await world();
+  const isPausedAfterSet = async (): Promise<boolean> => {
+    await rig.client.call("bucket.unset", {}, never);
+    await rig.client.call("bucket.set", ACCESS, never, rig.warn);
+    return (await rig.client.call("bucket.status", {}, never)).isPaused;
+  };
+  t.equal(await isPausedAfterSet(), false);
+  const original = rig.bucket.writer;
+  rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { writer: 5 } });
+  t.same([await isPausedAfterSet(), rig.bucket.writer], [true, original], "a drill");
+  t.match(rig.warnings, [/from a drill, or from this cluster's original/]);
+  await rig.client.call("bucket.resume", { force: true }, never);
+  t.same([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
 });

@@ -156,8 +156,10 @@ t.test("a restored state has the address and the keys that it was read with", as
   store.apply({ index: 5, data: transaction([...ROWS, { op: "create", table: "bucket", row }]) });
   const access = { address: "/copy", credentials: {}, password: "p" };
   const group = { index: 2_000, nowMs: 3_000, founder: FOUNDER, isRestored: true, access };
-  const [restored] = new Map(imageOfNewGroup(store.view, group).tables).get("bucket") ?? [];
+  const tables = new Map(imageOfNewGroup(store.view, group).tables);
+  const [restored] = tables.get("bucket") ?? [];
   t.same(restored, { ...restored, ...access, isPaused: true, writer: 3_000 });
+  t.match(tables.get("cluster"), [{ bucketWriter: 3_000 }], "also for a bucket that is set later");
 });
 
 t.test("the log of a member becomes a group with one member, which leads at once", async t => {
