@@ -8,6 +8,7 @@ import {
   CLUSTER_BACKUP,
   type Retention,
 } from "../model/state/bucket-rows.ts";
+import { plural } from "../model/text/amounts.ts";
 import { repositoryOf } from "../recovery/repositories.ts";
 import {
   isForeign,
@@ -138,7 +139,7 @@ export class Catalog {
   }
 
   /**
-   * After all volumes of a backup are uploaded. From now on it counts.
+   * After all volumes of a backup are uploaded. From now on it counts. Returns the order of its mark.
    *
    * @param record - puts the order of its mark into the state.
    */
@@ -147,7 +148,7 @@ export class Catalog {
     { names, atMs }: { readonly names: readonly string[]; readonly atMs: number },
     record: (order: number) => Promise<void>,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<number> {
     const files = openFiles(bucket, this.#clock, signal);
     const dirs = names.map(name => `${repositoryOf(bucket, name).path}/${MARKS_DIR}`);
     const earlier = await this.#ownMarks(files, bucket);
@@ -156,6 +157,7 @@ export class Catalog {
     for (const dir of dirs) last = Math.max(last, marksIn(await files.list(dir))[0]?.order ?? 0);
     await record(last + 1);
     await write(files, { order: last + 1, writer: writerOf(bucket), atMs }, dirs, earlier);
+    return last + 1;
   }
 
   /** Removes the old backups of volumes that are copied together, and images that no state needs. */
@@ -183,14 +185,28 @@ export class Catalog {
     }
   }
 
-  /** Checks the structure of the repository, and reads about so many bytes of its data. */
+  /**
+   * Checks that the repository still has its backups, and their data. Reads about so many bytes of that.
+   *
+   * @param last - the last backup that the state records.
+   */
   async check(
-    access: BucketAccess,
-    name: string,
+    bucket: Bucket,
+    { name, last }: { readonly name: string; readonly last: { readonly order?: number } | null },
     bytes: number,
     signal: AbortSignal,
   ): Promise<void> {
-    await this.#repository(access, name, signal).restic.check(bytes);
+    const repository = this.#repository(bucket, name, signal);
+    const contents = await repository.contents();
+    const orphans = await repository.orphanedMarks(contents);
+    const lost = orphans.filter(({ order }) => order > (bucket.acceptedOrder ?? 0));
+    if (lost[0] !== undefined) {
+      throw deleted(`${plural(lost.length, "backup")}, the last one of ${timeText(lost[0].atMs)}`);
+    }
+    const hasLast = (order = 0): boolean =>
+      contents.complete.length > 0 && (contents.marks[0]?.order ?? 0) >= order;
+    if (last !== null && !hasLast(last.order)) throw deleted("the last backup");
+    await repository.restic.check(bytes);
   }
 
   async #create(
@@ -247,6 +263,13 @@ async function write(
 
 function timeText(atMs: number): string {
   return `${new Date(atMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+function deleted(what: string): SwarmError {
+  return failure(
+    `the bucket has lost ${what}. Find out who deletes files there, such as a lifecycle rule. ` +
+      "Restore them at your provider, or accept the loss: swarmd bucket resume --force",
+  );
 }
 
 function otherWriter(atMs: number): SwarmError {

@@ -26,6 +26,7 @@ export interface ErrandRunDeps extends MoverDeps {
 
 const RETRY_MS = 1_000;
 
+type Marked = BackupResult & { readonly order?: number };
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
 
 /** Makes one backup or check, and records how it has ended. */
@@ -79,7 +80,8 @@ export class ErrandRun {
     }
     await this.#write((row, i) => {
       const generation = this.#rows[i]?.generation ?? 0;
-      const last = { atMs, bytes: result.bytes[i] ?? 0, pauseMs: result.pauseMs, generation };
+      const { bytes, pauseMs, order } = result;
+      const last = { atMs, bytes: bytes[i] ?? 0, pauseMs, generation, ...(order && { order }) };
       // A user may have given up the data meanwhile.
       const isAwaited =
         row.id !== CLUSTER_BACKUP && (row.generation === generation || row.isAwaited);
@@ -91,7 +93,7 @@ export class ErrandRun {
     }
   }
 
-  async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<BackupResult> {
+  async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Marked> {
     const { store, cluster, catalog } = this.#deps;
     const { nodeId, obstacle } = this.#errand;
     const names = this.#rows.map(row => row.id);
@@ -103,9 +105,9 @@ export class ErrandRun {
     const record = (order: number): Promise<void> => this.#write(() => ({ order }), signal);
     if (first?.id === CLUSTER_BACKUP) {
       const { atMs, bytes, fault } = await cluster.backUp(bucket, first.generation, signal);
-      await catalog.complete(bucket, { names, atMs }, record, signal);
+      const order = await catalog.complete(bucket, { names, atMs }, record, signal);
       if (fault !== "") throw failure(fault);
-      return { pauseMs: 0, bytes: [bytes] };
+      return { pauseMs: 0, bytes: [bytes], order };
     }
     const before = commandsBefore(store.view, nodeId, names);
     if (typeof before === "string") throw failure(before);
@@ -124,8 +126,8 @@ export class ErrandRun {
     if (result?.bytes.length !== volumes.length)
       throw failure("the node has backed up other volumes");
     const { atMs } = result;
-    if (atMs !== undefined) await catalog.complete(bucket, { names, atMs }, record, signal);
-    return result;
+    if (atMs === undefined) return result;
+    return { ...result, order: await catalog.complete(bucket, { names, atMs }, record, signal) };
   }
 
   async #cleanUp(bucket: Bucket, signal: AbortSignal): Promise<void> {
@@ -149,7 +151,8 @@ export class ErrandRun {
     const atMs = clock.nowMs();
     const work = async (): Promise<void> => {
       if (isRequested) await this.#verify(bucket, name, signal);
-      await catalog.check(bucket, name, sampleBytes(store.view), signal);
+      const last = this.#rows[0]?.last ?? null;
+      await catalog.check(bucket, { name, last }, sampleBytes(store.view), signal);
     };
     const check = { atMs, problem: await problemOf(work()) };
     await this.#write(() => (isRequested ? { check, isCheckRequested: false } : { check }), signal);

@@ -76,6 +76,16 @@ export class BackupRepository {
     return { all, complete, unmarked: snapshots.filter(one => !counted.has(one)), marks };
   }
 
+  /** The marks whose snapshots were deleted by somebody else, the last one first. */
+  async orphanedMarks({ complete, marks }: Contents): Promise<readonly Mark[]> {
+    const keys = new Set(complete.map(markKey));
+    const orphans = marks.filter(mark => !keys.has(markKey(mark)));
+    if (orphans.length === 0) return [];
+    // A drill may check while its original removes expired backups.
+    const names = new Set(await this.#list(MARKS_DIR));
+    return orphans.filter(mark => names.has(markName(mark)));
+  }
+
   /** The marks go first, so that a backup that is listed is always whole. */
   async forget({ marks }: Contents, snapshots: readonly Tagged[]): Promise<void> {
     const keys = new Set(snapshotsIn(snapshots).map(markKey));

@@ -6,8 +6,9 @@ import t, { type Test } from "tap";
 import { errorMessage } from "../../src/base/errors.ts";
 import { MS_PER_HOUR } from "../../src/base/units.ts";
 import { Catalog } from "../../src/bucket/catalog.ts";
-import { writerOf } from "../../src/bucket/core/marks.ts";
+import { markName, marksIn, writerOf } from "../../src/bucket/core/marks.ts";
 import { tagsOf } from "../../src/bucket/core/snapshots.ts";
+import { openFiles } from "../../src/bucket/files/open.ts";
 import { Restic } from "../../src/bucket/restic.ts";
 import { BUCKET_ID, type Bucket, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
 import { repositoryOf } from "../../src/recovery/repositories.ts";
@@ -123,7 +124,8 @@ const ACTIONS: readonly Action[] = [
   {
     name: "check",
     of: "data",
-    run: ({ catalog, bucket }, signal) => catalog.check(bucket, "data", 1e6, signal),
+    run: ({ catalog, bucket }, signal) =>
+      catalog.check(bucket, { name: "data", last: {} }, 1e6, signal),
   },
   {
     name: "restore",
@@ -268,6 +270,26 @@ t.test("a bucket has one writer, and an upload alone is not a backup", { skip },
   await takeOver(production, true);
   await production.catalog.prepare(production.bucket, [], never);
   await t.rejects(copy.backUp("data", 29), /a copy of its servers/);
+});
+
+t.test("a check notices backups that were deleted", { skip }, async t => {
+  const { site: siteAt } = await world(t, ["shop"]);
+  const { catalog, bucket } = siteAt("shop");
+  const files = openFiles(bucket, realClock, never);
+  const check = (fields: Partial<Bucket>, order: number): Promise<void> =>
+    catalog.check({ ...bucket, ...fields }, { name: "data", last: { order } }, 1, never);
+  const [newest] = await catalog.list(bucket, "data", never);
+  const [mark] = marksIn(await files.list("volumes/data/complete"));
+  if (newest === undefined || mark === undefined) throw new Error("the model has no backup");
+  await files.remove([`volumes/data/snapshots/${newest.id}`]);
+  await t.rejects(
+    check({}, mark.order),
+    /lost 1 backup, the last one of 1970-01-01 20:00.* --force/,
+  );
+  await t.resolves(check({ acceptedOrder: mark.order + 1 }, mark.order));
+  await files.remove([`volumes/data/complete/${markName(mark)}`]);
+  await t.rejects(check({}, mark.order), /lost the last backup/);
+  await t.resolves(check({}, mark.order - 1), "the state of a drill knows only an earlier one");
 });
 
 t.test("no fault harms a backup, with the installed restic", { skip }, everyFault);

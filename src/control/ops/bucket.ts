@@ -104,7 +104,8 @@ async function setBucket(
     const writer = ownWriter(view);
     const isPaused = last.writer !== undefined && last.writer !== writer;
     const row = { id: BUCKET_ID, address, credentials, password, isPaused, writer };
-    if (isPaused) ctx.warn("the last backup in this bucket is from a drill, or from this cluster's original");
+    if (isPaused)
+      ctx.warn("the last backup in this bucket is from a drill, or from this cluster's original");
     else await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, true, signal);
     await removeBucket(ctx);
     await ctx.submit([{ op: "create", table: "bucket", row }]);
@@ -147,9 +148,10 @@ async function resume(
   });
   if (!bucket.isPaused && !force) return {};
   const names = [...view.table("backups").all()].map(({ id }) => id);
+  const fields = { isPaused: false, ...(force && { acceptedOrder: order }) };
   await submitInParts(ctx, [
     ...newGeneration(view, names, nowMs, { order, ...(force && { last: null }) }),
-    { op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: false } },
+    { op: "patch", table: "bucket", id: BUCKET_ID, fields },
   ]);
   return {};
 }

@@ -19,6 +19,8 @@ export interface Bucket extends RowMeta, BucketAccess {
    * of its original. COMPAT(0.3): without it, the time of the row's creation.
    */
   readonly writer?: number;
+  /** A user has accepted that backups with marks before this order may be gone. */
+  readonly acceptedOrder?: number;
 }
 
 /** All backups of the last `hours`, and the last one of so many days and weeks. */
@@ -46,6 +48,8 @@ export interface Backup extends RowMeta {
     readonly bytes: number;
     readonly pauseMs: number;
     readonly generation: number;
+    /** That of its mark. COMPAT(0.3): its backups have none. */
+    readonly order?: number;
   } | null;
   /** The last attempt, if it has failed. `count` is the number of failures in a row. */
   readonly failure: {

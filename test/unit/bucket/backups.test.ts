@@ -12,6 +12,7 @@ import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { LocalJob } from "../../../src/model/node/volume-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
+import { backupOf } from "../../../src/model/volumes/backups.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -66,15 +67,18 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
       if (first?.name === "data") bucket.prepare.push(first.isRecorded);
     },
     complete: async (_, { names }, record) => {
-      await record(lastOrderOf(store.view) + 1);
+      const order = lastOrderOf(store.view) + 1;
+      await record(order);
       fail("complete");
       if (names.includes("data")) bucket.complete += 1;
+      return order;
     },
     expire: async (_, [first]) => {
       if (first?.name === "data") bucket.expire += 1;
     },
-    check: async (_, name, bytes) => {
+    check: async (_, { name, last }, bytes) => {
       if (name === "data") bucket.check.push(bytes);
+      if (last?.order !== backupOf(store.view, name)?.order) throw new Error("not the last mark");
       fail("check");
     },
   };

@@ -241,21 +241,25 @@ t.test("a bucket that another cluster writes to is resumed only by force", async
   t.equal(isPaused(), true);
   await rig.client.call("bucket.resume", { force: true }, never);
   t.same([isPaused(), rig.isAwaited(), lastOrderOf(rig.store.view)], [false, true, 7]);
+  t.equal(rig.store.view.table("bucket").get("bucket")?.acceptedOrder, 7);
   t.same(await rig.client.call("bucket.keys", {}, never), ACCESS);
 });
 
-t.test("a bucket that is set again is written to only if the last mark is this cluster's", async t => {
-  const rig = await world();
-  const isPausedAfterSet = async (): Promise<boolean> => {
-    await rig.client.call("bucket.unset", {}, never);
-    await rig.client.call("bucket.set", ACCESS, never, rig.warn);
-    return (await rig.client.call("bucket.status", {}, never)).isPaused;
-  };
-  t.equal(await isPausedAfterSet(), false);
-  const original = rig.bucket.writer;
-  rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { writer: 5 } });
-  t.same([await isPausedAfterSet(), rig.bucket.writer], [true, original], "a drill");
-  t.match(rig.warnings, [/from a drill, or from this cluster's original/]);
-  await rig.client.call("bucket.resume", { force: true }, never);
-  t.same([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
-});
+t.test(
+  "a bucket that is set again is written to only if the last mark is this cluster's",
+  async t => {
+    const rig = await world();
+    const isPausedAfterSet = async (): Promise<boolean> => {
+      await rig.client.call("bucket.unset", {}, never);
+      await rig.client.call("bucket.set", ACCESS, never, rig.warn);
+      return (await rig.client.call("bucket.status", {}, never)).isPaused;
+    };
+    t.equal(await isPausedAfterSet(), false);
+    const original = rig.bucket.writer;
+    rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { writer: 5 } });
+    t.same([await isPausedAfterSet(), rig.bucket.writer], [true, original], "a drill");
+    t.match(rig.warnings, [/from a drill, or from this cluster's original/]);
+    await rig.client.call("bucket.resume", { force: true }, never);
+    t.same([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
+  },
+);
