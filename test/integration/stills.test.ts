@@ -1,4 +1,5 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, statSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
@@ -116,6 +117,36 @@ t.test("other volumes, later jobs and a user's pause disturb no pause", async t 
     runJob(disk, "other");
   });
   t.same([...disk.paused], ["held"]);
+});
+
+/** Looks like the command with which containerd starts an exec, and waits as that of a frozen one does. */
+function frozenExec(t: Test, id: string) {
+  const words = ["runc", "exec", "--process", "file", "--detach", id];
+  const exec = spawn("sh", ["-c", "read line", ...words]);
+  t.teardown(() => void exec.stdin.end());
+  return exec;
+}
+
+t.test("an exec that has frozen while it started does not prolong the pause", async t => {
+  const { disk, pause } = world(t);
+  const id = `db-${process.pid}`;
+  disk.containers.set(id, ["data"]);
+  const other = frozenExec(t, `other-${process.pid}`);
+  disk.lock = once(frozenExec(t, id), "exit");
+  await pause(() => undefined);
+  t.same([[...disk.paused], other.signalCode], [[], null]);
+});
+
+t.test("the same at the limit, while the daemon does nothing", async t => {
+  const disk = new FolderEngine(t.testdir());
+  const id = `late-${process.pid}`;
+  disk.containers.set(id, ["data"]);
+  const ended = once(frozenExec(t, id), "exit");
+  const server = createServer((_, answer) => void ended.then(() => answer.writeHead(204).end()));
+  const deps = { engine: disk.engine, engineSocket: `${engineSocket}.late`, clock: realClock };
+  server.listen(deps.engineSocket).unref();
+  const work = async (): Promise<void> => void t.same(await ended, [null, "SIGKILL"]);
+  await whilePaused({ names: ["data"], limitMs: 1 }, work, deps, signal);
 });
 
 t.test("a copy without containers fails if a job comes and goes", async t => {

@@ -13,6 +13,8 @@ export class FolderEngine {
   readonly paused = new Set<string>();
   /** Called before each question about containers or events. It may throw. */
   onCall: (call: string) => void = () => undefined;
+  /** No container is resumed before this has ended. */
+  lock: Promise<unknown> = Promise.resolve();
   readonly #events: { readonly timeNano: number }[] = [];
   readonly #streams = new Set<PassThrough>();
   readonly #root: string;
@@ -109,7 +111,7 @@ export class FolderEngine {
             throw new SwarmError("already_exists", `${name} is not running`);
           this.paused.add(name);
         },
-        unpause: async () => this.unpause(name),
+        unpause: () => this.lock.then(() => this.unpause(name)),
       }),
       getEvents: async (query: { since: number; until?: number }) => this.#eventsOf(query),
     };

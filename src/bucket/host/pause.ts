@@ -11,6 +11,10 @@ import { type UserWatch, type VolumeUser, watchUsers } from "../../volumes/host/
 /**
  * Resumes the containers at the limit, or when the daemon dies and so closes its input. A pause may
  * still be on its way to the Engine then, so it asks twice. It waits for an Engine that restarts.
+ *
+ * An exec that was just starting, such as a health check, freezes with its container. Engine 20.10 then
+ * waits for it before it resumes the container, and so for ever. If the containers are not resumed a
+ * second after the limit or after a line of input, this ends the runtime's command for such an exec.
  */
 const GUARD = `
 const [socketPath, limitMs, ...ids] = process.argv.slice(1);
@@ -22,9 +26,22 @@ const resume = (id, tries) => {
     .on("error", () => again(tries - 1))
     .end();
 };
-const resumeAll = () => (clearTimeout(timer), process.stdin.destroy(), ids.forEach(id => resume(id, 600)));
+const fs = require("node:fs");
+const endExec = pid => fs.readFile("/proc/" + pid + "/cmdline", "utf8", (gone, line) => {
+  const words = gone ? [] : line.split("\\0");
+  const isExec = ["exec", "--process", "--detach"].every(word => words.includes(word));
+  if (!isExec || !ids.includes(words.at(-2))) return;
+  try { process.kill(Number(pid), "SIGKILL"); } catch { /* It has ended meanwhile. */ }
+});
+const watch = () => setInterval(() => fs.readdirSync("/proc").filter(Number).forEach(endExec), 1000).unref();
+const resumeAll = () => {
+  clearTimeout(timer);
+  process.stdin.destroy();
+  ids.forEach(id => resume(id, 600));
+  watch();
+};
 const timer = setTimeout(resumeAll, Number(limitMs));
-process.stdin.on("end", resumeAll).resume();
+process.stdin.on("end", resumeAll).on("data", watch);
 console.log();
 `;
 
@@ -98,6 +115,7 @@ async function pause(
     failure = error;
   }
   limit.done();
+  guard.stdin?.write("\n");
   const notResumed = await tell("unpause");
   if (notResumed === undefined) guard.kill("SIGKILL");
   else guard.stdin?.end();
