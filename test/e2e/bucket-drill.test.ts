@@ -14,7 +14,7 @@ import { S3Server, s3Unavailable } from "../support/s3-server.ts";
 import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
-/** A site loses all its servers, and then the one with its database. Then it changes to sftp. */
+/** A site loses its server and returns on a new one. Then it changes to sftp, and loses a second one. */
 
 const WAIT = { timeoutMs: 900_000, everyMs: 500 };
 const SITE = "shop.example.com";
@@ -136,76 +136,61 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   // The certificate must come from the bucket too.
   authority.stop();
   await old.destroy();
-  const fresh = await Promise.all([lab.boot(), lab.boot(), lab.boot()]);
-  await Promise.all(fresh.map(trustS3));
+  const fresh = await lab.boot();
+  await trustS3(fresh);
   const before = await bucketSums();
-  const restore = [
-    "up",
-    "--yes",
-    "--restore",
-    "shop.recovery",
-    ...fresh.map(({ addr }) => `root@${addr}`),
-  ];
-  t.match(await tryTo(...restore), {
+  t.match(await tryTo("up", "--yes", "--restore", "shop.recovery", `root@${fresh.addr}`), {
     code: 1,
     stdout: /shop_db is restored on[\s\S]*swarmd bucket resume/,
     stderr: /no node meets the constraints of shop_report: node.labels.disk==ssd/,
   });
   t.ok((await transactions()) >= acknowledged, "the database has all that it had acknowledged");
   t.equal(await inDb("cat", "/run/secrets/token"), "the secret");
-  for (const host of fresh) await untilServed(host);
+  await untilServed(fresh);
   t.equal(
-    (await swarmd("node", "ls")).match(/^\w+ /gm)?.length,
-    1 + fresh.length,
+    await swarmd("node", "ls", "--format", "{{.Hostname}}"),
+    `${fresh.name}\n`,
     "the old node is gone",
   );
   t.match(await tryTo("volume", "backup", "shop_db"), { code: 1, stderr: /bucket resume/ });
   t.equal(await bucketSums(), before, "a drill writes nothing");
-
   await swarmd("bucket", "resume");
-  await startLoad();
-  acknowledged = await transactions();
   await swarmd("volume", "backup", "shop_db");
-  const home = (await swarmd("volume", "ls", "--format", "{{.Node}}")).trim();
-  await fresh.find(({ name }) => name === home)?.destroy();
-  const survivor = ["-H", `ssh://root@${fresh.find(({ name }) => name !== home)?.addr}`];
-  await eventually(
-    async () => /host is down/.test((await tryTo(...survivor, "bucket", "status")).stdout),
-    {
-      what: "the problem",
-      everyMs: 500,
-    },
-  );
-  t.match(
-    await swarmd(...survivor, "volume", "restore", "shop_db", "--yes"),
-    `Make sure that ${home} is off`,
-  );
-  t.ok((await transactions()) >= acknowledged, "the same after the loss of its host");
-  t.match(await swarmd(...survivor, "volume", "ls"), new RegExp(`^shop_db +${home} .* Left`, "m"));
 
-  const box = await lab.boot();
+  const [second, box] = await Promise.all([lab.boot(), lab.boot()]);
+  await swarmd("up", "--yes", `root@${second.addr}`);
   const giveKey = async (host: BareHost): Promise<void> => {
     const input = await host.sh(`ssh-keygen -qN '' -f /root/.ssh/id_rsa
       ssh-keyscan ${box.addr} >/root/.ssh/known_hosts; cat /root/.ssh/id_rsa.pub`);
     await box.exec(["tee", "-a", "/root/.ssh/authorized_keys"], { input });
   };
   const sftp = [`sftp:root@${box.addr}:/srv/backups`, "--recovery-file", "box.recovery"];
-  const setSftp = (): Promise<RunResult> => tryTo(...survivor, "bucket", "set", ...sftp);
+  const setSftp = (): Promise<RunResult> => tryTo("bucket", "set", ...sftp);
   t.match(await setSftp(), { code: 1, stderr: /root must be able to log in/ });
-  const nodes = await swarmd(...survivor, "node", "ls");
-  const alive = fresh.filter(({ name }) => name !== home);
-  const leader = alive.find(({ name }) => new RegExp(` ${name} .* Leader`).test(nodes));
-  const other = alive.find(host => host !== leader);
-  if (leader === undefined || other === undefined) throw new Error(`no leader:\n${nodes}`);
-  await giveKey(leader);
-  t.match(await setSftp(), { code: 1, stderr: `${other.name} cannot make backups: root must be` });
-  await giveKey(other);
+  await giveKey(fresh);
+  t.match(await setSftp(), { code: 1, stderr: `${second.name} cannot make backups: root must be` });
+  await giveKey(second);
   const complete = await setSftp();
   t.equal(complete.code, 0);
   t.notMatch(complete.stderr, /cannot make backups/);
+
+  // The move meets the load, and the first backup to the new bucket.
+  await startLoad();
   acknowledged = await transactions();
-  await swarmd(...survivor, "bucket", "backup");
-  await inDb("sh", "-c", `${pgbench} --initialize --quiet 2>&1`);
-  await swarmd(...survivor, "volume", "restore", "shop_db", "--yes");
-  t.ok((await transactions()) >= acknowledged, "the same from sftp");
+  await swarmd("volume", "move", "shop_db", second.name, "--yes");
+  t.ok((await transactions()) >= acknowledged, "the same after a move");
+  await startLoad();
+  acknowledged = await transactions();
+  await swarmd("bucket", "backup");
+  await second.destroy();
+  await eventually(async () => /host is down/.test((await tryTo("bucket", "status")).stdout), {
+    what: "the problem",
+    everyMs: 500,
+  });
+  t.match(
+    await swarmd("volume", "restore", "shop_db", "--yes"),
+    `Make sure that ${second.name} is off`,
+  );
+  t.ok((await transactions()) >= acknowledged, "the same from sftp, after the loss of its host");
+  t.match(await swarmd("volume", "ls"), new RegExp(`^shop_db +${second.name} .* Left`, "m"));
 });
