@@ -190,6 +190,27 @@ t.test("a failure is a problem until the next backup, and attempts become rarer"
   t.same([status()?.problem, isOk()], ["", [1, 1]]);
 });
 
+t.test(
+  "a bucket that is away for a day pauses nothing, and backups go on by themselves",
+  async t => {
+    const { sim, lead, pass, done, status, bucket, errors } = world(t);
+    const passHours = async (hours: number): Promise<void> => {
+      for (let i = 0; i < hours; i += 1) {
+        sim.clock.advance(MS_PER_HOUR);
+        await pass(1);
+      }
+    };
+    lead();
+    await pass(1);
+    errors.prepare = "cannot reach the bucket";
+    await passHours(25);
+    t.same([done("backup").length, bucket.expire, status()?.problem], [1, 0, errors.prepare]);
+    errors.prepare = "";
+    await passHours(1);
+    t.same([done("backup").length, bucket.expire, status()?.problem], [2, 1, ""]);
+  },
+);
+
 t.test("a backup that does not end is late, and a new leader waits for the same job", async t => {
   const { sim, lead, pass, done, status, node } = world(t);
   node.isSlow = true;
