@@ -124,6 +124,14 @@ for (const [way, mount, why] of [
   });
 }
 
+t.test("a clone is removed after its upload", { skip: xfsUnavailable() }, async t => {
+  const { disk, source, open, backUp } = world(t, mounted(t, XFS));
+  await open();
+  sh('echo a >"$1/a"', source);
+  await backUp();
+  t.same([...disk.volumes.keys()], ["data"]);
+});
+
 t.test("a still never fills the disk", { skip }, async t => {
   const { source, still } = world(t, mounted(t, 'mount -t tmpfs -o size=280m tmpfs "$1"'));
   sh('head -c 20M /dev/zero >"$1/big"', source);

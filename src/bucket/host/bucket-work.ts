@@ -27,7 +27,7 @@ import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
 import type { PauseDeps } from "./pause.ts";
-import { keepStills, needRoom, Stills } from "./stills.ts";
+import { keepStills, type Moment, needRoom, Stills } from "./stills.ts";
 
 const ANSWER_LIMIT_MS = 12_000;
 /** restic refuses an empty one before it connects. */
@@ -77,7 +77,7 @@ export class BucketWork implements BucketWorker {
   }
 
   async backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult> {
-    const { volumes, before, pauseLimitMs, writer } = job;
+    const { volumes, before, writer } = job;
     await checkPrograms(signal);
     // COMPAT(0.3): such a leader creates no repositories.
     for (const { repository } of writer === undefined ? volumes : []) {
@@ -89,7 +89,22 @@ export class BucketWork implements BucketWorker {
       );
     }
     const names = volumes.map(({ name }) => name);
-    const { folders, atMs, pauseMs } = await this.#stills.take(names, pauseLimitMs, signal);
+    try {
+      return await this.#upload(
+        job,
+        await this.#stills.take(names, job.pauseLimitMs, signal),
+        signal,
+      );
+    } finally {
+      await this.#stills.release(names);
+    }
+  }
+
+  async #upload(
+    { volumes, pauseLimitMs, writer }: BackupJob,
+    { folders, atMs, pauseMs }: Moment,
+    signal: AbortSignal,
+  ): Promise<BackupResult> {
     const stills: Measured[] = [];
     for (const dir of folders) stills.push(await measure(dir, signal));
     for (const [i, { name, repository, generation }] of volumes.entries()) {

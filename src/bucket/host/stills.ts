@@ -48,6 +48,8 @@ export interface Moment {
 export class Stills {
   readonly #runDir: string;
   readonly #deps: PauseDeps;
+  /** The volumes whose stills are clones. */
+  readonly #cloned = new Set<string>();
 
   constructor(runDir: string, deps: PauseDeps) {
     this.#runDir = runDir;
@@ -63,6 +65,18 @@ export class Stills {
         // A task has started or ended meanwhile, for example in an update.
         if (attempt === ATTEMPTS_MAX || !isSwarmError(error, "unavailable")) throw error;
       }
+    }
+  }
+
+  /**
+   * Removes the stills that are clones. The next backup has no use for them, and they would take the
+   * disk's free space unchecked, with each block that a service overwrites.
+   */
+  async release(names: readonly string[]): Promise<void> {
+    // Also after a job that was canceled.
+    const docker = this.#deps.engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
+    for (const name of names) {
+      if (this.#cloned.delete(name)) await orNull(docker.getVolume(stillName(name)).remove());
     }
   }
 
@@ -101,8 +115,10 @@ export class Stills {
       throw error;
     });
     const isClone = willPause && (await canClone(dirname(to), signal));
-    if (isClone) await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
-    else await checkRoom(name, from, to, signal);
+    if (isClone) {
+      this.#cloned.add(name);
+      await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
+    } else await checkRoom(name, from, to, signal);
     // What was being written during the last copy may have changed since, without a new time.
     const [before, beforeMs] = note.split(" ");
     await prepareNextRound(to, (before === origin && Number(beforeMs)) || 0, signal);
