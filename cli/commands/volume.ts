@@ -219,10 +219,13 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .command("import")
     .description("Replace the data of an empty or stopped volume with a directory or a tar archive")
     .argument("<volume>", "NAME or NODE/NAME")
-    .argument("[directory]", "of this machine; without it, an archive is read from standard input")
+    .argument(
+      "[path]",
+      "a local directory or mounted file; without it, an archive is read from standard input",
+    )
     .option("-f, --force", FORCE_HELP)
-    .action((ref: string, directory: string | undefined, flags) =>
-      importVolume(context, ref, directory, flags),
+    .action((ref: string, path: string | undefined, flags) =>
+      importVolume(context, ref, path, flags),
     );
 }
 

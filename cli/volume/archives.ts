@@ -1,3 +1,5 @@
+import { existsSync, statSync } from "node:fs";
+import { basename } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { type OwnResult, ownRequest } from "../../src/api/own-request.ts";
@@ -5,9 +7,11 @@ import { errorMessage } from "../../src/base/errors.ts";
 import { BACKUP_TIME_HEADER, EXPORT_HEADER } from "../../src/model/api/answer-notes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, isBrokenOff } from "../errors.ts";
+import { isVolumeOfFile } from "../project/core/names.ts";
 import type { ApiNode } from "../types.ts";
 import { dateText, parseAt } from "./backup-times.ts";
 import { archiveOf } from "./directory-archive.ts";
+import { archiveOfFile } from "./file-archive.ts";
 import { findVolume, noSuchVolume, type VolumePlace } from "./lookup.ts";
 import { followMoves } from "./moves.ts";
 
@@ -74,15 +78,26 @@ async function newPlace(context: CliContext, name: string): Promise<VolumePlace>
   );
 }
 
+/** A file, such as an archive without `<`, must not replace the data of a directory. */
+function archiveFor(volume: string, source: string): AsyncIterable<Buffer> {
+  if (!existsSync(source) || !statSync(source).isFile()) return archiveOf(source);
+  if (isVolumeOfFile(volume, basename(source))) return archiveOfFile(source);
+  throw new CliError(
+    `${source} is not a directory, and ${volume} is not the volume of a mounted file with that name. ` +
+      `To import an archive: swarmd volume import ${volume} < ${source}`,
+    EXIT_USAGE,
+  );
+}
+
 /** `swarmd volume import`. */
 export async function importVolume(
   context: CliContext,
   ref: string,
-  directory: string | undefined,
+  source: string | undefined,
   flags: { readonly force?: boolean },
 ): Promise<void> {
   const { stdin } = context.streams;
-  if (directory === undefined && stdin.isTTY === true) {
+  if (source === undefined && stdin.isTTY === true) {
     throw new CliError(
       `the archive is read from standard input: swarmd volume import ${ref} < FILE.tar`,
       EXIT_USAGE,
@@ -91,7 +106,7 @@ export async function importVolume(
   const client = context.client();
   const params = (await findVolume(client, ref)) ?? (await newPlace(context, ref));
   const { method, path } = ownRequest(ARCHIVE, { params, query: { force: flags.force } });
-  const packed = directory === undefined ? null : Readable.from(archiveOf(directory));
+  const packed = source === undefined ? null : Readable.from(archiveFor(params.name, source));
   // On a connection of its own, the daemon would close it after a refusal, which a write may then hide.
   const { id } = await client
     .call<OwnResult<typeof ARCHIVE>>(method, path, {

@@ -8,6 +8,13 @@ import { CliError } from "../errors.ts";
 /** More than tar writes from its end mark on: two blocks, and padding to a record of 10 KiB. */
 const END_BYTES = 64 * 1024;
 
+export const CHANGED = "a file changed meanwhile. Stop what writes to it first";
+
+export function importFailure(path: string, reason: string): CliError {
+  const remedy = /permission denied/i.test(reason) ? ". Run the command with sudo -E" : "";
+  return new CliError(`${path} was not imported: ${reason}${remedy}`);
+}
+
 /**
  * A tar archive of a directory of this machine. Its end comes only if it has every file, and if none has
  * changed meanwhile. In a pipe, tar skips what it cannot read and still writes the end, so the receiver
@@ -15,8 +22,7 @@ const END_BYTES = 64 * 1024;
  */
 export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void> {
   const fail = (reason: string): never => {
-    const remedy = /permission denied/i.test(reason) ? ". Run the command with sudo -E" : "";
-    throw new CliError(`${directory} was not imported: ${reason}${remedy}`);
+    throw importFailure(directory, reason);
   };
   const stamp = (): Promise<number> =>
     lastChangeMs(`${directory}/`).catch(error => fail(errorMessage(error)));
@@ -48,7 +54,7 @@ export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void
   } finally {
     tar.kill();
   }
-  if ((await stamp()) !== before) fail("a file changed meanwhile. Stop what writes to it first");
+  if ((await stamp()) !== before) fail(CHANGED);
   yield held;
 }
 

@@ -25,6 +25,11 @@ export function isAnonymousVolume(name: string): boolean {
   return /-[0-9a-f]{6}-\d{1,5}$/.test(name);
 }
 
+/** Whether a project's path that ends with this name has such a volume. */
+export function isVolumeOfFile(volume: string, name: string): boolean {
+  return new RegExp(`[_-]${slug(name, SLUG_MAX)}-[0-9a-f]{6}$`).test(volume);
+}
+
 /** The name itself if the cluster accepts it for a service or network of the project, else a valid one. */
 export function innerName(project: string, name: string): string {
   if (isDnsName(name) && isDnsName(scoped(project, name))) return name;

@@ -1,9 +1,9 @@
 import { opendir, rename, rmdir, unlink } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { MIB } from "../../base/units.ts";
+import { MANIFEST, manifestText, readManifest } from "../../model/volumes/fill-manifest.ts";
 import { type FillManifest, NO_MANIFEST } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
-import { manifestText, readManifest } from "../core/fill-manifest.ts";
 import type { Directory } from "./directory.ts";
 import { createFile } from "./new-files.ts";
 
@@ -11,7 +11,6 @@ import { createFile } from "./new-files.ts";
 
 /** Begins the names of swarmd's own files at the top of a volume. */
 export const OWN_PREFIX = ".swarmd-files.";
-export const MANIFEST = `${OWN_PREFIX}json`;
 export const TEMPORARY = `${OWN_PREFIX}tmp`;
 const MANIFEST_MODE = 0o644;
 const MANIFEST_MAX_BYTES = 32 * MIB;

@@ -1,9 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { chmod, writeFile } from "node:fs/promises";
+import { appendFile, chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
+import { isVolumeOfFile, uniqueName } from "../../../cli/project/core/names.ts";
 import { archiveOf } from "../../../cli/volume/directory-archive.ts";
+import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
 
 const FILES = { PG_VERSION: "17\n", base: { table: "x".repeat(300_000) } };
 const END_MARK = Buffer.alloc(1024);
@@ -46,4 +48,29 @@ t.test("a missing directory, or a file, is refused", async t => {
   const dir = t.testdir(FILES);
   await t.rejects(buffer(archiveOf(join(dir, "none"))), /none was not imported: ENOENT/);
   await t.rejects(buffer(archiveOf(join(dir, "PG_VERSION"))), /was not imported: ENOTDIR/);
+});
+
+t.test("the archive of a database has no end if it changes or has a journal", async t => {
+  const path = join(t.testdir({ "app.db": "x".repeat(1_000_000) }), "app.db");
+  for (const [changed, error] of [
+    [path, /app.db was not imported: a file changed/],
+    [`${path}-wal`, /not complete without .*app.db-wal/],
+  ] as const) {
+    let last = END_MARK;
+    const read = async (): Promise<void> => {
+      for await (const part of archiveOfFile(path)) {
+        if (last === END_MARK) await appendFile(changed, "x");
+        last = Buffer.from(part);
+      }
+    };
+    await t.rejects(read, error);
+    t.notOk(last.includes(END_MARK));
+  }
+});
+
+t.test("a file fits only the volume of a path with its name", async t => {
+  const fits = (path: string, name: string) => isVolumeOfFile(`shop_${uniqueName(path)}`, name);
+  const long = `${"long-".repeat(8)}name.db`;
+  t.ok(fits("./app.db", "app.db") && fits("./data/App.db", "App.db") && fits(`./a/${long}`, long));
+  t.notOk(fits("./data", "data.tar") || fits("./data", "app.db") || fits("./myapp.db", "app.db"));
 });

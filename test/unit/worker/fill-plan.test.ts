@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
 import type { FileEntry } from "../../../src/model/node/file-entry.ts";
+import { manifestText, readManifest } from "../../../src/model/volumes/fill-manifest.ts";
 import {
   type FileTree,
   type FillManifest,
@@ -8,7 +9,6 @@ import {
   parentOf,
   planFill,
 } from "../../../src/model/volumes/fill-plan.ts";
-import { manifestText, readManifest } from "../../../src/worker/core/fill-manifest.ts";
 
 const PATHS = ["a", "a/a", "a/a/a", "a/b", "a.b", "b", "b/a"];
 const DIRECTORY: FileEntry = {

@@ -1,9 +1,11 @@
-import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
-import type { FileEntry } from "../../model/node/file-entry.ts";
-import { type FillManifest, NO_MANIFEST } from "../../model/volumes/fill-plan.ts";
+import { fieldsOf, textOf } from "../api/untrusted.ts";
+import type { FileEntry } from "../node/file-entry.ts";
+import { type FillManifest, NO_MANIFEST } from "./fill-plan.ts";
 
 /** The stored form of what a volume got. */
 
+/** Its name at the top of the volume. */
+export const MANIFEST = ".swarmd-files.json";
 const DIFFERENCES_MAX_CHARS = 1_000;
 
 export function manifestText({ sent, pending, ...rest }: FillManifest): string {
