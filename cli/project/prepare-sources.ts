@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import {
   contentDigest,
   type ImageAnswer,
@@ -82,6 +83,8 @@ export async function prepareSources(
 ): Promise<PreparedSources> {
   const failed = new AbortController();
   const signal = AbortSignal.any([context.interrupt, failed.signal]);
+  // Each image and each path has a request.
+  setMaxListeners(0, signal);
   const nodes = await context.client().call<readonly ApiNode[]>("GET", "/nodes", { signal });
   const architectures = byFrequency(
     nodes.flatMap(({ Description }) => Description?.Platform?.Architecture || []),
