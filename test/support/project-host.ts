@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
@@ -60,6 +61,7 @@ export class ProjectHost {
     const clock = new VirtualClock();
     const deps = { engine: new DockerEngine(this.#fake, { clock }), clock, logger: silentLogger };
     this.#files = new ProjectFiles({ dir: join(dir, "unpacked") }, deps);
+    this.#fake.json("GET /version", { Version: engineVersion, ApiVersion: "1.43" });
     this.#fake.all = async (request, response) => {
       const { pathname } = new URL(request.url ?? "", "http://engine");
       const [, , kind, name = "", action] = decodeURIComponent(pathname).split("/");
@@ -145,6 +147,12 @@ export class ProjectHost {
 
   #sourceOf({ Type, Source = "", VolumeOptions }: Mount): string {
     return Type === "bind" ? Source : join(this.directoryOf(Source), VolumeOptions?.Subpath ?? "");
+  }
+
+  /** Creates a volume as `swarmd volume import` does. */
+  importArchive(volume: string, input: Buffer): void {
+    this.#createVolume(volume, {});
+    execFileSync("tar", ["-xf", "-"], { input, cwd: this.directoryOf(volume) });
   }
 
   /** Where the host has a path of the container. Its directory is created, as `mkdir -p` would. */

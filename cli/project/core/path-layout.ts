@@ -44,6 +44,8 @@ export interface LayoutFacts {
   readonly memory: PathMemory;
   isListed(path: string): boolean;
   hasContent(path: string): boolean;
+  /** Whether it is a file that is not sent with its directory, such as a database. */
+  isDataFile(path: string): boolean;
 }
 
 /** The paths that have volumes in the cluster, also those that the file no longer mounts. */
@@ -155,6 +157,8 @@ class Layout {
     const isReplaceable =
       states?.length === 0 || (states?.some(isWritten) === false && this.#facts.hasContent(path));
     if (isReplaceable && !this.#isMounted(parent.path)) return path;
+    // Only a volume of its own can get its content.
+    if (states?.length === 0 && this.#facts.isDataFile(path)) return path;
     if (view.engine !== "" && hasFeature(view.engine, VOLUME_SUBPATH)) return parent.path;
     if (isReplaceable) return path;
     const why =

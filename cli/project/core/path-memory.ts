@@ -96,9 +96,14 @@ export function followsProject(volume: KnownVolume): boolean {
   return holds === "files" || holds === "file" || volume.mounts.some(({ image }) => image !== null);
 }
 
-/** The entries at and below a path of a volume that follows the project. Null if they are not known. */
+/**
+ * The entries at and below a path of a volume that follows the project. Null if they are not known. The
+ * host does not look into what it has not sent, so such an entry above the path stands for them.
+ */
 export function statesBelow(volume: KnownVolume, path: string): readonly PathState[] | null {
-  return volume.view?.content?.filter(one => isAtOrBelow(path, one.path)) ?? null;
+  const isAbout = (one: PathState): boolean =>
+    isAtOrBelow(path, one.path) || (one.sent === undefined && isAtOrBelow(one.path, path));
+  return volume.view?.content?.filter(isAbout) ?? null;
 }
 
 export function isWritten({ sent, now }: PathState): boolean {

@@ -1,6 +1,7 @@
 import {
   dataPathsLabel,
   dataPathsOf,
+  KIND_LABEL,
   markLabels,
   PATH_LABEL,
 } from "../../../src/model/volumes/file-marks.ts";
@@ -193,6 +194,7 @@ class Contents {
       mounted: mountedPaths(project, uses),
       isListed: path => this.#isListed(path),
       hasContent: path => !["missing", "empty directory"].includes(look(path).is),
+      isDataFile: path => this.#isDataFile(path),
     });
     this.#places = [...layout.values()];
     for (const place of this.#places) this.paths.set(place.path, this.#decide(place));
@@ -200,6 +202,12 @@ class Contents {
 
   #isListed(path: string): boolean {
     return this.#listed.some(one => isWithin(one, path));
+  }
+
+  #isDataFile(path: string): boolean {
+    if (this.#look(path, [""], "follow").is !== "file") return false;
+    const facts = this.#look(path, [], "follow");
+    return facts.is !== "file" || facts.isDatabase === true;
   }
 
   #decide(place: Place): ProjectPath {
@@ -249,7 +257,8 @@ class Contents {
   #data(path: ProjectPath): ProjectPath {
     const facts = this.#look(path.path, [""], "follow");
     const marks = markLabels([{ access: ("access" in facts && facts.access) || "" }]);
-    return { ...path, is: "kept", source: null, labels: { ...path.labels, ...marks } };
+    const kind = path.subpath !== "" && facts.is === "file" && { [KIND_LABEL]: "file" };
+    return { ...path, is: "kept", source: null, labels: { ...path.labels, ...marks, ...kind } };
   }
 
   /** The paths in the volume of a place that are data, now or since an earlier deployment. */
@@ -257,7 +266,7 @@ class Contents {
     const isData = ({ path: part }: Place): boolean =>
       known !== undefined &&
       !statesBelow(known, relativePath(path, part))?.some(({ sent }) => sent !== undefined) &&
-      !["file", "directory"].includes(this.#look(part, [], "new").is);
+      (this.#isDataFile(part) || !["file", "directory"].includes(this.#look(part, [], "new").is));
     const parts = this.#places.filter(one => one.home === path && one.path !== path);
     const ofMounts = (known?.mounts ?? []).flatMap(({ image, subpath, labels }) =>
       image === null ? [subpath] : dataPathsOf(labels),

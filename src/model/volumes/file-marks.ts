@@ -9,6 +9,8 @@ import type { FileMarks } from "../node/file-entry.ts";
 export const PATH_LABEL = "swarmd.files.path";
 /** The paths in the volume that are data, one on each line. `.` is the whole of it. */
 export const DATA_PATHS_LABEL = "swarmd.files.data";
+/** `file` on the mount of a subpath that is data, and no directory. */
+export const KIND_LABEL = "swarmd.files.kind";
 /** These two have a value for each entry of the image, in the order of their paths (`runsText`). */
 export const TRACKED_LABEL = "swarmd.files.tracked";
 export const ACCESS_LABEL = "swarmd.files.access";

@@ -288,7 +288,9 @@ export class DockerExecutor implements Executor {
       const created = await this.#createOrFind(name, task.id, { body, prepared }, signal);
       return note === "" ? created : { ...created, note };
     } catch (error) {
-      if (!isSwarmError(error, "unavailable")) await this.#files.remove(task.id);
+      if (isSwarmError(error, "unavailable")) throw error;
+      await this.#files.remove(task.id);
+      await this.#projectFiles?.finish(task.id);
       throw error;
     }
   }

@@ -5,13 +5,14 @@ import type { Access } from "../../model/volumes/file-marks.ts";
 import { isAtOrBelow } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
 import type { Directory } from "./directory.ts";
-import { setOwnership } from "./new-files.ts";
+import { createFile, setOwnership } from "./new-files.ts";
 import { isEmpty, saveManifest, storedManifest } from "./volume-manifest.ts";
 
 /** Prepares a path of a project that is data. The path is relative to its volume. */
 
 /** That of a new volume, and of a directory that the Engine creates. */
 const USUAL_MODE = 0o755;
+const FILE_MODE = 0o644;
 const PERMISSIONS = 0o777;
 
 /** In a volume that has followed the project, no later fill touches the path, also after a rollback. */
@@ -22,18 +23,31 @@ export async function rememberData(root: Directory, path: string): Promise<void>
   await saveManifest(root, { ...manifest, data: [...manifest.data, path] }, { uid, gid });
 }
 
-/** The Engine mounts only a subpath that exists. A new directory gets the owner and mode of its parent. */
-export async function createSubpath(root: Directory, subpath: string): Promise<void> {
+/**
+ * The Engine mounts only a subpath that exists. A new directory gets the owner and mode of its parent.
+ *
+ * @param fileOwner - null unless the subpath is a file. A missing one is created empty.
+ */
+export async function createSubpath(
+  root: Directory,
+  subpath: string,
+  fileOwner: FileOwner | null,
+): Promise<void> {
   const [name = "", ...rest] = posix.normalize(subpath).split("/").filter(Boolean);
   if (/^\.{0,2}$/.test(name)) return;
   const { uid, gid, mode } = await root.handle.stat();
   try {
+    if (rest.length === 0 && fileOwner !== null) {
+      const owner = uid === 0 ? fileOwner : { uid, gid };
+      await createFile(root.at(name), [], { ...owner, mode: FILE_MODE });
+      return;
+    }
     await mkdir(root.at(name));
     await root.below(name, dir => setOwnership(dir.handle, { uid, gid, mode: mode & PERMISSIONS }));
   } catch (error) {
     if (errnoOf(error) !== "EEXIST") throw error;
   }
-  await root.below(name, dir => createSubpath(dir, rest.join("/")));
+  await root.below(name, dir => createSubpath(dir, rest.join("/"), fileOwner));
 }
 
 /**

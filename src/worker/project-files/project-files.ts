@@ -1,5 +1,3 @@
-import { realpath } from "node:fs/promises";
-import { join } from "node:path";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -7,9 +5,10 @@ import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Mount } from "../../model/api/service-spec.ts";
 import type { Answerers } from "../../model/node/questions.ts";
+import { hasFeature, VOLUME_SUBPATH } from "../../model/service/engine-features.ts";
 import { FILES_LABEL, filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { accessOf, marksOf, PATH_LABEL } from "../../model/volumes/file-marks.ts";
+import { accessOf, KIND_LABEL, marksOf, PATH_LABEL } from "../../model/volumes/file-marks.ts";
 import { isAtOrBelow, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
 import { type ContainerCreateBody, containerConfig } from "../core/container-config.ts";
 import type { TaskWork } from "../core/task-work.ts";
@@ -17,8 +16,8 @@ import { createSubpath, grantAccess, rememberData } from "./data-volume.ts";
 import { Directory } from "./directory.ts";
 import { ImageReader } from "./image-reader.ts";
 import { linkMountedFile, mountedFileOf, reserveMountedFile } from "./mounted-file.ts";
-import { orMissing } from "./new-files.ts";
 import { RunCopies } from "./run-copies.ts";
+import { bind, runMounts } from "./run-mounts.ts";
 import { Turns } from "./turns.ts";
 import { UnpackedImages } from "./unpacked-images.ts";
 import { adoptVolume, type Filling, fillVolume, previewFill } from "./volume-fill.ts";
@@ -38,6 +37,14 @@ export interface ContainerWithFiles {
   readonly body: ContainerCreateBody;
   /** Where volumes keep other files than the project has. */
   readonly notes: readonly string[];
+}
+
+interface DifferingVolume {
+  readonly mount: Mount;
+  readonly dir: string;
+  readonly files: Filling;
+  /** What a fill with these files would change. */
+  readonly changes: readonly string[];
 }
 
 /** Gives tasks the files of their compose project. The images with the files are on this node by then. */
@@ -81,41 +88,41 @@ export class ProjectFiles {
       }
       const volume = plainVolume(mount);
       const dir = await this.#createVolume(volume, signal);
-      const source = await this.#volumes.take(dir, async () => {
+      const parts = await this.#volumes.take(dir, async () => {
         await adoptVolume(dir, files);
         const { differences, changes } = await previewFill(dir, files);
         if (differences !== "") notes.add(`volume ${mount.Source} ${differences}`);
         const differs = changes.some(path => isAtOrBelow(subpathOf(mount), path));
-        if (differs && isOneOff(work)) return this.#copyFor(work, mount, dir, files);
-        if (!files.isFile) return null;
+        if (differs && isOneOff(work))
+          return this.#mountCopy(work, body, { mount: volume, dir, files, changes }, signal);
+        if (!files.isFile) return [volume];
         await reserveMountedFile(dir);
-        return mountedFileOf(dir);
+        return [bind(mountedFileOf(dir), mount)];
       });
-      mounts.push(source === null ? volume : bind(source, mount));
-      if (source === null) continue;
-      const ReadOnly =
-        files.isFile || (mount.ReadOnly === true && hidden.get(dir)?.ReadOnly !== false);
-      const VolumeOptions = { NoCopy: true };
-      hidden.set(dir, { ...volume, VolumeOptions, Target: hiddenPathOf(mount), ReadOnly });
+      mounts.push(...parts);
+      if (parts.some(({ Type }) => Type === "volume")) continue;
+      const Target = `${VOLUMES_PATH}/${mount.Source}`;
+      hidden.set(dir, { ...volume, VolumeOptions: { NoCopy: true }, Target, ReadOnly: true });
     }
     const HostConfig = { ...body.HostConfig, Mounts: [...mounts, ...hidden.values()] };
     return { body: { ...body, HostConfig }, notes: [...notes] };
   }
 
-  /** Returns what a one-off task mounts instead of the volume; null if its files lack the subpath. */
-  async #copyFor(
+  /** Returns what a one-off task mounts instead of the volume. */
+  async #mountCopy(
     { assigned }: TaskWork,
-    mount: Mount,
-    volume: string,
-    files: Filling,
-  ): Promise<string | null> {
-    const mountedAt = files.isFile ? "" : hiddenPathOf(mount);
-    const order = { taskId: assigned.task.id, volume, mountedAt };
-    const copy = await realpath(await this.#copies.create(order, dir => fillVolume(dir, files)));
-    const source = join(copy, files.isFile ? SINGLE_FILE : subpathOf(mount));
-    // The Engine follows links in the source of a bind.
-    const isInside = isAtOrBelow(copy, source) && (await orMissing(realpath(source))) === source;
-    return isInside ? source : null;
+    { HostConfig }: ContainerCreateBody,
+    { mount, dir, files, changes }: DifferingVolume,
+    signal: AbortSignal,
+  ): Promise<readonly Mount[]> {
+    const fill = (copy: string): Promise<void> => fillVolume(copy, files);
+    const { copy, databases } = await this.#copies.create(assigned.task.id, dir, fill);
+    const { Version } = await this.#deps.engine.docker(signal).version();
+    const hasSubpaths = hasFeature(Version, VOLUME_SUBPATH);
+    const targets = (HostConfig.Mounts ?? []).map(({ Target = "" }) => Target);
+    const subpath = files.isFile ? SINGLE_FILE : subpathOf(mount);
+    const facts = { subpath, changes, databases: files.isFile ? [] : databases, hasSubpaths };
+    return runMounts(mount, facts, { volume: dir, copy, targets });
   }
 
   /** Fills the task's volumes. This waits until its start, when the task before it has stopped. */
@@ -134,8 +141,10 @@ export class ProjectFiles {
         const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
         if (!isOneOff(work)) await fillVolume(dir, files);
         if (hasCopy) return;
-        if (files.isFile) await linkMountedFile(dir);
-        else await Directory.use(dir, root => createSubpath(root, subpathOf(mount)));
+        if (files.isFile) return linkMountedFile(dir);
+        const path = subpathOf(mount);
+        const isFile = path !== "" && (await files.tree()).get(path)?.kind === "file";
+        await Directory.use(dir, root => createSubpath(root, path, isFile ? files.owner : null));
       });
     }
   }
@@ -149,10 +158,13 @@ export class ProjectFiles {
     const volume = await inspectVolume(this.#deps.engine, mount.Source ?? "", signal);
     if (volume === null || obstacleOf(volume) !== "") return;
     const [dir, path] = [volume.Mountpoint, subpathOf(mount)];
-    const access = accessOf(marksOf(mount.VolumeOptions?.Labels ?? {}, 1)[0]?.access);
+    const labels = mount.VolumeOptions?.Labels ?? {};
+    const access = accessOf(marksOf(labels, 1)[0]?.access);
+    const user =
+      labels[KIND_LABEL] === "file" ? await this.#reader.ownerOf(Image, User, signal) : null;
     const writer = async () => (mount.ReadOnly ? null : this.#reader.ownerOf(Image, User, signal));
     const prepare = async (root: Directory): Promise<void> => {
-      await createSubpath(root, path);
+      await createSubpath(root, path, user);
       if (!isOneOff(work)) await rememberData(root, path);
       await root.below(path, inner => grantAccess(inner, access, writer));
     };
@@ -249,14 +261,6 @@ function isOneOff({ assigned }: TaskWork): boolean {
 
 function subpathOf({ VolumeOptions }: Mount): string {
   return VolumeOptions?.Subpath ?? "";
-}
-
-function hiddenPathOf({ Source }: Mount): string {
-  return `${VOLUMES_PATH}/${Source}`;
-}
-
-function bind(Source: string, { Target = "", ReadOnly = false }: Mount): Mount {
-  return { Type: "bind", Source, Target, ReadOnly };
 }
 
 /** The labels about files would soon be outdated: those of a volume never change. */

@@ -5,7 +5,7 @@ import {
   mkdir,
   readdir,
   readFile,
-  readlink,
+  realpath,
   rename,
   rm,
   rmdir,
@@ -19,15 +19,13 @@ import { Directory } from "./directory.ts";
 import {
   createDirectory,
   createFile,
-  createLink,
   hashOf,
   type Ownership,
   orMissing,
   PRIVATE_DIRECTORY,
 } from "./new-files.ts";
-import { OWN_PREFIX, removeTemporary, TEMPORARY } from "./volume-manifest.ts";
+import { OWN_PREFIX } from "./volume-manifest.ts";
 
-/** SQLite keeps its journal beside the file to which a symbolic link leads, so all users share it. */
 const SQLITE = "SQLite format 3\0";
 const SQLITE_PAGE_MIN = 512n;
 const PERMISSIONS = 0o7777;
@@ -39,17 +37,16 @@ type Listing = ReadonlyMap<string, BigIntStats>;
 /** What is needed to find the writes of a command, also after a restart of swarmd. */
 interface CopyRecord {
   readonly volume: string;
-  readonly mountedAt: string;
+  readonly databases: readonly string[];
   /** For each path of the copy: its `stampOf`, and the inode that the volume had there. */
   readonly entries: readonly (readonly [path: string, stamp: string, inode: string])[];
 }
 
-export interface CopyOrder {
-  readonly taskId: string;
-  /** The directory of the volume. */
-  readonly volume: string;
-  /** Where the container has the volume itself. Empty for a single file, whose journal is never shared. */
-  readonly mountedAt: string;
+export interface RunCopy {
+  /** Its directory, without links. */
+  readonly copy: string;
+  /** No task may open these in the copy (`runLayers`). */
+  readonly databases: readonly string[];
 }
 
 /**
@@ -65,14 +62,33 @@ export class RunCopies {
     this.#dir = dir;
   }
 
-  /** Returns the directory of the copy. `fill` gives it the task's files. */
-  async create(order: CopyOrder, fill: (copy: string) => Promise<void>): Promise<string> {
-    const { taskId, volume, mountedAt } = order;
+  /** `volume` is a directory. `fill` gives the copy the task's files. */
+  async create(
+    taskId: string,
+    volume: string,
+    fill: (copy: string) => Promise<void>,
+  ): Promise<RunCopy> {
     const [copy, record] = [copyOf(volume, taskId), this.#recordOf(taskId, volume)];
-    if (await this.has(taskId, volume)) return copy;
+    if (await this.has(taskId, volume))
+      return { copy: await realpath(copy), databases: (await readRecord(record)).databases };
+    try {
+      return await this.#make(taskId, volume, fill);
+    } catch (error) {
+      // Without a record, nothing else would remove it.
+      await rm(copy, { recursive: true, force: true });
+      throw error;
+    }
+  }
+
+  async #make(
+    taskId: string,
+    volume: string,
+    fill: (copy: string) => Promise<void>,
+  ): Promise<RunCopy> {
+    const [copy, record] = [copyOf(volume, taskId), this.#recordOf(taskId, volume)];
     await rm(copy, { recursive: true, force: true });
     await mkdir(dirname(copy), { recursive: true, mode: PRIVATE_DIRECTORY });
-    const inodes = await Directory.use(volume, root => linkAll(root, copy, mountedAt));
+    const [inodes, databases] = await Directory.use(volume, root => linkAll(root, copy));
     await fill(copy);
     const entries = [...(await Directory.use(copy, listAll))].map(([path, found]) => {
       const inode = inodes.get(path) ?? "";
@@ -80,11 +96,11 @@ export class RunCopies {
     });
     await mkdir(dirname(record), { recursive: true, mode: PRIVATE_DIRECTORY });
     await rm(`${record}${PARTIAL}`, { force: true });
-    const text = JSON.stringify({ volume, mountedAt, entries } satisfies CopyRecord);
+    const text = JSON.stringify({ volume, databases, entries } satisfies CopyRecord);
     await createFile(`${record}${PARTIAL}`, [Buffer.from(text)], null);
     await rename(`${record}${PARTIAL}`, record);
     await syncDir(dirname(record));
-    return copy;
+    return { copy: await realpath(copy), databases };
   }
 
   async has(taskId: string, volume: string): Promise<boolean> {
@@ -100,17 +116,14 @@ export class RunCopies {
     const names = await orMissing(readdir(dir));
     if (names === null) return;
     for (const name of names.filter(one => !one.endsWith(PARTIAL))) {
-      const record: CopyRecord = JSON.parse(await readFile(join(dir, name), "utf8"));
+      const record = await readRecord(join(dir, name));
       const copy = copyOf(record.volume, taskId);
       await inTurn(record.volume, async () => {
         // A half removed copy would look as if the command had deleted files.
         const done = `${copy}${PARTIAL}`;
         if ((await orMissing(readdir(copy))) !== null) {
           await Directory.use(copy, from =>
-            Directory.use(record.volume, async to => {
-              await resolveDatabases(from, to, record);
-              await writeBack(from, to, record, taskId);
-            }),
+            Directory.use(record.volume, to => writeBack(from, to, record, taskId)),
           );
           await rename(copy, done);
           await syncDir(dirname(copy));
@@ -124,6 +137,10 @@ export class RunCopies {
   #recordOf(taskId: string, volume: string): string {
     return join(this.#dir, taskId, hashOf(volume));
   }
+}
+
+async function readRecord(path: string): Promise<CopyRecord> {
+  return JSON.parse(await readFile(path, "utf8"));
 }
 
 /** Beside the volume's data: on the same file system, and where no other container reaches. */
@@ -166,24 +183,23 @@ async function listAll(root: Directory): Promise<Listing> {
   return listing;
 }
 
-/** Returns the inodes of the volume. Nobody else can write to the copy yet. */
+/** Returns the inodes and the SQLite databases of the volume. Nobody else can write to the copy yet. */
 async function linkAll(
   root: Directory,
   copy: string,
-  mountedAt: string,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<readonly [ReadonlyMap<string, string>, readonly string[]]> {
   const inodes = new Map<string, string>();
+  const databases: string[] = [];
   await createDirectory(copy, ownershipOf(await root.handle.stat({ bigint: true })));
   await walk(root, async (dir, path, found) => {
     const [name, place] = [posix.basename(path), join(copy, path)];
     inodes.set(path, String(found.ino));
     if (found.isDirectory()) return createDirectory(place, ownershipOf(found));
-    if (mountedAt !== "" && (await isSqlite(dir, name, found)))
-      return createLink(place, posix.join(mountedAt, path), ownershipOf(found));
+    if (await isSqlite(dir, name, found)) databases.push(path);
     // link(2) follows no symbolic link.
     return orMissing(link(dir.at(name), place));
   });
-  return inodes;
+  return [inodes, databases];
 }
 
 async function isSqlite(dir: Directory, name: string, found: BigIntStats): Promise<boolean> {
@@ -193,42 +209,6 @@ async function isSqlite(dir: Directory, name: string, found: BigIntStats): Promi
     return "";
   });
   return start === SQLITE;
-}
-
-/**
- * A command that renames or copies a database may have taken only its symbolic link. Such a name gets the
- * database itself, before the old name is removed from the volume.
- */
-async function resolveDatabases(
-  copy: Directory,
-  volume: Directory,
-  { mountedAt, entries }: CopyRecord,
-): Promise<void> {
-  const stamps = new Map(entries.map(([path, stamp]) => [path, stamp]));
-  for (const [path, found] of await listAll(copy)) {
-    const stamp = stampOf(found, "");
-    if (mountedAt === "" || !found.isSymbolicLink() || stamps.get(path) === stamp) continue;
-    await copy.below(parentOf(path), async dir => {
-      const place = dir.at(posix.basename(path));
-      const target = await readlink(place);
-      const database = target.slice(mountedAt.length + 1);
-      if (target !== `${mountedAt}/${database}` || !stamps.has(database)) return;
-      const name = posix.basename(database);
-      await volume.below(parentOf(database), async source => {
-        const real = await source.stat(name);
-        if (real === null || !(await isSqlite(source, name, real))) return;
-        await removeTemporary(copy);
-        if (stamps.get(database) === stamp) await link(source.at(name), copy.at(TEMPORARY));
-        else {
-          await source.read(name, Number.POSITIVE_INFINITY, content =>
-            createFile(copy.at(TEMPORARY), content, ownershipOf(real)),
-          );
-        }
-        await rename(copy.at(TEMPORARY), place);
-        await dir.handle.sync();
-      });
-    });
-  }
 }
 
 /** It can be repeated after a crash. */

@@ -6,19 +6,22 @@ import {
   existsSync,
   mkdirSync,
   readFileSync,
-  readlinkSync,
-  renameSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
+import { volumeOfPath } from "../../../cli/project/core/path-memory.ts";
 import { volumeChanges } from "../../../cli/project/core/volume-changes.ts";
 import { lookAt } from "../../../cli/project/path-content.ts";
+import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { FileEntry } from "../../../src/model/node/file-entry.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
+import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
 import { writeEarlierProject } from "../../support/earlier-project.ts";
 import { type Files, writeProject } from "../../support/project-files.ts";
 import { ProjectHost } from "../../support/project-host.ts";
@@ -107,6 +110,45 @@ t.test("a database that is mounted alone is sent once", async t => {
   t.same((await up(checkout(mounts, other))).seen(), { "/app.db": SQLITE });
 });
 
+t.test("a file that is too large to send is imported, and stays a file", async t => {
+  const { host, checkout, up } = await aHost(t);
+  const mounts = ["./app.db:/app.db"];
+  const server = checkout(mounts, { "app.db": SQLITE });
+  const archive = await buffer(archiveOfFile(join(server, "app.db")));
+  host.importArchive(volumeOfPath("shop", "./app.db"), archive);
+  t.same((await up(checkout(mounts))).seen(), { "/app.db": SQLITE }, "in a checkout without it");
+  host.deployed = [];
+  truncateSync(join(server, "app.db"), FILES_MAX_BYTES + 1);
+  t.same((await up(server)).seen(), { "/app.db": SQLITE });
+});
+
+t.test("a file that is mounted alone later does not become a directory", async t => {
+  const { checkout, up } = await aHost(t);
+  const parents = ["./site:/site", "./data:/data"];
+  const first = await up(checkout(parents, { "site/index": "1", "site/conf": "1" }));
+  for (const path of ["/site/old.db", "/data/old.db"]) writeFileSync(first.at(path), "c");
+  rmSync(first.at("/site/conf"));
+  const names = ["site/old.db", "site/new.db", "data/old.db", "data/new.db"];
+  const mounts = [...names, "site/conf"].map(name => `./${name}:/alone/${name}`);
+  const files = { "site/conf": "1", ...Object.fromEntries(names.map(name => [name, SQLITE])) };
+  const { seen, at } = await up(checkout([...parents, ...mounts], files));
+  const expected = ["c", SQLITE, "c", ""];
+  for (const top of ["", "/alone"])
+    t.same(
+      names.map(name => seen()[`${top}/${name}`]),
+      expected,
+    );
+  t.ok(statSync(at("/alone/site/conf")).isFile());
+});
+
+t.test("a mount inside a folder that a container has created hides nothing", async t => {
+  const { checkout, up } = await aHost(t);
+  const { at } = await up(checkout(["./site:/site"], { "site/index": "1" }));
+  writeFileSync(at("/site/var/uploads/photo"), "c");
+  const { seen } = await up(checkout(["./site/var/uploads:/uploads"]));
+  t.same(seen(), { "/uploads/photo": "c" });
+});
+
 t.test("an old Engine refuses the subfolder of a volume, and keeps a layout", async t => {
   const { checkout, up } = await aHost(t, "20.10.24");
   const { at } = await up(checkout(["./data:/data", "./data/logs:/logs"]));
@@ -151,37 +193,42 @@ t.test("a checkout in which everybody may write to everything changes nothing", 
   t.same(await host.specsOf(ci), host.deployed);
 });
 
-t.test("a database that a one-off task renames or copies keeps its content", async t => {
-  const { host, checkout, up } = await aHost(t);
-  const web = await up(checkout(["./site:/site"], { "site/index": "released" }));
-  for (const name of ["a.db", "b.db"]) writeFileSync(web.at(`/site/${name}`), SQLITE);
-  const edited = checkout(["./site:/site"], { "site/index": "edited" });
-  const task = await host.startTask(asOneOff((await host.specsOf(edited))[0] ?? {}, false));
-  const at = (name: string): string => host.placeOf(task, `/site/${name}`);
-  renameSync(at("a.db"), at("old/a.db"));
-  writeFileSync(at("a.db"), "new");
-  execFileSync("cp", ["-a", at("b.db"), at("copy.db")]);
-  await host.endTask(task);
-  writeFileSync(web.at("/site/b.db"), "later");
-  t.same(web.seen(), {
-    "/site/index": "released",
-    "/site/a.db": "new",
-    "/site/old/a.db": SQLITE,
-    "/site/b.db": "later",
-    "/site/copy.db": SQLITE,
+for (const engine of ["20.10.24", "28.0.0"]) {
+  t.test(`a one-off task has the database itself, and its journal (${engine})`, async t => {
+    const { host, checkout, up } = await aHost(t, engine);
+    const files = { index: "1", "db/seed": "1", "db/steps/a": "1", "lib/a": "1" };
+    const site = (more: Files): string =>
+      checkout(
+        ["./site:/site"],
+        Object.fromEntries(Object.entries({ ...files, ...more }).map(([k, v]) => [`site/${k}`, v])),
+      );
+    const web = await up(site({}));
+    writeFileSync(web.at("/site/db/app.db"), SQLITE);
+    const released = web.seen();
+    const run = async (more: Files) =>
+      host.startTask(asOneOff((await host.specsOf(site(more)))[0] ?? {}, false));
+    const edits = { index: "2", "db/seed": "2", "db/steps/b": "2", "lib/b": "2" };
+    const task = await run(edits);
+    const at = (name: string): string => host.placeOf(task, `/site/${name}`);
+    for (const name of ["db/app.db", "db/app.db-wal"]) t.equal(at(name), web.at(`/site/${name}`));
+    for (const name of Object.keys(edits)) t.equal(readFileSync(at(name), "utf8"), "2", name);
+    writeFileSync(at("db/steps/log"), "run");
+    await host.endTask(task);
+    await t.rejects(run({ "db/new": "2" }), /new db\/new beside the SQLite database db\/app.db/);
+    if (engine === "28.0.0") await run({ new: "2" });
+    else await t.rejects(run({ new: "2" }), /deploy it first/);
+    t.same(web.seen(), { ...released, "/site/db/steps/log": "run" });
   });
-});
+}
 
 t.test("a one-off task has the present files, and the service gets only its writes", async t => {
   const { host, checkout, up } = await aHost(t);
   const web = await up(checkout(["./site:/site"], { "site/index": "released" }));
   for (const name of ["log", "old"]) writeFileSync(web.at(`/site/${name}`), "web");
-  writeFileSync(web.at("/site/app.db"), SQLITE);
   const edited = checkout(["./site:/site"], { "site/index": "edited", "site/draft/a": "a" });
   const task = await host.startTask(asOneOff((await host.specsOf(edited))[0] ?? {}, false));
   const at = (name: string): string => host.placeOf(task, `/site/${name}`);
   t.has(Object.fromEntries(host.seenBy(task)), { "/site/index": "edited", "/site/draft/a": "a" });
-  t.match(readlinkSync(at("app.db")), /^\/\.swarmd\/shop_site-\w+\/app\.db$/);
   appendFileSync(at("log"), " run");
   t.has(web.seen(), { "/site/log": "web run" }, "at once");
   rmSync(at("old"));
@@ -195,7 +242,6 @@ t.test("a one-off task has the present files, and the service gets only its writ
   await host.endTask(task);
   t.same(web.seen(), {
     "/site/index": "released",
-    "/site/app.db": SQLITE,
     "/site/log": "web run",
     "/site/draft/out/b": "run",
     "/site/race": "web",
