@@ -115,5 +115,6 @@ export async function importVolume(
       signal: context.interrupt,
     })
     .finally(() => packed?.destroy());
-  await followMoves(context, [id]);
+  // After Ctrl-C the import may still fail, so the command must not succeed.
+  if (!(await followMoves(context, [id]))) context.interrupt.throwIfAborted();
 }

@@ -1,5 +1,5 @@
 import { type Clock, sleep } from "../../base/clock.ts";
-import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { inspectVolume, obstacleOf } from "../../engine/volumes.ts";
@@ -67,7 +67,15 @@ export class ProjectFiles {
   }
 
   /** Replaces the mounts of project files with some that every Engine knows, and creates their volumes. */
-  async prepare(
+  prepare(
+    work: TaskWork,
+    body: ContainerCreateBody,
+    signal: AbortSignal,
+  ): Promise<ContainerWithFiles> {
+    return this.#prepare(work, body, signal).catch(explainFullDisk);
+  }
+
+  async #prepare(
     work: TaskWork,
     body: ContainerCreateBody,
     signal: AbortSignal,
@@ -126,7 +134,11 @@ export class ProjectFiles {
   }
 
   /** Fills the task's volumes. This waits until its start, when the task before it has stopped. */
-  async fill(work: TaskWork, signal: AbortSignal): Promise<void> {
+  fill(work: TaskWork, signal: AbortSignal): Promise<void> {
+    return this.#fill(work, signal).catch(explainFullDisk);
+  }
+
+  async #fill(work: TaskWork, signal: AbortSignal): Promise<void> {
     if (!hasPaths(work)) return;
     // The container of a companion's main task does not matter for its mounts.
     const body = containerConfig({ mainContainerId: "", ...work }, []);
@@ -241,6 +253,12 @@ export class ProjectFiles {
       }
     }
   }
+}
+
+function explainFullDisk(error: unknown): never {
+  if (errnoOf(error) !== "ENOSPC") throw error;
+  const text = "the node's disk has no space for the project's files: free some, and try again";
+  throw new SwarmError("failed_precondition", text);
 }
 
 function imagesIn({ assigned }: TaskWork): readonly string[] {

@@ -5,12 +5,14 @@ import {
   chownSync,
   existsSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
@@ -250,6 +252,26 @@ t.test("a one-off task has the present files, and the service gets only its writ
     [`/site/out.run-${task.taskId}/c`]: "run",
   });
   t.notOk(existsSync(task.mounts[0]?.Source ?? ""));
+});
+
+t.test("a full disk is named, and leaves the volume whole and no copy of it", async t => {
+  const { host, checkout, up } = await aHost(t);
+  const web = await up(checkout(["./site:/site"], { "site/index": "released" }));
+  const edited = checkout(["./site:/site"], { "site/index": "edited" });
+  const [spec = {}] = await host.specsOf(edited);
+  // This unpacks the new files, so the disk is full when they go to the volume.
+  await host.endTask(await host.startTask(asOneOff(spec, false)));
+  await t.test("while it is full", async t => {
+    const file = await open(web.at("/site/index"));
+    await file.close();
+    const full = Object.assign(new Error("write"), { code: "ENOSPC" });
+    t.intercept(Object.getPrototypeOf(file), "writeFile", { value: () => Promise.reject(full) });
+    for (const one of [spec, asOneOff(spec, false)])
+      await t.rejects(host.startTask(one), /the node's disk has no space/);
+  });
+  t.same(web.seen(), { "/site/index": "released" });
+  t.same(readdirSync(join(web.at("/site"), "../swarmd-runs")), []);
+  t.same((await up(edited)).seen(), { "/site/index": "edited" });
 });
 
 t.test("the plan names what happens in a volume", async t => {
