@@ -34,8 +34,13 @@ export interface CliContext {
   readonly columns: number;
   nowMs(): number;
   sleep(ms: number): Promise<void>;
-  /** Aborts on Ctrl-C, and when nobody reads the output any more (`| head -1`). For waits. */
+  /** Aborts on Ctrl-C, and when nobody reads the output any more (`| head -1`). For streams. */
   readonly signal: AbortSignal;
-  /** Aborts only on Ctrl-C. For commands that change something. */
+  /** Aborts only on Ctrl-C. For commands that change something, and their waits. */
   readonly interrupt: AbortSignal;
+}
+
+/** The context of the command, for a daemon other than that of its flags. */
+export function withClient(context: CliContext, client: ApiClient): CliContext {
+  return { ...context, client: () => client };
 }

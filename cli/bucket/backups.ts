@@ -2,14 +2,12 @@ import { MS_PER_S } from "../../src/base/units.ts";
 import type { BackupView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
+import { CliError, faultText } from "../errors.ts";
+import { follow, Pending } from "../follow.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { formatTable } from "../format/table.ts";
-import { patiently } from "../patience.ts";
 import { dateText } from "../volume/backup-times.ts";
-
-const POLL_MS = 100;
 
 export function agoText(atMs: number, nowMs: number): string {
   return `${humanDuration(Math.max(0, nowMs - atMs))} ago`;
@@ -59,9 +57,10 @@ export async function showStatus(context: CliContext, flags: ListFlags): Promise
 }
 
 /** Tells the end of each. Throws if `problemOf` finds one. */
-async function follow(
+async function followBackups(
   context: CliContext,
   names: readonly string[],
+  timeout: string | undefined,
   way: {
     readonly isOpen: (backup: BackupView) => boolean;
     readonly problemOf: (backup: BackupView) => string;
@@ -70,10 +69,9 @@ async function follow(
 ): Promise<void> {
   const open = new Set(names);
   const problems: string[] = [];
-  while (!context.signal.aborted) {
-    const { backups } = await patiently(context, () =>
-      context.client().own("GET /swarmd/v1/bucket"),
-    );
+  const afterwards = "The work continues in the background. See: swarmd bucket status";
+  await follow(context, { afterwards, timeout }, async () => {
+    const { backups } = await context.client().own("GET /swarmd/v1/bucket");
     for (const name of open) {
       const backup = backups.find(one => one.name === name);
       if (backup !== undefined && way.isOpen(backup)) continue;
@@ -82,21 +80,15 @@ async function follow(
       if (problem !== "") problems.push(`${name}: ${problem}`);
       else if (backup !== undefined) context.out(`${name}: ${way.doneText(backup)}\n`);
     }
-    if (open.size === 0) break;
-    await context.sleep(POLL_MS);
-  }
-  if (open.size > 0) {
-    problems.push(
-      `interrupted. The work on ${[...open].join(", ")} continues: see swarmd bucket status`,
-    );
-  }
+    return open.size === 0 ? null : new Pending(`the work on ${[...open].join(", ")} must end`);
+  }).catch((error: unknown) => problems.push(faultText(error)));
   if (problems.length > 0) throw new CliError(problems.join("\n"));
 }
 
 /** An empty name means everything. */
-export async function backUp(context: CliContext, volume: string): Promise<void> {
+export async function backUp(context: CliContext, volume: string, timeout?: string): Promise<void> {
   const names = await context.client().own("POST /swarmd/v1/bucket/backup", { query: { volume } });
-  await follow(context, names, {
+  await followBackups(context, names, timeout, {
     isOpen: ({ isBusy }) => isBusy,
     problemOf: ({ failure }) => failure?.message ?? "",
     doneText: ({ last }) =>
@@ -106,7 +98,8 @@ export async function backUp(context: CliContext, volume: string): Promise<void>
 }
 
 export async function checkBucket(context: CliContext): Promise<void> {
-  await follow(context, await context.client().own("POST /swarmd/v1/bucket/check"), {
+  const names = await context.client().own("POST /swarmd/v1/bucket/check");
+  await followBackups(context, names, undefined, {
     isOpen: ({ isChecking }) => isChecking,
     problemOf: ({ check }) => check?.problem ?? "",
     doneText: () => "the newest backup is complete",

@@ -6,7 +6,7 @@ import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { dateText, parseAt } from "../volume/backup-times.ts";
-import { followMoves, type MoveFlags } from "../volume/moves.ts";
+import { followMoves, isOpen, type MoveFlags } from "../volume/moves.ts";
 import { agoText } from "./backups.ts";
 import { bodyOf } from "./recovery-file.ts";
 
@@ -49,7 +49,8 @@ export async function restoreVolume(
     const shownMs = Math.max(...restore.volumes.map(({ atMs }) => atMs));
     restore = await request(node || restore.to, at || shownMs, false);
   }
-  if (flags.detach === true || !(await followMoves(context, [restore.id]))) return;
+  if (flags.detach === true) return;
+  await followMoves(context, [restore], flags);
   const kept = restore.volumes.flatMap(({ keptAs }) =>
     keptAs === "" ? [] : `${restore.to}/${keptAs}`,
   );
@@ -114,21 +115,19 @@ export async function restoreAll(context: CliContext): Promise<void> {
     const { name } = volume;
     // An interrupted run has left a restore that is under way.
     const moves = await client.own("GET /swarmd/v1/moves");
-    const running = moves.find(move => {
-      return move.volumes.includes(name) && move.phase !== "done" && move.phase !== "failed";
-    });
+    const running = moves.find(move => move.volumes.includes(name) && isOpen(move));
     if (done.has(name)) continue;
     try {
       if (running === undefined) checkRestorable(volume);
       const restore = running ?? (await client.own(RESTORE, { params: { name } }));
       if ("silentHosts" in restore) context.out(offerText(restore, context.nowMs()));
-      if (!(await followMoves(context, [restore.id]))) break;
+      await followMoves(context, [restore]);
       for (const one of restore.volumes) done.add(typeof one === "string" ? one : one.name);
     } catch (error) {
       open.push(`volume ${name} is not restored: ${faultText(error)}`);
+      if (context.interrupt.aborted) break;
     }
   }
-  if (context.signal.aborted) open.push("the command was interrupted");
   context.out(
     "This cluster writes nothing to the bucket. Unless this is a drill, run: swarmd bucket resume\n",
   );

@@ -2,13 +2,13 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { collect, passOn } from "../argv.ts";
 import type { CliContext } from "../context.ts";
+import { timeoutFlag } from "../follow.ts";
 import type { ConfigFlags } from "../project/config.ts";
 import type { DownFlags } from "../project/down.ts";
 import type { ProjectFlags } from "../project/open.ts";
 import type { RunFlags } from "../project/run.ts";
 import type { ProjectExecFlags, ProjectLogFlags, PsFlags } from "../project/services.ts";
 import type { UpFlags } from "../project/up.ts";
-import { timeoutFlag } from "../service/progress.ts";
 import { interruptJobsFlag } from "../stack/job-wait.ts";
 import { addFormatFlags } from "./shared.ts";
 
@@ -50,7 +50,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--project-directory <directory>", "where relative paths start");
   accepted(group, "--ansi <when>", "--parallel <n>", "--progress <type>");
   const project = (): ProjectFlags => group.opts<ProjectFlags>();
-  accepted(group.command("up"), "--build", "--wait", "--no-color", "--quiet-build", "--quiet-pull")
+  accepted(group.command("up"), "--build", "--no-color", "--quiet-build", "--quiet-pull")
     .description("Build, send and deploy the project, and wait until it runs")
     .argument("[service...]")
     .option("-d, --detach", "do not wait until the services are ready")
@@ -69,7 +69,8 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--remove-orphans", "remove services that are not in the file")
     .option("--take-over", "do not ask if another command has made the stack")
     .addOption(timeoutFlag())
-    .addOption(new Option("--wait-timeout <seconds>").argParser(asDuration).hideHelp())
+    .option("--wait", "wait until the services are ready, also with -d")
+    .option("--wait-timeout <seconds>", "like --timeout; 0 sets no limit", asDuration)
     .option("-y, --yes", "do not ask before a port of a database becomes public")
     .action(async (services: string[], flags: UpFlags & { readonly waitTimeout?: string }) => {
       const timeout = flags.timeout ?? (flags.waitTimeout || undefined);

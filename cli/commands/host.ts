@@ -3,10 +3,10 @@ import { once } from "node:events";
 import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { ExitCode } from "../errors.ts";
+import { timeoutFlag } from "../follow.ts";
 import { type RebootFlags, rebootHosts } from "../hosts/reboot.ts";
 import { type RemovalFlags, removeHost } from "../hosts/removal.ts";
 import { hostOf } from "../hosts/routes.ts";
-import { timeoutFlag } from "../service/progress.ts";
 import { destination } from "../ssh/address.ts";
 import type { ApiNode } from "../types.ts";
 

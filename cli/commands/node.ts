@@ -4,6 +4,7 @@ import { eachOf } from "../changes.ts";
 import { ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { timeoutFlag } from "../follow.ts";
 import { nodeColumns } from "../format/columns.ts";
 import { freeInodes, freeSpace } from "../format/disk.ts";
 import { inspectObjects } from "../format/inspect.ts";
@@ -11,7 +12,6 @@ import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import { resolveSelf, setRole, updateNode } from "../node/update.ts";
-import { timeoutFlag } from "../service/progress.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiInfo, ApiNode, ApiTask } from "../types.ts";
 import { moveAllVolumes } from "../volume/moves.ts";
@@ -130,14 +130,15 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   const path = `/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`;
   const node = await client.get<ApiNode>(path);
   const replicas = await replicasOn(context, node);
-  if (flags.moveData === true && !(await moveAllVolumes(context, node.ID))) return;
+  if (flags.moveData === true) await moveAllVolumes(context, node.ID);
   await confirmDrain(context, node.ID, flags.yes === true);
   await updateNode(client, node.ID, spec => ({ ...spec, Availability: "drain" }));
   context.out(`${ref}\n`);
   if (flags.wait !== true && flags.timeout === undefined) return;
-  if (!(await untilEmpty(context, node, replicas, flags.timeout))) return;
+  await untilEmpty(context, node, replicas, flags.timeout);
   const name = node.Description?.Hostname ?? node.ID;
-  context.out(` After your work: swarmd node update --availability active ${name}\n`);
+  const back = `swarmd node update --availability active ${name}`;
+  context.out(`${name} no longer runs any tasks. After your work: ${back}\n`);
 }
 
 async function remove(

@@ -5,10 +5,11 @@ import { filtersQuery } from "../client.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { timeoutFlag } from "../follow.ts";
 import { ago } from "../format/human.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
-import { timeoutFlag, waitForServices } from "../service/progress.ts";
+import { waitForServices } from "../service/progress.ts";
 import { addListFlags, type FilterFlags, parseLabels } from "./shared.ts";
 
 /** A secret or a config as the API shows it. */
@@ -114,7 +115,7 @@ async function update(
   context.out(`${id}\n`);
   if (!isNew) context.warn(`${noun} ${Spec.Name} has this content already`);
   if (flags.detach === true || services.length === 0) return;
-  await waitForServices(context, services, { quiet: flags.quiet === true, timeout: flags.timeout });
+  await waitForServices(context, services, flags);
 }
 
 function pretty({ ID, Spec, CreatedAt, UpdatedAt }: ApiObject): string {

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { passOn } from "../argv.ts";
 import type { CliContext } from "../context.ts";
+import { timeoutFlag } from "../follow.ts";
 import { SERVICE_GROUP } from "../service/flag-groups.ts";
 import { addCreateFlags, addUpdateFlags, type Flags } from "../service/flags.ts";
-import { timeoutFlag } from "../service/progress.ts";
 import { type RebalanceFlags, rebalance } from "../service/rebalance.ts";
 import { create, remove, rollback, scale, update } from "../service/write.ts";
 
@@ -34,6 +34,7 @@ export function addServiceWriteCommands(service: Command, context: CliContext): 
     .option("-d, --detach", "exit immediately instead of waiting for the tasks to move")
     .option("--dry-run", "only show the moves")
     .option("-y, --yes", "do not ask")
+    .addOption(timeoutFlag())
     .action((refs: string[], flags: RebalanceFlags) => rebalance(context, refs, flags));
   service
     .command("rm")

@@ -2,8 +2,8 @@ import { Argument, type Command, Option } from "commander";
 import { csvFields } from "../../src/model/text/csv-pairs.ts";
 import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
+import { timeoutFlag } from "../follow.ts";
 import { usage } from "../service/parse.ts";
-import { timeoutFlag } from "../service/progress.ts";
 import type { ConfigFlags, DeployFlags, Surroundings } from "../stack/deploy.ts";
 import { interruptJobsFlag } from "../stack/job-wait.ts";
 

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { follow, Pending } from "../follow.ts";
 import { updateEncryption } from "../network/encrypt-all.ts";
 import { type ExternalCa, parseExternalCa, readPem } from "../service/external-ca.ts";
 import { parseBytes, parseCount, parseDuration, parseInteger } from "../service/parse.ts";
@@ -255,18 +256,15 @@ async function ca(context: CliContext, flags: CaFlags): Promise<void> {
   if (flags.quiet !== true) printTrustRoot(context, rotated);
 }
 
-async function untilRotated(context: CliContext, quiet: boolean): Promise<Swarm> {
+function untilRotated(context: CliContext, quiet: boolean): Promise<Swarm> {
   const slowMs = context.nowMs() + ROTATION_SLOW_MS;
-  let told = "";
-  for (;;) {
+  const afterwards = "The rotation continues in the background.";
+  return follow(context, { afterwards, quiet, everyMs: ROTATION_POLL_MS }, async progress => {
     const swarm = await context.client().get<Swarm>("/swarm");
     if (swarm.RootRotationInProgress !== true) return swarm;
-    const text = await rotationText(context, swarm, context.nowMs() >= slowMs);
-    if (text !== told && !quiet) context.warn(text);
-    told = text;
-    await context.sleep(ROTATION_POLL_MS);
-    if (context.signal.aborted) throw new CliError("the rotation continues in the background");
-  }
+    progress.warn(await rotationText(context, swarm, context.nowMs() >= slowMs), "rotation");
+    return new Pending("the rotation must end");
+  });
 }
 
 /** Names the nodes that the rotation waits for, if they need help. */

@@ -4,11 +4,11 @@ import { mkdir } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { DAEMON_FLAGS } from "../../src/base/node-flags.ts";
-import { MS_PER_S } from "../../src/base/units.ts";
 import { collect } from "../argv.ts";
 import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { follow } from "../follow.ts";
 import { parseCount } from "../service/parse.ts";
 import {
   addSettingsCommands,
@@ -37,7 +37,7 @@ interface NetworkItem {
 const LOG_DIR = "/var/log/swarmd";
 /** The log of a daemon that `init` or `join` has started. */
 export const DAEMON_LOG = `${LOG_DIR}/swarmd.log`;
-const START_TIMEOUT_MS = 15_000;
+const START_TIMEOUT = "15s";
 const START_POLL_MS = 50;
 const DEFAULT_LISTEN = "0.0.0.0:2377";
 
@@ -88,19 +88,8 @@ export async function ensureDaemon(context: CliContext): Promise<void> {
   ];
   spawn(process.execPath, args, { detached: true, stdio: ["ignore", log, log] }).unref();
   context.warn(`started the swarmd daemon, logging to ${DAEMON_LOG}`);
-  const deadlineMs = context.nowMs() + START_TIMEOUT_MS;
-  while (context.nowMs() < deadlineMs) {
-    await context.sleep(START_POLL_MS);
-    try {
-      await client.ping();
-      return;
-    } catch (error) {
-      if (!(error instanceof NoDaemonError)) throw error;
-    }
-  }
-  throw new CliError(
-    `the daemon did not start within ${START_TIMEOUT_MS / MS_PER_S} s: see ${DAEMON_LOG}`,
-  );
+  const wait = { afterwards: `See ${DAEMON_LOG}`, timeout: START_TIMEOUT, everyMs: START_POLL_MS };
+  await follow(context, wait, () => client.ping());
 }
 
 async function init(context: CliContext, flags: InitFlags): Promise<void> {

@@ -7,6 +7,7 @@ import { eachOf } from "../changes.ts";
 import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { timeoutFlag, type WaitFlags } from "../follow.ts";
 import { capitalize, humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { exportVolume, importVolume } from "../volume/archives.ts";
@@ -173,6 +174,7 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .argument("[node]", "by default, the scheduler chooses one", "")
     .option("-y, --yes", "do not ask")
     .option("-d, --detach", "do not wait for the end")
+    .addOption(timeoutFlag())
     .action((ref: string, node: string, flags: MoveFlags) => moveVolume(context, ref, node, flags));
   volume
     .command("moves")
@@ -196,8 +198,9 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .description("Back up a kept volume to the bucket now")
     .argument("<volume>")
     .option("--list", "list its backups instead")
-    .action((name: string, flags: { readonly list?: boolean }) =>
-      flags.list === true ? listBackups(context, name) : backUp(context, name),
+    .addOption(timeoutFlag())
+    .action((name: string, flags: WaitFlags & { readonly list?: boolean }) =>
+      flags.list === true ? listBackups(context, name) : backUp(context, name, flags.timeout),
     );
   volume
     .command("restore")
@@ -207,6 +210,7 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .option("--at <time>", AT_HELP)
     .option("-y, --yes", "do not ask; make sure first that a host that is down is off")
     .option("-d, --detach", "do not wait for the end")
+    .addOption(timeoutFlag())
     .action((name: string, node: string, flags) => restoreVolume(context, name, node, flags));
   volume
     .command("export")

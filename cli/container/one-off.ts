@@ -3,7 +3,7 @@ import { isTerminal, taskStateOrder } from "../../src/model/state/task-state.ts"
 import { filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, ExitCode } from "../errors.ts";
-import { patiently } from "../patience.ts";
+import { follow, Pending } from "../follow.ts";
 import type { ApiNode, ApiTask } from "../types.ts";
 import { runSession } from "./session.ts";
 
@@ -42,7 +42,7 @@ export async function attachToJob(
     process.once(name, () => process.kill(process.pid, "SIGINT"));
   const over = new AbortController();
   const inner = { ...context, signal: AbortSignal.any([context.signal, over.signal]) };
-  const follow = async ({ Status: { ContainerStatus } }: ApiTask): Promise<void> => {
+  const attach = async ({ Status: { ContainerStatus } }: ApiTask): Promise<void> => {
     const container = `/containers/${ContainerStatus?.ContainerID}`;
     await runSession(inner, client, {
       path: `${container}/attach?stream=1&stdin=${Number(interactive)}&stdout=1&stderr=1`,
@@ -61,7 +61,7 @@ export async function attachToJob(
   };
   try {
     const task = await reach("ready");
-    await Promise.race([follow(task), watchHost(context, task.NodeID ?? "", over.signal)]);
+    await Promise.race([attach(task), watchHost(context, task.NodeID ?? "", over.signal)]);
   } finally {
     over.abort();
     await orNull(client.call("DELETE", `/services/${encodeURIComponent(name)}`));
@@ -84,26 +84,25 @@ async function watchHost(context: CliContext, id: string, over: AbortSignal): Pr
 }
 
 /** Waits until the task has reached or passed a state, and says why if that takes long. */
-async function untilTask(
+function untilTask(
   context: CliContext,
   service: string,
   state: "ready" | "running" | "complete",
 ): Promise<ApiTask> {
   const query = { filters: filtersQuery([`service=${service}`]) };
   const sinceMs = context.nowMs();
-  let told = "";
-  for (;;) {
-    context.interrupt.throwIfAborted();
-    const [task] = await patiently(context, () => context.client().get<ApiTask[]>("/tasks", query));
-    if (task !== undefined && taskStateOrder(task.Status.State) >= taskStateOrder(state))
-      return task;
-    if (task?.DesiredState === "shutdown")
-      throw new CliError("the task's host is no longer available");
-    const problem = task?.Status.Err ?? "";
-    if (problem !== "" && problem !== told && context.nowMs() - sinceMs > QUIET_MS) {
-      context.warn(`${service}: ${problem}`);
-      told = problem;
-    }
-    await context.sleep(POLL_MS);
-  }
+  return follow(
+    context,
+    { afterwards: "The job is removed.", everyMs: POLL_MS },
+    async progress => {
+      const [task] = await context.client().get<ApiTask[]>("/tasks", query);
+      if (task !== undefined && taskStateOrder(task.Status.State) >= taskStateOrder(state))
+        return task;
+      if (task?.DesiredState === "shutdown")
+        throw new CliError("the task's host is no longer available");
+      const { Err = "", State = "new" } = task?.Status ?? {};
+      if (Err !== "" && context.nowMs() - sinceMs > QUIET_MS) progress.warn(`${service}: ${Err}`);
+      return new Pending(`the task of ${service} is ${State}`);
+    },
+  );
 }

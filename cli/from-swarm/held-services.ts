@@ -92,7 +92,7 @@ export async function startHeld(
   const failures: string[] = [];
   for (const service of held.filter(isStepwise)) {
     await startStepwise(takeover, service, active).catch((error: unknown) => {
-      if (!(error instanceof CliError)) throw error;
+      if (!(error instanceof CliError) || takeover.context.interrupt.aborted) throw error;
       failures.push(error.message);
     });
   }
@@ -157,7 +157,7 @@ export async function releaseHeld(
     .filter(one => !waiting.includes(one))
     .map(one => ({ ...one, running: one.running - absent(one) }));
   await untilRunning(takeover, swarm, started).catch((error: unknown) => {
-    if (!(error instanceof CliError)) throw error;
+    if (!(error instanceof CliError) || takeover.context.interrupt.aborted) throw error;
     failures.push(error.message);
   });
   const tasks = await swarm.get<ApiTask[]>("/tasks");

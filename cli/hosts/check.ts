@@ -1,6 +1,6 @@
-import type { DoctorReport } from "../../src/model/answers/data-path-status.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
+import { follow, Pending } from "../follow.ts";
 import { doctorText } from "../network/doctor.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { CLUSTER_PORT, nameOf } from "./membership.ts";
@@ -11,7 +11,8 @@ import { POLL_MS, until } from "./until.ts";
 const RECONNECT_MS = 15_000;
 
 function untilDaemons(context: CliContext, missing: () => Promise<string>): Promise<void> {
-  return until(context, missing, { advice: ". See `journalctl -u swarmd` there" });
+  const afterwards = "See `journalctl -u swarmd` there, and run the command again to continue";
+  return until(context, missing, { afterwards });
 }
 
 /** Waits until the nodes with these ids answer the managers. */
@@ -68,14 +69,15 @@ function namesOf(nodes: readonly ApiNode[]): string {
 
 /** Tests the network between all hosts. Prints what is blocked, and returns whether anything is. */
 export async function checkNetwork(context: CliContext, manager: ApiClient): Promise<boolean> {
-  const test = (): Promise<DoctorReport> =>
-    manager.own("POST /swarmd/v1/network-doctor", { signal: context.interrupt });
   const untilMs = context.nowMs() + RECONNECT_MS;
-  let report = await test();
-  while (report.findings.some(({ what }) => what === "node") && context.nowMs() < untilMs) {
-    await context.sleep(POLL_MS);
-    report = await test();
-  }
+  const afterwards = "To test the network: swarmd network doctor";
+  const report = await follow(context, { afterwards, quiet: true, everyMs: POLL_MS }, async () => {
+    const found = await manager.own("POST /swarmd/v1/network-doctor", {
+      signal: context.interrupt,
+    });
+    const isEarly = found.findings.some(({ what }) => what === "node") && context.nowMs() < untilMs;
+    return isEarly ? new Pending("all nodes must answer") : found;
+  });
   if (report.findings.length > 0) context.out(`\n${doctorText(report)}`);
   return report.findings.length > 0;
 }

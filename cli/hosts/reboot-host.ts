@@ -3,10 +3,10 @@ import { promisify } from "node:util";
 import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../src/model/state/reboot.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { follow, Pending } from "../follow.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
-import { endOfWait } from "../service/progress.ts";
 import type { ApiInfo, ApiNode, ApiService } from "../types.ts";
 import { type Turn, turnOf, turnText } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
@@ -14,6 +14,7 @@ import type { RemoteHost } from "./remote-host.ts";
 import { withHost } from "./routes.ts";
 
 const POLL_MS = 1_000;
+const AGAIN = "The reboot has stopped. Run the command again to continue";
 
 /** A system container shares the kernel's id with its host, so the start of its first process counts too. */
 const BOOT = `started=$(sed 's/.*) //' /proc/1/stat | cut -d ' ' -f 20)
@@ -98,8 +99,7 @@ async function vacate(
       return waiting.length === 0 ? "" : `${waiting.join(", ")} must run on another node`;
     });
     await become("drain");
-    const quiet = { ...context, out: () => undefined };
-    if (!(await untilEmpty(quiet, node, replicas, timeout))) throw interrupted();
+    await untilEmpty(context, node, replicas, timeout, AGAIN);
   } catch (error) {
     await endTurn(context, node, turn, [REBOOT_LABEL]);
     throw error;
@@ -157,24 +157,14 @@ async function shortServices(context: CliContext): Promise<readonly string[]> {
     .map(({ Spec, ID }) => Spec.Name ?? ID);
 }
 
-function interrupted(): CliError {
-  return new CliError("interrupted: run the command again to continue");
-}
-
 /** Waits until `missing` returns nothing. */
-async function waitFor(
+function waitFor(
   context: CliContext,
   timeout: string,
   missing: () => Promise<string>,
 ): Promise<void> {
-  const untilMs = endOfWait(context, timeout);
-  for (let reason = await missing(); reason !== ""; reason = await missing()) {
-    if (context.nowMs() >= untilMs) {
-      throw new CliError(
-        `timed out after ${timeout}: ${reason}. Run the command again to continue`,
-      );
-    }
-    await context.sleep(POLL_MS);
-    if (context.signal.aborted) throw interrupted();
-  }
+  return follow(context, { afterwards: AGAIN, timeout, everyMs: POLL_MS }, async () => {
+    const reason = await missing();
+    return reason === "" ? undefined : new Pending(reason);
+  });
 }

@@ -14,7 +14,7 @@ import {
 } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
 import { examineHost, rebootHost } from "./reboot-host.ts";
-import { withHost } from "./routes.ts";
+import { withHost, withOtherManager } from "./routes.ts";
 
 export interface RebootFlags {
   readonly all?: boolean;
@@ -49,7 +49,8 @@ export async function rebootHosts(
     const next = nextToReboot(hosts.filter(({ id }) => left.has(id)));
     if (next === undefined) return;
     refuse(rebootRefusal(next, hosts));
-    hosts = await withOtherManager(context, next, hosts, async asked => {
+    const nodes = hosts.map(({ node }) => node);
+    hosts = await withOtherManager(context, next.node, nodes, async asked => {
       await rebootHost(asked, next.node, flags.timeout);
       // The last host has come back without its tasks.
       if (left.size === 1) await offerRebalance(asked, asked.client(), "move");
@@ -98,19 +99,4 @@ async function chooseHosts(
     chosen.push(host);
   }
   return chosen;
-}
-
-/** The user's own connection may lead to the manager that reboots. */
-function withOtherManager<T>(
-  context: CliContext,
-  { id }: Host,
-  hosts: readonly Host[],
-  work: (asked: CliContext) => Promise<T>,
-): Promise<T> {
-  const other = hosts.find(one => one.id !== id && one.role !== "worker" && one.isUp);
-  if (other === undefined) throw new CliError("no other manager works: see swarmd node ls");
-  return withHost(context, other.node, async host => {
-    const client = await host.client();
-    return work({ ...context, client: () => client });
-  });
 }

@@ -15,7 +15,7 @@ import { survivesLoss } from "./core/roles.ts";
 import { writeManagers } from "./managers-context.ts";
 import { nameOf, promote, seeCluster } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";
-import { withHost } from "./routes.ts";
+import { isWorkingManager, withHost, withOtherManager } from "./routes.ts";
 
 export interface RemovalFlags {
   readonly promote?: boolean;
@@ -40,9 +40,9 @@ export async function removeHost(
   const remove = async (host: RemoteHost | null): Promise<void> => {
     // A successor is only restarted while all managers work, so a dead one goes first.
     if (host === null) await removeLostNode(context, node);
-    else if (!(await settleVolumes(context, node, flags))) return;
+    else await settleVolumes(context, node, flags);
     if (successor !== null) await replaceBy(context, successor, cluster);
-    await withOtherManager(context, node, async asked => {
+    const finish = async (asked: CliContext): Promise<void> => {
       if (host !== null) await removeNode(asked, node, await host.client(), flags.timeout);
       if (node.Spec.Role !== "manager") return;
       for (const known of sshContextsOf(cluster.id)) {
@@ -50,7 +50,11 @@ export async function removeHost(
       }
       const warning = quorumWarning(await asked.client().get<ApiNode[]>("/nodes"));
       if (warning !== null) context.warn(warning);
-    });
+    };
+    // The node itself ends in no cluster.
+    const { Swarm } = await context.client().get<ApiInfo>("/info");
+    if (Swarm.NodeID !== node.ID) return finish(context);
+    await withOtherManager(context, node, await context.client().get("/nodes"), finish);
   };
   if (flags.force === true && isDown) return remove(null);
   const advice = `\nIf the host is permanently off, use: swarmd host rm --force ${name}`;
@@ -63,20 +67,19 @@ async function removeLostNode(context: CliContext, node: ApiNode): Promise<void>
   context.out(`${nameOf(node)} is removed. If its host returns, run there: swarmd leave --force\n`);
 }
 
-/** Moves the volumes, or makes sure that they may stay. Returns false if the user ended the wait. */
+/** Moves the volumes, or makes sure that they may stay. */
 async function settleVolumes(
   context: CliContext,
   node: ApiNode,
   flags: RemovalFlags,
-): Promise<boolean> {
+): Promise<void> {
   const isForced = flags.force === true;
   if (flags.moveData === true) {
-    if (!(await moveAllVolumes(context, node.ID))) return false;
+    await moveAllVolumes(context, node.ID);
     // Some volumes cannot move.
     if (!isForced) await refuseKeptData(context, node.ID);
   }
   await confirmDrain(context, node.ID, isForced || flags.yes === true);
-  return true;
 }
 
 /**
@@ -115,27 +118,6 @@ async function replaceBy(
   await promote(manager, id);
   await untilManager(context, manager, id);
   context.out(`${name} is a manager now.\n`);
-}
-
-/** The node itself ends in no cluster, so `work` gets a context that asks another manager. */
-async function withOtherManager(
-  context: CliContext,
-  node: ApiNode,
-  work: (asked: CliContext) => Promise<void>,
-): Promise<void> {
-  const { Swarm } = await context.client().get<ApiInfo>("/info");
-  if (Swarm.NodeID !== node.ID) return work(context);
-  const nodes = await context.client().get<ApiNode[]>("/nodes");
-  const other = nodes.find(one => one.ID !== node.ID && isWorkingManager(one));
-  if (other === undefined) throw new CliError("no other manager works: see swarmd node ls");
-  await withHost(context, other, async host => {
-    const client = await host.client();
-    await work({ ...context, client: () => client });
-  });
-}
-
-function isWorkingManager({ Spec, ManagerStatus }: ApiNode): boolean {
-  return Spec.Role === "manager" && ManagerStatus?.Reachability === "reachable";
 }
 
 /** The leader would refuse the demotion too, but only after the node was drained. */
@@ -182,8 +164,9 @@ export async function removeNode(
   if (!hasLeft) {
     const replicas = await replicasOn(context, node);
     await updateNode(context.client(), node.ID, spec => ({ ...spec, Availability: "drain" }));
-    if (!(await untilEmpty(context, node, replicas, timeout))) return;
-    context.out("\n");
+    const afterwards = `${name} is drained, but not removed. Run the command again to continue`;
+    await untilEmpty(context, node, replicas, timeout, afterwards);
+    context.out(`${name} no longer runs any tasks.\n`);
   }
   if (node.Spec.Role === "manager") await setRole(context, [node.ID], "worker");
   if (!hasLeft) await host.post("/swarm/leave", undefined, { force: true });

@@ -65,8 +65,3 @@ export async function foundFromBucket(
   }
   throw new CliError("no host can restore the cluster");
 }
-
-/** The context of the command, for a daemon other than that of its flags. */
-export function withClient(context: CliContext, client: ApiClient): CliContext {
-  return { ...context, client: () => client };
-}

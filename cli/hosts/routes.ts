@@ -1,5 +1,5 @@
 import { userInfo } from "node:os";
-import type { CliContext } from "../context.ts";
+import { type CliContext, withClient } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { parseSshHost, type SshHost } from "../ssh/address.ts";
 import { sshSettings } from "../ssh/settings.ts";
@@ -81,4 +81,22 @@ export async function withHost<T>(
   } finally {
     host.close();
   }
+}
+
+export function isWorkingManager({ Spec, ManagerStatus }: ApiNode): boolean {
+  return Spec.Role === "manager" && ManagerStatus?.Reachability === "reachable";
+}
+
+/** Gives `work` a context that asks one of `nodes`, because the user's own connection may lead to `node`. */
+export function withOtherManager<T>(
+  context: CliContext,
+  node: ApiNode,
+  nodes: readonly ApiNode[],
+  work: (asked: CliContext) => Promise<T>,
+): Promise<T> {
+  const other = nodes.find(
+    one => one.ID !== node.ID && isWorkingManager(one) && one.Status.State === "ready",
+  );
+  if (other === undefined) throw new CliError("no other manager works: see swarmd node ls");
+  return withHost(context, other, async host => work(withClient(context, await host.client())));
 }

@@ -1,7 +1,7 @@
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { restoreAll } from "../bucket/restore.ts";
 import { confirm } from "../confirm.ts";
-import type { CliContext } from "../context.ts";
+import { type CliContext, withClient } from "../context.ts";
 import { findContext } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
@@ -23,7 +23,7 @@ import type { PackageSource } from "./packages.ts";
 import { installPrograms, installSwarmd } from "./programs.ts";
 import { recordRoutes } from "./record.ts";
 import type { RemoteHost } from "./remote-host.ts";
-import { findRestored, foundFromBucket, withClient } from "./restore.ts";
+import { findRestored, foundFromBucket } from "./restore.ts";
 import { withHost } from "./routes.ts";
 import { chooseAddresses } from "./trials.ts";
 

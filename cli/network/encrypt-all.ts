@@ -3,6 +3,7 @@ import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { follow, Pending } from "../follow.ts";
 import { doctorText } from "./doctor.ts";
 
 /** Encryption of all networks between the hosts. */
@@ -44,17 +45,16 @@ export async function tryEncryption(context: CliContext, client: ApiClient): Pro
   const untilMs = context.nowMs() + MESH_TIMEOUT_MS;
   let works = false;
   try {
-    for (;;) {
+    const wait = { afterwards: "Encryption is switched off again.", quiet: true, everyMs: POLL_MS };
+    return await follow(context, wait, async () => {
       const report = await test();
       const findings = report.findings.filter(
         one => one.what === "wireguard" || !known.has(keyOf(one)),
       );
       works = findings.length === 0;
-      if (works) return "";
-      if (context.nowMs() >= untilMs) return doctorText({ ...report, findings }).trimEnd();
-      context.interrupt.throwIfAborted();
-      await context.sleep(POLL_MS);
-    }
+      if (!works && context.nowMs() < untilMs) return new Pending("the hosts must exchange keys");
+      return works ? "" : doctorText({ ...report, findings }).trimEnd();
+    });
   } finally {
     if (!works) await setEncryption(client, false);
   }

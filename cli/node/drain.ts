@@ -6,21 +6,11 @@ import {
 } from "../../src/model/state/task-state.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { patiently } from "../patience.ts";
-import { endOfWait } from "../service/progress.ts";
+import { follow, Pending } from "../follow.ts";
 import { nameTasks } from "../tasks.ts";
 import type { ApiNode, ApiTask } from "../types.ts";
 
 const POLL_MS = 500;
-
-/** The tasks that a drained node still has, and where its replicas go. */
-interface Look {
-  readonly isDown: boolean;
-  /** Tasks that have not ended on the node. */
-  readonly left: readonly ApiTask[];
-  /** Replicas without a running task elsewhere, by name. The reason is empty while they start. */
-  readonly missing: ReadonlyMap<string, string>;
-}
 
 /** Returns the replicas that the node has now. Call it before the node is drained. */
 export async function replicasOn(
@@ -35,46 +25,38 @@ export async function replicasOn(
 
 /**
  * Waits until a drained node runs nothing and its `replicas` run elsewhere. Replicas that no other
- * node can run are named, and not waited for. Returns false if the user ended the wait.
+ * node can run are named, and not waited for.
  */
-export async function untilEmpty(
+export function untilEmpty(
   context: CliContext,
   node: ApiNode,
   replicas: ReadonlySet<string>,
   timeout: string | undefined,
-): Promise<boolean> {
-  const untilMs = endOfWait(context, timeout);
+  afterwards = "Draining continues in the background.",
+): Promise<void> {
   const name = node.Description?.Hostname ?? node.ID;
-  const told = new Set<string>();
-  const tell = (line: string): void => {
-    if (!told.has(line)) context.warn(line);
-    told.add(line);
-  };
-  while (!context.signal.aborted) {
-    const { isDown, left, missing } = await patiently(context, () =>
-      look(context, node.ID, replicas),
+  const client = context.client();
+  return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async progress => {
+    const { Status } = await client.get<ApiNode>(`/nodes/${node.ID}`);
+    if (Status.State === "down")
+      throw new CliError(`${name} is down: its tasks may still be running`);
+    const tasks = await client.get<ApiTask[]>("/tasks");
+    const open = tasks.filter(task =>
+      isOn(task, node.ID) ? isLeft(task, node.ID) : replicas.has(slotOf(task)) && isComing(task),
     );
-    if (isDown) throw new CliError(`${name} is down: its tasks may still be running`);
-    for (const [replica, reason] of missing) {
-      if (reason !== "") tell(`${replica} runs nowhere else: ${reason}`);
+    const left: string[] = [];
+    const starting = new Set<string>();
+    for (const { name: replica, task } of await nameTasks(client, open, false)) {
+      const { State, Err = "" } = task.Status;
+      if (isOn(task, node.ID)) left.push(`${replica} has not stopped on ${name}`);
+      else if (State === "pending" && Err) progress.warn(`${replica} runs nowhere else: ${Err}`);
+      else starting.add(`${replica} does not run elsewhere yet`);
     }
-    const starting = [...missing].filter(([, reason]) => reason === "").map(([replica]) => replica);
-    if (left.length + starting.length === 0) {
-      context.out(`${name} no longer runs any tasks.`);
-      return true;
-    }
-    if (context.nowMs() >= untilMs) {
-      const tasks = await nameTasks(context.client(), left, false);
-      const parts = [
-        ...tasks.map(task => `${task.name} has not stopped on ${name}`),
-        ...starting.map(replica => `${replica} does not run elsewhere yet`),
-      ];
-      throw new CliError(`${name} is not empty within ${timeout}:\n${parts.join("\n")}`);
-    }
-    await context.sleep(POLL_MS);
-  }
-  context.out("Draining continues in the background.\n");
-  return false;
+    const parts = [...left, ...starting];
+    if (parts.length === 0) return;
+    const late = `${name} is not empty within ${timeout}:\n${parts.join("\n")}`;
+    return new Pending(parts.join(", "), late);
+  });
 }
 
 const slotOf = ({ ServiceID, Slot = 0 }: ApiTask): string => `${ServiceID} ${Slot}`;
@@ -88,28 +70,8 @@ function isLeft(task: ApiTask, nodeId: string): boolean {
   return isOn(task, nodeId) && !isTerminal(task.Status.State);
 }
 
-async function look(
-  context: CliContext,
-  nodeId: string,
-  replicas: ReadonlySet<string>,
-): Promise<Look> {
-  const client = context.client();
-  const node = await client.get<ApiNode>(`/nodes/${nodeId}`);
-  const tasks = await client.get<ApiTask[]>("/tasks");
-  const left = tasks.filter(task => isLeft(task, nodeId));
-  const moving = tasks.filter(task => {
-    const { State, Health = "" } = task.Status;
-    const runs = isTerminal(State) || (State === "running" && Health === "");
-    return (
-      !runs &&
-      isWanted(task.DesiredState as DesiredState) &&
-      !isOn(task, nodeId) &&
-      replicas.has(slotOf(task))
-    );
-  });
-  const named = await nameTasks(client, moving, false);
-  const missing = named.map(({ name, task: { Status } }) => {
-    return [name, Status.State === "pending" ? (Status.Err ?? "") : ""] as const;
-  });
-  return { isDown: node.Status.State === "down", left, missing: new Map(missing) };
+/** Whether the task is wanted, and does not serve yet. */
+function isComing({ DesiredState, Status: { State, Health = "" } }: ApiTask): boolean {
+  const runs = isTerminal(State) || (State === "running" && Health === "");
+  return !runs && isWanted(DesiredState as DesiredState);
 }

@@ -22,7 +22,7 @@ export interface PrepareFlags {
   /** False with `--no-build`. */
   readonly build?: boolean;
   readonly pull?: ImageSource["pull"];
-  readonly quiet?: boolean;
+  readonly quiet?: boolean | undefined;
   /** The volumes of deployed services keep the files that they have. */
   readonly keepsFiles?: boolean;
 }

@@ -5,7 +5,7 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { formatPorts } from "../format/columns.ts";
 import { afterJobs, type JobWaitFlags } from "../stack/job-wait.ts";
-import { type ReleaseWaitOptions, waitForRelease } from "../stack/release-wait.ts";
+import { waitForRelease } from "../stack/release-wait.ts";
 import { ofStack } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
 import { planText } from "./core/plan-text.ts";
@@ -20,13 +20,15 @@ import {
   refuseSecondWriter,
 } from "./up-checks.ts";
 
-export interface UpFlags extends PrepareFlags, ReleaseWaitOptions, JobWaitFlags {
+export interface UpFlags extends PrepareFlags, JobWaitFlags {
   /** False with `--no-deps`. */
   readonly deps?: boolean;
   /** False with `--no-start`. */
   readonly start?: boolean;
   readonly yes?: boolean;
   readonly detach?: boolean;
+  /** Wins over `detach`, as with docker compose. */
+  readonly wait?: boolean;
   readonly dryRun?: boolean;
   readonly removeOrphans?: boolean;
   readonly takeOver?: boolean;
@@ -96,7 +98,7 @@ export async function up(
   const query = { takeOver: outcome.takesOver, interruptJobs: flags.interruptJobs === true };
   const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
   if (release > 0) context.out(`Deploying release ${release}\n`);
-  if (flags.detach === true) return;
+  if (flags.detach === true && flags.wait !== true) return;
   await waitForRelease(context, name, release, flags);
   await printAddresses(context, name);
 }

@@ -4,13 +4,13 @@ import { type ApiClient, filtersQuery, orNull } from "../client.ts";
 import { agrees, confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { formatTable } from "../format/table.ts";
-import { patiently } from "../patience.ts";
 import type { ApiTask } from "../types.ts";
 
 const POLL_MS = 1_000;
 
-export interface RebalanceFlags {
+export interface RebalanceFlags extends WaitFlags {
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
@@ -41,7 +41,8 @@ export async function rebalance(
   const { moves, underway, skipped } = await planOf(client, services);
   if (underway.length > 0) {
     context.out(`Tasks are moving already:\n${movesTable(underway)}`);
-    if (!flags.dryRun && !flags.detach) await untilMoved(context, client, services, underway);
+    if (!flags.dryRun && !flags.detach)
+      await untilMoved(context, client, services, underway, flags);
     return;
   }
   for (const { service, reason } of skipped) context.warn(`${service} stays: ${reason}`);
@@ -71,10 +72,10 @@ async function move(
   context: CliContext,
   client: ApiClient,
   Services: readonly string[],
-  { detach }: RebalanceFlags,
+  flags: RebalanceFlags,
 ): Promise<void> {
   const { moves, underway } = await client.own("POST /swarmd/v1/rebalance", { body: { Services } });
-  if (!detach) await untilMoved(context, client, Services, [...moves, ...underway]);
+  if (!flags.detach) await untilMoved(context, client, Services, [...moves, ...underway], flags);
 }
 
 async function untilMoved(
@@ -82,16 +83,15 @@ async function untilMoved(
   client: ApiClient,
   services: readonly string[],
   moves: readonly MoveView[],
+  { timeout }: WaitFlags,
 ): Promise<void> {
   const open = new Set(moves);
   const stayed: MoveView[] = [];
   const query = { filters: filtersQuery(services.map(name => `service=${name}`)) };
-  while (open.size > 0) {
-    if (context.signal.aborted) return context.out("The tasks keep moving in the background.\n");
-    await context.sleep(POLL_MS);
-    const { underway } = await patiently(context, () => planOf(client, services));
-    const moving = new Set(underway.map(({ taskId }) => taskId));
-    const tasks = await patiently(context, () => client.get<ApiTask[]>("/tasks", query));
+  const afterwards = "The tasks keep moving in the background.";
+  await follow(context, { afterwards, timeout, everyMs: POLL_MS }, async progress => {
+    const moving = new Set((await planOf(client, services)).underway.map(({ taskId }) => taskId));
+    const tasks = await client.get<ApiTask[]>("/tasks", query);
     const byId = new Map(tasks.map(task => [task.ID, task]));
     for (const one of open) {
       const old = byId.get(one.taskId);
@@ -100,9 +100,10 @@ async function untilMoved(
       if (moving.has(one.taskId) || isEnding) continue;
       open.delete(one);
       if (old?.DesiredState === "running") stayed.push(one);
-      else context.out(`${nameOf(one)} has left ${one.from}\n`);
+      else progress.tell(`${nameOf(one)} has left ${one.from}`);
     }
-  }
+    return open.size === 0 ? null : new Pending(`${[...open].map(nameOf).join(", ")} must move`);
+  });
   if (stayed.length === 0) return;
   const failed = [...new Set(stayed.map(({ service }) => service))].join(" ");
   const names = stayed.map(nameOf).join(", ");

@@ -60,7 +60,6 @@ export async function deploy(
   stack: string,
   flags: DeployFlags,
 ): Promise<void> {
-  const { timeout } = flags;
   checkStackName(stack);
   if (flags.composeFile.length === 0 && /\.ya?ml$/i.test(stack)) {
     const text = `expected a stack name, not the file ${stack}`;
@@ -90,8 +89,8 @@ export async function deploy(
           : Promise.resolve(null),
     },
   );
-  if (flags.detachOff !== true && timeout === undefined) return;
-  await waitForServices(context, ids, { quiet: flags.quiet === true, timeout });
+  if (flags.detachOff !== true && flags.timeout === undefined) return;
+  await waitForServices(context, ids, flags);
 }
 
 /** `swarmd stack config`. */

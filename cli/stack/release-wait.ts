@@ -1,95 +1,55 @@
 import { text } from "node:stream/consumers";
-import { errorMessage } from "../../src/base/errors.ts";
-import type {
-  ReleaseView,
-  ServiceStanding,
-  StackStatus,
-} from "../../src/model/answers/stack-views.ts";
+import type { ReleaseView, ServiceStanding } from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { ApiError } from "../client.ts";
 import { frames } from "../container/frames.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, ExitCode } from "../errors.ts";
-import { patiently } from "../patience.ts";
-import { endOfWait } from "../service/progress.ts";
+import { CliError } from "../errors.ts";
+import { follow, Pending, type WaitFlags } from "../follow.ts";
 import type { ApiTask } from "../types.ts";
 
-const POLL_MS = 200;
-const SILENCE_MS = 60_000;
 const LOG_LINES = 10;
 const LOG_TIMEOUT_MS = 3_000;
 
-export interface ReleaseWaitOptions {
-  readonly quiet?: boolean;
-  readonly timeout?: string | undefined;
-}
-
 /**
  * Shows the progress until the leader has judged a release and the services are at rest. With number 0
- * there is no new release. Throws a CliError if the release or a service has failed.
+ * the command has made no release, and follows the one that is open, if any. Throws a CliError if the
+ * release or a service has failed.
  */
-export async function waitForRelease(
+export function waitForRelease(
   context: CliContext,
   stack: string,
-  number: number,
-  { quiet = false, timeout }: ReleaseWaitOptions,
+  made: number,
+  { quiet, timeout }: WaitFlags,
 ): Promise<void> {
-  const untilMs = endOfWait(context, timeout);
-  const shown = new Map<string, string>();
-  const show = ({ name, state, text: what }: ServiceStanding): void => {
-    const line = `${unscoped(stack, name)}: ${what}${state === "ready" ? ", ready" : ""}\n`;
-    if (!quiet && shown.get(name) !== line) context.out(line);
-    shown.set(name, line);
-  };
-  let isTold = false;
-  while (!context.interrupt.aborted) {
-    const status = await statusOf(context, stack, number);
-    const release = number === 0 ? null : status.release;
-    if (status.services.length === 0) throw new CliError(`stack ${stack} was removed`);
+  const history = `swarmd stack history ${stack}`;
+  const afterwards = `The cluster continues without this command: ${history}`;
+  let [number, isTold] = [made, false];
+  return follow(context, { afterwards, timeout, quiet }, async progress => {
+    const input = { params: { name: stack }, query: { release: number } };
+    const { services, release: found } = await context
+      .client()
+      .own("GET /swarmd/v1/stacks/{name}", input);
+    // After a rollback, each deployment makes a release. So this rollback has come since.
+    if (found?.state === "deploying" || found?.state === "rolled back") number = found.number;
+    const release = number === 0 ? null : found;
+    if (services.length === 0) throw new CliError(`stack ${stack} was removed`);
     if (release?.failure !== undefined && !isTold) await tellFailure(context, stack, release);
     isTold = release?.failure !== undefined;
     if (release?.state === "failed") throw new CliError(endText(stack, release, []));
-    if (release?.state === "replaced") {
-      throw new CliError(
-        `another deployment has replaced release ${number}: swarmd stack history ${stack}`,
-      );
-    }
-    status.services.forEach(show);
-    const open = status.services.filter(({ state }) => state === "waiting");
-    const failed = status.services.filter(({ state }) => state === "failed");
+    if (release?.state === "replaced")
+      throw new CliError(`another deployment has replaced release ${number}: ${history}`);
+    for (const { name, state, text: what } of services)
+      progress.tell(`${unscoped(stack, name)}: ${what}${state === "ready" ? ", ready" : ""}`, name);
+    const open = services.filter(({ state }) => state === "waiting");
+    const failed = services.filter(({ state }) => state === "failed");
     if (release?.state !== "deploying" && (open.length === 0 || failed.length > 0)) {
       if (failed.length === 0 && !isTold) return;
       throw new CliError(endText(stack, release, failed));
     }
-    if (context.nowMs() >= untilMs) {
-      const lines = open.map(
-        ({ name, text: what }) => `${name} is not ready after ${timeout}: ${what}`,
-      );
-      throw new CliError([...lines, continues(stack)].join("\n"));
-    }
-    await context.sleep(POLL_MS);
-  }
-  context.warn(continues(stack));
-  throw new ExitCode(1);
-}
-
-/** systemd accepts connections for a daemon that is down, so a request can go without any answer. */
-async function statusOf(context: CliContext, name: string, release: number): Promise<StackStatus> {
-  const signal = AbortSignal.timeout(SILENCE_MS);
-  const input = { params: { name }, query: { release }, signal };
-  try {
-    return await patiently(context, () =>
-      context.client().own("GET /swarmd/v1/stacks/{name}", input),
-    );
-  } catch (error) {
-    if (context.signal.aborted) throw error;
-    const reason = signal.aborted ? "the manager does not answer" : errorMessage(error);
-    throw new CliError(`${reason}\n${continues(name)}`);
-  }
-}
-
-function continues(stack: string): string {
-  return `The cluster continues without this command: swarmd stack history ${stack}`;
+    const late = open.map(({ name, text: why }) => `${name} is not ready after ${timeout}: ${why}`);
+    return new Pending(`${stack} must be ready`, late.join("\n") || undefined);
+  });
 }
 
 function endText(

@@ -8,7 +8,7 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ago } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { afterJobs, type JobWaitFlags } from "./job-wait.ts";
-import { type ReleaseWaitOptions, waitForRelease } from "./release-wait.ts";
+import { waitForRelease } from "./release-wait.ts";
 
 /** Changes of other clients have no number until the next release records them. */
 type Row = ReleaseView & { readonly isCurrent: boolean };
@@ -57,7 +57,7 @@ export async function printHistory(
   printList(context, rows, columns(context.nowMs()), flags, ({ number }) => String(number));
 }
 
-export interface RollbackFlags extends ReleaseWaitOptions, JobWaitFlags {
+export interface RollbackFlags extends JobWaitFlags {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
 }
@@ -81,16 +81,21 @@ export async function rollBack(
       query: { to, plan, interruptJobs: flags.interruptJobs },
     });
   const isPlan = flags.dryRun === true;
+  const { release: last } = await context
+    .client()
+    .own("GET /swarmd/v1/stacks/{name}", { params: { name } });
+  // The same command continues a rollback that is open, and does not undo it.
+  const open = last?.state === "deploying" ? last : null;
   // If the awaited job fails, the stack returns by itself. The previous release is then another one.
-  const planned = await send(Number(number ?? 0), true);
+  const planned = await send(Number(number ?? open?.returnsTo ?? 0), true);
   const { release, returnsTo, changes } = isPlan
     ? planned
     : await afterJobs(context, name, flags, () => send(planned.returnsTo, false));
-  if (changes.length === 0) {
-    context.out(`${name} has the services of release ${returnsTo} already\n`);
-    return;
-  }
-  context.out(`${name} ${isPlan ? "would return" : "returns"} to release ${returnsTo}:\n`);
-  for (const line of changes) context.out(`  ${line}\n`);
-  if (!isPlan && flags.detach !== true) await waitForRelease(context, name, release, flags);
+  if (changes.length > 0) {
+    context.out(`${name} ${isPlan ? "would return" : "returns"} to release ${returnsTo}:\n`);
+    for (const line of changes) context.out(`  ${line}\n`);
+  } else context.out(`${name} has the services of release ${returnsTo} already\n`);
+  const awaited = release || open?.number;
+  if (awaited && !isPlan && flags.detach !== true)
+    await waitForRelease(context, name, awaited, flags);
 }

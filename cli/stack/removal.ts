@@ -4,12 +4,9 @@ import { ApiError, filtersQuery } from "../client.ts";
 import { removeStack } from "../compose/remove.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { patiently } from "../patience.ts";
-import { endOfWait } from "../service/progress.ts";
+import { follow, Pending } from "../follow.ts";
 import type { ApiNode, ApiTask } from "../types.ts";
 import { stackApi } from "./api.ts";
-
-const GONE_POLL_MS = 250;
 
 export function ofStack(stack: string, more: readonly string[] = []): string | undefined {
   return filtersQuery([...more, `label=${STACK_LABEL}=${stack}`]);
@@ -21,7 +18,7 @@ export function ofStack(stack: string, more: readonly string[] = []): string | u
  *
  * @param serviceIds - absent: all services of the stack.
  */
-export async function untilGone(
+export function untilGone(
   context: CliContext,
   stack: string,
   timeout: string | undefined,
@@ -29,24 +26,21 @@ export async function untilGone(
 ): Promise<void> {
   const client = context.client();
   const query = { filters: ofStack(stack) };
-  const untilMs = endOfWait(context, timeout);
-  while (!context.signal.aborted) {
-    const tasks = await patiently(context, () => client.get<ApiTask[]>("/tasks", query));
+  const afterwards = "The services are removed, and their tasks stop in the background.";
+  return follow(context, { afterwards, timeout }, async () => {
+    const tasks = await client.get<ApiTask[]>("/tasks", query);
     const live = tasks
       .filter(({ ServiceID }) => serviceIds?.includes(ServiceID) ?? true)
       .filter(({ Status }) => !isTerminal(Status.State as TaskState));
     if (live.length === 0) return;
-    const nodes = await patiently(context, () => client.get<ApiNode[]>("/nodes"));
+    const nodes = await client.get<ApiNode[]>("/nodes");
     const down = nodes.filter(({ Status }) => Status.State === "down");
     const isLost = ({ NodeID }: ApiTask): boolean => down.some(({ ID }) => ID === NodeID);
     if (live.every(isLost)) throw new CliError(lostText(stack, live, down));
-    if (context.nowMs() >= untilMs) {
-      const problems = new Set(live.flatMap(({ Status: { Err = "" } }) => (Err === "" ? [] : Err)));
-      const text = `${live.length} tasks of stack ${stack} have not stopped within ${timeout}`;
-      throw new CliError([text, ...problems].join("\n"));
-    }
-    await context.sleep(GONE_POLL_MS);
-  }
+    const text = `${live.length} tasks of stack ${stack} have not stopped`;
+    const problems = new Set(live.flatMap(({ Status }) => Status.Err || []));
+    return new Pending(text, [`${text} within ${timeout}`, ...problems].join("\n"));
+  });
 }
 
 function lostText(stack: string, live: readonly ApiTask[], down: readonly ApiNode[]): string {

@@ -115,6 +115,5 @@ export async function importVolume(
       signal: context.interrupt,
     })
     .finally(() => packed?.destroy());
-  // After Ctrl-C the import may still fail, so the command must not succeed.
-  if (!(await followMoves(context, [id]))) context.interrupt.throwIfAborted();
+  await followMoves(context, [{ id }]);
 }

@@ -3,13 +3,9 @@ import { formatBytes } from "../../src/model/service/resources.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { humanDuration } from "../format/human.ts";
-import { patiently } from "../patience.ts";
 import { findVolume, noSuchVolume, placeIn } from "./lookup.ts";
-
-const POLL_MS = 200;
-/** Moves the cursor up by a line, and clears that. */
-const ERASE_LINE = "\x1b[1A\x1b[2K";
 
 const namesOf = ({ volumes }: MoveOffer): string => volumes.join(", ");
 
@@ -39,31 +35,24 @@ export function progressText(move: MoveView): string {
   return message || `copying, ${formatBytes(copiedBytes)} of ${formatBytes(bytes)} (${percent} %)`;
 }
 
-/** Waits for the end of the moves. Throws if one fails. Returns false if the user ended the wait. */
-export async function followMoves(context: CliContext, ids: readonly string[]): Promise<boolean> {
-  let shown = 0;
-  while (!context.signal.aborted) {
-    const all = await patiently(context, () => context.client().own("GET /swarmd/v1/moves"));
-    const moves = all.filter(({ id }) => ids.includes(id));
-    if (moves.length < ids.length)
-      throw new CliError("the move ended long ago: see swarmd volume ls --all");
-    const open = moves.filter(({ phase }) => phase !== "done" && phase !== "failed");
-    if (context.stdoutIsTty) {
-      const lines = open.map(move =>
-        `${namesOf(move)}: ${progressText(move)}`.slice(0, context.columns - 1),
-      );
-      context.raw(ERASE_LINE.repeat(shown));
-      for (const line of lines) context.out(`${line}\n`);
-      shown = lines.length;
-    }
-    if (open.length === 0) return tellEnds(context, moves);
-    await context.sleep(POLL_MS);
-  }
-  context.out("The move continues in the background. See: swarmd volume moves\n");
-  return false;
-}
+export const isOpen = ({ phase }: MoveView): boolean => phase !== "done" && phase !== "failed";
 
-function tellEnds(context: CliContext, moves: readonly MoveView[]): true {
+/** Waits for the end of the moves, and tells it. Throws if one fails. */
+export async function followMoves(
+  context: CliContext,
+  wanted: readonly { readonly id: string }[],
+  { timeout }: WaitFlags = {},
+): Promise<void> {
+  const afterwards = "The move continues in the background. See: swarmd volume moves";
+  const moves = await follow(context, { afterwards, timeout }, async progress => {
+    const all = await context.client().own("GET /swarmd/v1/moves");
+    const own = all.filter(move => wanted.some(({ id }) => id === move.id));
+    if (own.length < wanted.length)
+      throw new CliError("the move ended long ago: see swarmd volume ls --all");
+    const lines = own.filter(isOpen).map(move => `${namesOf(move)}: ${progressText(move)}`);
+    progress.draw(lines);
+    return lines.length === 0 ? own : new Pending(lines.join("; "));
+  });
   for (const move of moves.filter(({ phase }) => phase === "done")) {
     const old = move.volumes.map(name => `${move.from}/${name}`).join(" ");
     const rest =
@@ -82,10 +71,9 @@ function tellEnds(context: CliContext, moves: readonly MoveView[]): true {
       return `${namesOf(move)} ${stays}: ${move.message}`;
     });
   if (failures.length > 0) throw new CliError(failures.join("\n"));
-  return true;
 }
 
-export interface MoveFlags {
+export interface MoveFlags extends WaitFlags {
   readonly yes?: boolean;
   readonly detach?: boolean;
 }
@@ -106,23 +94,16 @@ export async function moveVolume(
   for (const offer of offers) context.out(offerText(offer));
   if (flags.yes !== true) await confirm(context, "Continue?");
   const moves = flags.yes === true ? offers : await request(node || (offers[0]?.to ?? ""), false);
-  if (flags.detach !== true)
-    await followMoves(
-      context,
-      moves.map(({ id }) => id),
-    );
+  if (flags.detach !== true) await followMoves(context, moves, flags);
 }
 
-/** Moves all volumes of a node, which the cluster then drains. Returns false if the user ended the wait. */
-export async function moveAllVolumes(context: CliContext, nodeId: string): Promise<boolean> {
+/** Moves all volumes of a node, which the cluster then drains. */
+export async function moveAllVolumes(context: CliContext, nodeId: string): Promise<void> {
   const moves = await context
     .client()
     .own("POST /swarmd/v1/nodes/{ref}/move-data", { params: { ref: nodeId } });
   for (const move of moves) context.out(offerText(move));
-  return followMoves(
-    context,
-    moves.map(({ id }) => id),
-  );
+  await followMoves(context, moves);
 }
 
 /** `swarmd volume use`. */
@@ -140,5 +121,5 @@ export async function useVolume(
     params,
     query: { force: flags.force },
   });
-  await followMoves(context, [id]);
+  await followMoves(context, [{ id }]);
 }

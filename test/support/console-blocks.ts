@@ -13,6 +13,7 @@ export interface ConsoleCommand {
 const FENCE = /^```(\w*)/;
 const PROMPT = "$ ";
 const ANY_LINES = "…";
+const NOT_SHOWN = /^(> |Still waiting: )/;
 
 export function consoleCommands(page: string): readonly ConsoleCommand[] {
   const commands: { line: number; command: string; output: string[] }[] = [];
@@ -42,11 +43,11 @@ function constant(line: string): string {
 
 /**
  * Whether a command has printed what the page shows. Ids, numbers, times, names of hosts and the
- * choice of the leader may differ. npm's own lines do not count.
+ * choice of the leader may differ. npm's own lines do not count, nor those of a slow wait.
  */
 export function isAsShown(shown: readonly string[], printed: string): boolean {
   if (shown.length === 0) return true;
-  const lines = printed.split("\n").filter(line => line.trim() !== "" && !line.startsWith("> "));
+  const lines = printed.split("\n").filter(line => line.trim() !== "" && !NOT_SHOWN.test(line));
   let left = lines.map(constant);
   let skips = false;
   for (const line of shown) {
