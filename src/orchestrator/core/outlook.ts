@@ -1,4 +1,5 @@
 import { NO_IDS } from "../../base/ids.ts";
+import { lifetimeOf } from "../../model/service/lifetime.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Service, Task, UpdateStatus } from "../../model/state/rows.ts";
@@ -7,9 +8,8 @@ import { withLaterFailure } from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { ServiceDraft, type Slot } from "./draft.ts";
-import { nodesOfGlobal } from "./global.ts";
+import { runsGlobal } from "./global.ts";
 import { isExhausted } from "./restart.ts";
-import { policyOf } from "./restart-delay.ts";
 import { waitsInVain, waitText } from "./start-conditions.ts";
 import { problemOf } from "./task-words.ts";
 
@@ -57,16 +57,19 @@ function lastOfEmptySlot(view: StateView, service: Service, nowMs: number): Task
     if (check.isDirty(last)) continue;
     const isDone = isJob
       ? slot.tasks.some(({ status }) => status.state === "complete")
-      : last.status.state === "complete" && policyOf(view, last).condition !== "any";
+      : last.status.state === "complete" && lifetimeOf(service.spec) === "once";
     if (!isDone) return last;
   }
   return null;
 }
 
 /** Whether the service should have a task in the slot: its node may have left, or its main task. */
-function needsTask(draft: ServiceDraft, { key, nodeId }: Slot): boolean {
+export function needsTask(draft: ServiceDraft, { key, nodeId }: Slot): boolean {
   if (draft.kind === "number") return true;
-  if (draft.kind === "node") return nodesOfGlobal(draft).eligible.has(nodeId);
+  if (draft.kind === "node") {
+    const node = draft.view.table("nodes").get(nodeId);
+    return node !== undefined && runsGlobal(readService(draft.service.spec).placement.meets, node);
+  }
   const main = draft.view.table("tasks").get(key);
   return main !== undefined && isWanted(main.desiredState) && !isTerminal(main.status.state);
 }

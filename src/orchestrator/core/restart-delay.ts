@@ -1,3 +1,4 @@
+import { lifetimeOf } from "../../model/service/lifetime.ts";
 import { type RestartPolicyMs, readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { wasInterrupted } from "../../model/state/task-state.ts";
@@ -10,13 +11,10 @@ export function endedByItself(task: Task): boolean {
   return isEnd && !wasInterrupted(task.status);
 }
 
-/**
- * Whether the task has exited with 0, which is not a failure. Compose projects have such steps among their
- * services. One that starts first takes requests, so it must keep running.
- */
-export function hasDoneItsWork(view: StateView, task: Task): boolean {
-  const { isCompose, startsFirst } = readService(specOfTask(view, task)?.spec);
-  return task.status.state === "complete" && isCompose && !startsFirst;
+/** An exit with 0 counts if it comes at once, as with a server that moves to the background. */
+export function hasCrashed(view: StateView, task: Task): boolean {
+  if (task.status.state !== "complete") return endedByItself(task);
+  return ranMs(task) < FAST_MS && lifetimeOf(specOfTask(view, task)?.spec) === "always";
 }
 
 export function policyOf(view: StateView, task: Task): RestartPolicyMs {
@@ -63,11 +61,11 @@ function steadyFailures(view: StateView, { slot, serviceId }: Task): number {
 }
 
 function failedFast(task: Task): boolean {
-  return (task.status.state === "failed" || task.status.state === "rejected") && ranBriefly(task);
+  return ["failed", "rejected"].includes(task.status.state) && ranMs(task) < FAST_MS;
 }
 
-export function ranBriefly({ runningSinceMs, endedAtMs }: Task): boolean {
-  return runningSinceMs === 0 || endedAtMs - runningSinceMs < FAST_MS;
+export function ranMs({ runningSinceMs, endedAtMs }: Task): number {
+  return runningSinceMs === 0 ? 0 : endedAtMs - runningSinceMs;
 }
 
 /** Fast failures in a row, this task included. A task that was stopped counts as none. */

@@ -1,4 +1,5 @@
-import type { UpdatePolicy } from "../../model/service/read-service.ts";
+import { lifetimeOf } from "../../model/service/lifetime.ts";
+import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { firstVersionOfUpdate, type Node, type Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
@@ -8,7 +9,7 @@ import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts
 import { isUnplaced } from "./free-places.ts";
 import { keepsTasks, nodeOf } from "./nodes.ts";
 import { isAway, isExhausted } from "./restart.ts";
-import { endedByItself, hasDoneItsWork } from "./restart-delay.ts";
+import { endedByItself, hasCrashed } from "./restart-delay.ts";
 import { keptHomeOf } from "./slot-home.ts";
 
 /** Reads from the tasks how far an update is. */
@@ -186,10 +187,12 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
   };
   if (endedByItself(task)) {
     const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
-    return settled(
-      runningSinceMs || endedAtMs,
-      early && !hasDoneItsWork(draft.view, task) ? "ended" : null,
-    );
+    // Swarm mode counts every early end. Compose projects have steps among their services.
+    const spec = draft.specOf(task.specVersion);
+    const { isCompose, startsFirst } = readService(spec);
+    const isServer = startsFirst && lifetimeOf(spec) === "always";
+    const isFault = !isCompose || isServer || hasCrashed(draft.view, task);
+    return settled(runningSinceMs || endedAtMs, early && isFault ? "ended" : null);
   }
   if (runningSinceMs > 0) return settled(runningSinceMs, null);
   if (isTerminal(task.status.state)) return settled(endedAtMs, null);

@@ -15,6 +15,7 @@ import { aNode, aService, aStatus, aTask, createService } from "../../support/ro
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const MANAGERS = ["m1", "m2", "m3"];
+const ONCE = { TaskTemplate: { RestartPolicy: { Condition: "on-failure" } } } as const;
 const DOWN = { state: "down", message: "heartbeat failure", addr: "" } as const;
 
 /** Three managers, a worker, and the service `web` with one replica and no task yet. */
@@ -105,6 +106,15 @@ t.test("a crash loop", async t => {
   const looping = (): Cluster => new Cluster().addFailed().addFailed().addFailed();
   t.same(looping().add().lines(), ["urgent: web keeps failing: exit code 3"]);
   t.same(looping().add().after(10).lines(), [], "it ends when the task stays up");
+  const upFor = (minutes: number, crashedAfterMs: number): readonly string[] => {
+    const cluster = new Cluster().after(5);
+    const nowMs = cluster.clock.nowMs();
+    for (let i = 0; i < 3; i += 1) cluster.addFailed({ runningSinceMs: nowMs - crashedAfterMs });
+    return cluster.add({ runningSinceMs: nowMs }).after(minutes).lines();
+  };
+  t.match(upFor(0.4, 1_000), [/keeps failing/]);
+  t.match(upFor(0.6, 1_000), [/^note/], "or has clearly outlasted those that crashed");
+  t.match(upFor(1.9, 60_000), [/keeps failing/]);
   t.match(looping().add({ specVersion: 2 }).lines(), [/^note/], "and with an update");
   t.match(new Cluster().addFailed().add({ fastFailures: 7 }).lines(), [/keeps failing/]);
   const spread = new Cluster().addFailed().addFailed({ slot: 2 }).addFailed({ slot: 3 }).add();
@@ -134,7 +144,10 @@ t.test("a program that exits with 0 as soon as it starts is a crash loop too", a
 
 t.test("a global service that has given up on a host is missing there", async t => {
   const global = (): Cluster =>
-    new Cluster({ spec: aSpec("web", { Mode: { Global: {} } }) }).add({ slot: 0, nodeId: "m1" });
+    new Cluster({ spec: aSpec("web", { Mode: { Global: {} }, ...ONCE }) }).add({
+      slot: 0,
+      nodeId: "m1",
+    });
   const givenUp = (): Cluster => global().addFailed({ slot: 0 }).after(11);
   t.same(givenUp().lines(), ["warning: web has 1 of 2 tasks: exit code 3"]);
   const drained = { spec: { Role: "worker", Availability: "drain" } } as const;
@@ -151,7 +164,7 @@ t.test("a global service that has given up on a host is missing there", async t 
 
 t.test("a step that has completed and is not restarted is not missing", async t => {
   const ended = (ranMs: number): readonly string[] => {
-    const cluster = new Cluster();
+    const cluster = new Cluster({ spec: aSpec("web", ONCE) });
     const runningSinceMs = cluster.clock.nowMs() - ranMs;
     return cluster
       .addFailed({ status: aStatus("complete"), runningSinceMs })

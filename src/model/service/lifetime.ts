@@ -1,0 +1,19 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { readService } from "./read-service.ts";
+
+/** A longer restart delay is meant as a pause between runs. */
+const RESTART_AT_ONCE_MS = 10_000;
+
+/**
+ * How the tasks of a service are meant to run. A task that exits with 0 has done its work, unless it
+ * should run `always`: it is restarted at once, or it takes the requests of a compose project.
+ */
+export function lifetimeOf(spec: ServiceSpec | undefined): "once" | "at intervals" | "always" {
+  const { isJob, isCompose, startsFirst, restart, ports, hostRoutes } = readService(spec);
+  if (isJob) return "once";
+  // A step may start first because it shares a health check with a server. Then it says `restart: "no"`.
+  const isServer = restart.condition !== "none" || ports.length + hostRoutes.length > 0;
+  if (isCompose && startsFirst && isServer) return "always";
+  if (restart.condition !== "any") return "once";
+  return restart.delayMs > RESTART_AT_ONCE_MS ? "at intervals" : "always";
+}
