@@ -31,6 +31,7 @@ export interface ServiceForm {
   readonly bind?: string;
   readonly volume?: string;
   readonly restart?: "none" | "on-failure" | "any";
+  readonly restartDelayS?: number;
   readonly startsFirst?: true;
   readonly labels?: Record<string, string>;
 }
@@ -58,7 +59,10 @@ export function projectSpec(name: string, form: ServiceForm = {}): ServiceSpec {
           ...(volume ? [{ Type: "volume", Source: volume, Target: "/data" } as const] : []),
         ],
       },
-      RestartPolicy: { Condition: form.restart ?? (isJob ? "none" : "any") },
+      RestartPolicy: {
+        Condition: form.restart ?? (isJob ? "none" : "any"),
+        ...(form.restartDelayS && { Delay: form.restartDelayS * 1e9 }),
+      },
     },
     EndpointSpec: { Ports: port ? [{ PublishedPort: port, TargetPort: 80 }] : [] },
   };

@@ -20,13 +20,7 @@ import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { checkOperation } from "../access/rules.ts";
 import type { OperationContext } from "../context.ts";
 import { resolveNetworks } from "../core/references.ts";
-import {
-  appendReleases,
-  foundRelease,
-  nameOf,
-  releasesOf,
-  servicesOfStack,
-} from "../core/releases/history.ts";
+import { appendRelease, nameOf, releasesOf, servicesOfStack } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { standingOf } from "../core/releases/standing.ts";
 import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
@@ -150,10 +144,13 @@ async function planRelease(
   const changes = linesOf(stack, steps);
   if (isRun) return { release: 0, changes, writes };
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : nameOf(after)));
-  const history = appendReleases(live, stack, [
-    ...foundRelease(live.view, stack),
-    { origin: "compose up", by: ctx.by, services, watched, changes, state: "deploying" },
-  ]);
+  const history = appendRelease(live, stack, {
+    origin: "compose up",
+    by: ctx.by,
+    services,
+    watched,
+    changes,
+  });
   return { release: history.number, changes, writes: [...writes, ...history.changes] };
 }
 

@@ -13,7 +13,7 @@ import { sees, shownSpec, shownText } from "../access/sight.ts";
 import type { Subject } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import {
-  appendReleases,
+  appendRelease,
   changesBetween,
   currentOf,
   nameOf,
@@ -97,9 +97,13 @@ function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<S
     const watched = services
       .filter(spec => !before.some(old => sameService(old, spec)))
       .map(nameOf);
-    const history = appendReleases(ctx, stack, [
-      { origin: "stack deploy", by, services, watched, changes, state: "deploying" },
-    ]);
+    const history = appendRelease(ctx, stack, {
+      origin: "stack deploy",
+      by,
+      services,
+      watched,
+      changes,
+    });
     await ctx.submit(history.changes);
     return { release: history.number, changes };
   };

@@ -5,9 +5,8 @@ import type { Release } from "../../model/state/release-rows.ts";
 import { checkReturn } from "../access/services.ts";
 import type { OperationContext } from "../context.ts";
 import {
-  appendReleases,
+  appendRelease,
   currentOf,
-  foundRelease,
   nameOf,
   outsideChanges,
   releasesOf,
@@ -66,10 +65,14 @@ export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promis
     );
     const services = [...kept.map(({ spec }) => spec), ...changed];
     const watched = changed.map(nameOf);
-    const history = appendReleases(ctx, stack, [
-      ...foundRelease(view, stack),
-      { origin: "rollback", by, services, watched, changes, state: "deploying", returnsTo },
-    ]);
+    const history = appendRelease(ctx, stack, {
+      origin: "rollback",
+      by,
+      services,
+      watched,
+      changes,
+      returnsTo,
+    });
     await ctx.submit([...writes, ...history.changes]);
     return { release: history.number, returnsTo, changes };
   };

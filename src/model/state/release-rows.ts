@@ -8,7 +8,7 @@ export const RELEASES_FEATURE = "releases of stacks";
  * - `deploying`: the leader watches its services.
  * - `failed`: one has failed, and the stack stays as it is.
  * - `rolled back`: one has failed, and the stack has returned to an earlier release.
- * - `replaced`: the next release came before the result.
+ * - `replaced`: the next release, or a change from outside, came before the result.
  */
 export type ReleaseState = "deploying" | "deployed" | "failed" | "rolled back" | "replaced";
 

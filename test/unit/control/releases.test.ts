@@ -1,5 +1,6 @@
 import t from "tap";
 import { releaseProblems } from "../../../src/control/core/problems/releases.ts";
+import { serviceProblems } from "../../../src/control/core/problems/services.ts";
 import { neededImages } from "../../../src/images/core/rights.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { refused } from "../../support/control-calls.ts";
@@ -104,6 +105,8 @@ t.test("a first release that fails stays, and a deployment starts it again", asy
   await cluster.up(project);
   t.match(await cluster.pass().history(), [/1 compose up, failed/]);
   t.same((await cluster.up(project)).changes, ["once: restart", "web: restart"]);
+  await cluster.pass().up({ web: {} }, { Remove: ["shop_once"] });
+  t.match((await cluster.pass(15).history()).at(-1), /^3 compose up, deployed/);
 });
 
 t.test("a service that exits with 0 is done, and no rollback repeats it", async t => {
@@ -125,6 +128,48 @@ t.test("a service that exits with 0 is done, and no rollback repeats it", async 
     cluster.started.filter(image => image.startsWith("step")),
     ["step:1", "step:2"],
   );
+});
+
+t.test("a worker that exits with 0 at once, again and again, is not deployed", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ worker: { image: "worker:step" } });
+  await cluster.pass().up({ worker: { image: "worker:1" } });
+  await cluster.pass(15).up({ worker: { image: "worker:step" } });
+  t.match(await cluster.pass(15).history(), [/failed/, /deployed/, /rolled back/]);
+  t.same(cluster.runs(), ["worker worker:1"]);
+});
+
+t.test("a program that runs at intervals works between its runs", async t => {
+  const cluster = new ProjectCluster();
+  for (const version of [1, 2]) {
+    await cluster.up({ report: { image: `step:${version}`, restartDelayS: 3_600 } });
+    cluster.pass(15).clock.advance(300_000);
+    t.same(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
+  }
+  t.match(await cluster.history(), [/deployed/, /deployed/]);
+});
+
+t.test("a service that has done its work does not run again, however long it took", async t => {
+  const cluster = new ProjectCluster();
+  const steps = {
+    long: { image: "step:long", restart: "on-failure" },
+    checked: { image: "step:checked", restart: "none", startsFirst: true },
+  } as const;
+  cluster.busy.add("step:long");
+  await cluster.up(steps);
+  cluster.pass(10).clock.advance(3_600_000);
+  cluster.busy.clear();
+  cluster.pass(2).clock.advance(3_600_000);
+  t.match(await cluster.up(steps), { release: 0 });
+  await cluster.up({ ...steps, web: {} });
+  t.match(await cluster.pass(10).history(), [/deployed/, /deployed: web: new$/]);
+  t.equal(cluster.started.length, 3);
+});
+
+t.test("a server that exits with 0 and is not restarted has failed", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ web: { image: "step:1", restart: "on-failure", startsFirst: true } });
+  t.match(await cluster.pass(10).history(), [/^1 compose up, failed/]);
 });
 
 t.test('restart "no" does not keep a service from leaving a drained host', async t => {
@@ -191,6 +236,42 @@ t.test("changes of other clients are shown, and a failure returns to them", asyn
   await cluster.up(shop("2", "bad"));
   t.same(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:hotfix"]);
   t.match(await cluster.history(), [/^1 /, /^2 outside, deployed/, /^3 .*rolled back/]);
+});
+
+t.test("nothing returns to a change from outside that has not worked", async t => {
+  for (const [seconds, state] of [
+    [0, "replaced"],
+    [15, "failed"],
+  ] as const) {
+    const cluster = await deployed();
+    await changeOutside(cluster, "worker", "worker:bad");
+    await cluster.pass(seconds).up(shop("1", "bad"));
+    t.same(cluster.pass().runs(), FIRST);
+    t.match(await cluster.history(), [/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]);
+  }
+});
+
+t.test("a release neither fails for a service that others broke, nor adopts it", async t => {
+  const cluster = await deployed();
+  await changeOutside(cluster, "worker", "worker:bad");
+  await cluster.pass(15).up({ web: shop("2").web });
+  t.match(await cluster.pass(15).history(), [
+    /^1 /,
+    /^2 outside, failed/,
+    /^3 compose up, deployed/,
+    "outside: worker: image worker:bad",
+  ]);
+  t.match(await cluster.rollBack(), { returnsTo: 3 });
+  t.same(cluster.pass(15).runs(), ["db db:1", "web web:2", "worker worker:1"]);
+  t.match(await cluster.rollBack(), { returnsTo: 3 }, "release 4 has the broken worker again");
+});
+
+t.test("a release whose service another client changes at once was not seen working", async t => {
+  const cluster = await deployed();
+  await cluster.up(shop("1", "bad"));
+  await changeOutside(cluster, "web", "web:hotfix");
+  t.match(await cluster.pass(15).history(), [/deployed/, /^2 compose up, replaced/, /^outside/]);
+  t.match(await cluster.rollBack(), { returnsTo: 1 });
 });
 
 t.test(

@@ -1,5 +1,6 @@
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
+import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Change } from "../../../model/state/change.ts";
@@ -47,12 +48,14 @@ export function servicesOfStack(view: StateView, stack: string): readonly Servic
 
 /** Whether the service does its work once: it is a job, or its tasks have exited for good with 0. */
 export function isStep(view: StateView, { id, spec }: Service): boolean {
-  const { isJob, schedule, restart, startsFirst } = readService(spec);
-  if (schedule !== null) return false;
+  const { isJob, isCompose, schedule, startsFirst } = readService(spec);
+  if (schedule !== null || lifetimeOf(spec) !== "once") return false;
   if (isJob) return true;
+  // Its earlier task may still serve.
+  if (startsFirst && !isCompose) return false;
   const tasks = view.tasksOfService(id);
   const [last] = tasks.toSorted((a, b) => b.createdAtMs - a.createdAtMs);
-  return last?.status.state === "complete" && restart.condition !== "any" && !startsFirst;
+  return last?.status.state === "complete";
 }
 
 /** One line for each service that differs between two lists. */
@@ -97,44 +100,72 @@ export function outsideChanges(view: StateView, stack: string): OutsideChanges |
   return { by, atMs: Math.max(sinceMs, ...authors.map(({ atMs }) => atMs)), changes };
 }
 
-export type NewRelease = Omit<ReleaseFields, "id" | "stack" | "number">;
+type NewRelease = Omit<ReleaseFields, "id" | "stack" | "number">;
 
-/** Keeps what other clients have made of the stack, so that a rollback can return to it. */
-export function foundRelease(view: StateView, stack: string): readonly NewRelease[] {
-  const outside = outsideChanges(view, stack);
-  const services = servicesOfStack(view, stack).map(({ spec }) => spec);
-  if (outside === null || services.length === 0) return [];
-  const { by, changes } = outside;
-  return [{ origin: "outside", by, services, watched: [], changes, state: "deployed" }];
+/** The services that do not work with these specs. */
+function unprovenOf({ view, nowMs }: Moment, specs: readonly ServiceSpec[]) {
+  return specs.flatMap(spec => {
+    const service = view.serviceByName(nameOf(spec));
+    const isSame = service !== undefined && sameTasks(service.spec, spec);
+    const standing = isSame ? standingOf(view, service, nowMs) : null;
+    return standing?.state === "ready" ? [] : { name: nameOf(spec), standing };
+  });
 }
 
-/** Appends releases, and forgets old ones. Returns the number of the last. */
-export function appendReleases(
-  { view, nowMs }: Moment,
+/**
+ * What other clients have made of the stack, as a release that is judged at once: a rollback returns to it
+ * only if it works. `doubted` are the services that no release has seen working.
+ */
+function foundRelease(moment: Moment, stack: string, doubted: readonly string[]) {
+  const outside = outsideChanges(moment.view, stack);
+  const services = servicesOfStack(moment.view, stack).map(({ spec }) => spec);
+  if (outside === null || services.length === 0) return null;
+  const releases = releasesOf(moment.view, stack);
+  const before = currentOf(releases)?.services ?? [];
+  const judged = services.filter(
+    spec => doubted.includes(nameOf(spec)) || !before.some(old => sameService(old, spec)),
+  );
+  const unproven = unprovenOf(moment, judged);
+  const { name: service = "", standing } =
+    unproven.find(one => one.standing?.state === "failed") ?? {};
+  const release: NewRelease = {
+    origin: "outside",
+    by: outside.by,
+    services,
+    watched: judged.map(nameOf),
+    changes: outside.changes,
+    state: standing ? "failed" : unproven.length > 0 ? "replaced" : "deployed",
+    ...(standing && { failure: { service, reason: standing.text, jobs: [] } }),
+  };
+  const proven = releases.findLast(({ state }) => state === "deployed")?.services ?? [];
+  return { release, earlier: proven.filter(spec => unproven.some(one => one.name === spec.Name)) };
+}
+
+/** Appends a release, after one for changes from outside, and forgets old ones. */
+export function appendRelease(
+  moment: Moment,
   stack: string,
-  added: readonly NewRelease[],
+  added: Omit<NewRelease, "state">,
 ): { readonly number: number; readonly changes: readonly Change[] } {
-  const earlier = releasesOf(view, stack);
+  const earlier = releasesOf(moment.view, stack);
   const last = earlier.at(-1);
   const isOpen = last?.state === "deploying" || last?.state === "failed";
-  const isUnproven = (spec: ServiceSpec): boolean => {
-    const service = view.serviceByName(nameOf(spec));
-    if (service === undefined || !sameTasks(service.spec, spec)) return true;
-    return standingOf(view, service, nowMs).state !== "ready";
-  };
   // A first release often fails for a reason outside itself, and works later.
-  const unproven = isOpen ? last.services.filter(isUnproven).map(nameOf) : [];
-  const rows = added.map((fields, i): ReleaseFields => {
+  const unproven = isOpen ? unprovenOf(moment, last.services) : [];
+  const inherited = unproven
+    .filter(({ name, standing }) => standing !== null && last?.watched.includes(name))
+    .map(({ name }) => name);
+  // `stack deploy` has made its changes already, so they cannot be told from those of others.
+  const found = added.origin === "stack deploy" ? null : foundRelease(moment, stack, inherited);
+  const watched = [...new Set([...added.watched, ...inherited])];
+  // A change from outside that does not work is no part of a release that leaves its service alone.
+  const unadopted = byName(found?.earlier.filter(spec => !watched.includes(nameOf(spec))) ?? []);
+  const services = added.services.map(spec => unadopted.get(nameOf(spec)) ?? spec);
+  const release: NewRelease = { ...added, services, watched, state: "deploying" };
+  const rows = (found ? [found.release, release] : [release]).map((fields, i): ReleaseFields => {
     const number = (last?.number ?? 0) + i + 1;
     const id = `${stack}/${String(number).padStart(NUMBER_DIGITS, "0")}`;
-    const inherited = unproven.filter(name => last?.watched.includes(name));
-    return {
-      id,
-      stack,
-      number,
-      ...fields,
-      watched: [...new Set([...fields.watched, ...inherited])],
-    };
+    return { id, stack, number, ...fields };
   });
   const changes: Change[] = rows.map(row => ({ op: "create", table: "releases", row }));
   if (isOpen && (unproven.length === 0 || last.state === "deploying")) {

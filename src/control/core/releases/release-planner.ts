@@ -77,7 +77,10 @@ export class ReleasePlanner implements Planner, PlannerCache {
       return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
     }
     if (results.every(({ state }) => state === "ready")) {
-      return { ...EMPTY_PLAN, changes: [patch(last, { state: "deployed" })] };
+      // Nobody has seen a service work that another client has changed meanwhile.
+      const watched = last.services.filter(spec => last.watched.includes(nameOf(spec)));
+      const state = results.length < watched.length ? "replaced" : "deployed";
+      return { ...EMPTY_PLAN, changes: [patch(last, { state })] };
     }
     const times = results.map(({ wakeAtMs = null }) => wakeAtMs);
     return { ...EMPTY_PLAN, wakeAtMs: times.reduce(earliest, null) };
