@@ -35,7 +35,7 @@ export function addHostCommands(program: Command, context: CliContext): void {
     .command("reboot")
     .description("Reboot hosts one at a time, after their tasks are replaced")
     .argument("[node...]")
-    .option("--all", "all hosts, or the rest of an interrupted reboot")
+    .option("--all", "all hosts")
     .option("--if-needed", "only hosts whose updates need a reboot")
     .addOption(timeoutFlag().default("15m"))
     .action((refs: string[], flags: RebootFlags) => rebootHosts(context, refs, flags));

@@ -17,7 +17,7 @@ import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { moveContainers } from "./containers.ts";
 import { serviceCopies } from "./copy.ts";
 import { byService, isLive, pastTasks, type Replica, replicasOf } from "./core/slots.ts";
-import { movedServices, settingsOf } from "./core/swarm.ts";
+import { type Choices, movedServices, settingsOf } from "./core/swarm.ts";
 import { findingsOfNodes } from "./form.ts";
 import { findImages } from "./images.ts";
 import { idsOf, setAvailability, untilRunning, untilStopped, type WantedTasks } from "./nodes.ts";
@@ -60,6 +60,7 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
     return context.out(`swarmd runs the services already.\n${nextSteps(options)}`);
   }
   const isResumed = progress !== null && phase === "switching";
+  if (isResumed) checkSameChoices(memoryOf(progress), options.choices);
   const prepared = await (isResumed ? resume(takeover, progress) : prepare(takeover, options));
   if (prepared === null) return;
   const { old, manager, choices } = prepared;
@@ -86,6 +87,21 @@ function nextSteps({ contextName }: PrepareOptions): string {
     `The cluster is the Docker context '${contextName}': swarmd status\n` +
     "Deploy there from now on, also from CI. On a host: DOCKER_HOST=unix:///run/swarmd/swarmd.sock\n" +
     "The swarm waits. Add --back to return to it, or --finish to end it.\n"
+  );
+}
+
+/** The choices of a switch that has begun cannot change, and must not silently replace these. */
+export function checkSameChoices(earlier: Choices, given: Choices): void {
+  const flagsOf = ({ socket, without, allowEmpty }: Choices): readonly string[] => [
+    ...(socket === null ? [] : [`--socket ${socket}`]),
+    ...without.map(name => `--without ${name}`),
+    ...allowEmpty.map(name => `--allow-empty ${name}`),
+  ];
+  const other = flagsOf(given).find(flag => !flagsOf(earlier).includes(flag));
+  if (other === undefined) return;
+  throw new CliError(
+    `an earlier switch is not complete, and did not have ${other}. ` +
+      "Leave that out to continue it, or add --back, and then switch again",
   );
 }
 

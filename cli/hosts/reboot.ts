@@ -1,4 +1,4 @@
-import { REBOOT_DUE_LABEL } from "../../src/model/state/reboot.ts";
+import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../src/model/state/reboot.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { updateNode } from "../node/update.ts";
@@ -6,6 +6,7 @@ import { patiently } from "../patience.ts";
 import { offerRebalance } from "../service/rebalance.ts";
 import type { ApiNode } from "../types.ts";
 import {
+  commandsOf,
   nextToReboot,
   quorumRefusal,
   type RebootNode,
@@ -37,13 +38,21 @@ export async function rebootHosts(
   let password: Promise<string> | undefined;
   const context: CliContext = { ...outer, secret: prompt => (password ??= outer.secret(prompt)) };
   let hosts = await listHosts(context);
-  const left = new Set((await chooseHosts(context, hosts, refs, flags)).map(({ id }) => id));
+  const named = await Promise.all(
+    refs.map(ref => context.client().get<ApiNode>(`/nodes/${encodeURIComponent(ref)}`)),
+  );
+  const wanted = hosts.filter(({ id }) => flags.all === true || named.some(({ ID }) => ID === id));
+  const command = flags.all === true ? "all" : named.map(nameOf).sort().join();
+  // With --if-needed, the hosts themselves know what is left.
+  const due = wanted.filter(host => !flags.ifNeeded && commandsOf(host).includes(command));
+  if (due.length > 0) context.warn(`Continuing with ${due.map(({ name }) => name).join(", ")}.`);
+  const left = await chooseHosts(context, hosts, due.length > 0 ? due : wanted, flags);
   if (left.size === 0) return context.out("No host needs a reboot.\n");
-  for (const id of left) {
-    await updateNode(context.client(), id, spec => ({
-      ...spec,
-      Labels: { ...spec.Labels, [REBOOT_DUE_LABEL]: "true" },
-    }));
+  for (const id of flags.ifNeeded ? [] : left) {
+    await updateNode(context.client(), id, ({ Labels: labels = {}, ...spec }) => {
+      const commands = new Set([...commandsOf({ labels }), command]);
+      return { ...spec, Labels: { ...labels, [REBOOT_DUE_LABEL]: [...commands].join(" ") } };
+    });
   }
   for (;;) {
     const next = nextToReboot(hosts.filter(({ id }) => left.has(id)));
@@ -66,7 +75,7 @@ function refuse(reason: string | null): void {
 
 async function listHosts(context: CliContext): Promise<readonly Host[]> {
   const nodes = await patiently(context, () => context.client().get<ApiNode[]>("/nodes"));
-  return nodes.map(node => {
+  return nodes.map(withoutEndedTurn).map(node => {
     const { ID: id, Spec, Status, ManagerStatus } = node;
     const isUp = Status.State === "ready" && ManagerStatus?.Reachability !== "unreachable";
     const role = ManagerStatus?.Leader === true ? "leader" : Spec.Role;
@@ -74,29 +83,28 @@ async function listHosts(context: CliContext): Promise<readonly Host[]> {
   });
 }
 
-/** Finds all reasons against a reboot that can be known before anything is changed. */
+/** A user who has made the node active has given up its reboot, so the next one starts anew. */
+function withoutEndedTurn(node: ApiNode): ApiNode {
+  const { [REBOOT_LABEL]: _, ...Labels } = node.Spec.Labels ?? {};
+  return node.Spec.Availability === "active" ? { ...node, Spec: { ...node.Spec, Labels } } : node;
+}
+
+/** Returns ids. Finds all reasons against a reboot that can be known before anything is changed. */
 async function chooseHosts(
   context: CliContext,
   hosts: readonly Host[],
-  refs: readonly string[],
+  wanted: readonly Host[],
   flags: RebootFlags,
-): Promise<readonly Host[]> {
-  const named = await Promise.all(
-    refs.map(ref => context.client().get<ApiNode>(`/nodes/${encodeURIComponent(ref)}`)),
-  );
-  const due = hosts.filter(({ labels }) => REBOOT_DUE_LABEL in labels);
-  const isResumed = flags.all === true && due.length > 0;
-  if (isResumed) context.warn(`Continuing with ${due.map(({ name }) => name).join(", ")}.`);
-  const wanted = hosts.filter(({ id }) => flags.all === true || named.some(({ ID }) => ID === id));
-  const chosen: Host[] = [];
-  for (const host of isResumed ? due : wanted) {
+): Promise<Set<string>> {
+  const chosen = new Set<string>();
+  for (const host of wanted) {
     if (turnOf(host) === null) {
       if (!host.isUp) refuse(`${host.name} is down: start it, remove it, or name the other nodes`);
       const { isNeeded } = await withHost(context, host.node, examineHost);
-      if (flags.ifNeeded === true && !isNeeded && !isResumed) continue;
+      if (flags.ifNeeded === true && !isNeeded) continue;
     }
     refuse(quorumRefusal(host, hosts));
-    chosen.push(host);
+    chosen.add(host.id);
   }
   return chosen;
 }

@@ -41,9 +41,10 @@ export async function rebalance(
   const { moves, underway, skipped } = await planOf(client, services);
   if (underway.length > 0) {
     context.out(`Tasks are moving already:\n${movesTable(underway)}`);
-    if (!flags.dryRun && !flags.detach)
-      await untilMoved(context, client, services, underway, flags);
-    return;
+    if (flags.dryRun || flags.detach) return context.warn("No other task moves until they have.");
+    await untilMoved(context, client, services, underway, flags);
+    // They may be those of a command for fewer services.
+    return rebalance(context, services, flags);
   }
   for (const { service, reason } of skipped) context.warn(`${service} stays: ${reason}`);
   if (moves.length === 0) return context.out("No task needs to move.\n");

@@ -1,4 +1,4 @@
-import { REBOOT_LABEL } from "../../../src/model/state/reboot.ts";
+import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../../src/model/state/reboot.ts";
 import { survivesLoss } from "./roles.ts";
 
 /** What the order and the safety of reboots depend on. */
@@ -27,6 +27,11 @@ export function turnOf({ labels }: Pick<RebootNode, "labels">): Turn | null {
   const [, availability, boot] =
     /^(active|pause|drain) (\S+)$/.exec(labels[REBOOT_LABEL] ?? "") ?? [];
   return availability === undefined || boot === undefined ? null : { availability, boot };
+}
+
+/** The commands that have still to reboot the node: each is `all`, or the names of its hosts. */
+export function commandsOf({ labels }: Pick<RebootNode, "labels">): readonly string[] {
+  return labels[REBOOT_DUE_LABEL]?.split(" ") ?? [];
 }
 
 const ROLES: readonly RebootNode["role"][] = ["worker", "manager", "leader"];

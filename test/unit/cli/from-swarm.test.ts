@@ -21,6 +21,7 @@ import type {
   OldSwarm,
 } from "../../../cli/from-swarm/core/swarm.ts";
 import { findingsOfReturn } from "../../../cli/from-swarm/core/way-back.ts";
+import { checkSameChoices } from "../../../cli/from-swarm/switch.ts";
 import type { ApiNode, ApiService, ApiTask } from "../../../cli/types.ts";
 import type { VolumeView } from "../../../src/model/answers/slot-views.ts";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
@@ -430,4 +431,12 @@ t.test("obstacles of the way back", async t => {
     found(swarm({ services: [job], tasks: [task("job", 0, "a", states)] }), {});
   t.equal(after("complete complete"), "");
   t.match(after("shutdown complete"), /would run the global job job again/);
+});
+
+t.test("an incomplete switch is not continued against the flags", async t => {
+  const none: Choices = { socket: null, without: [], allowEmpty: [], givenSecrets: [] };
+  const earlier: Choices = { ...none, socket: "swarmd", without: ["db"] };
+  for (const given of [earlier, none]) t.doesNotThrow(() => checkSameChoices(earlier, given));
+  t.throws(() => checkSameChoices(earlier, { ...none, without: ["web"] }), /--without web/);
+  t.throws(() => checkSameChoices(earlier, { ...none, socket: "engine" }), /--socket engine/);
 });

@@ -1,0 +1,50 @@
+import t, { type Test } from "tap";
+import { addCommands } from "../../../cli/program.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+
+const DUE = "swarmd.reboot.due";
+const TURN = { "swarmd.reboot": "active 1" };
+
+/**
+ * The nodes have no address for ssh. So the command ends at the first host that it examines, which it
+ * does unless it is that host's turn.
+ */
+async function reboot(t: Test, line: string, w2: object, Availability = "active") {
+  const nodes = [{}, w2].map((Labels, i) => ({
+    ID: `w${i + 1}`,
+    Version: { Index: 1 },
+    Spec: { Role: "worker", Availability, Labels },
+    Status: { State: "ready" },
+  }));
+  const { socket, seen } = await fakeDaemon(t, {
+    "GET /nodes": nodes,
+    "GET /nodes/w1": nodes[0],
+    "GET /nodes/w2": nodes[1],
+    "POST /nodes/w2/update": {},
+  });
+  const { error } = await runProgram(socket, ["host", "reboot", ...line.split(" ")], addCommands);
+  const [, first] = /^the address of (\S+)/.exec(error?.message ?? "") ?? [];
+  return { first, written: seen.find(({ method }) => method === "POST")?.body };
+}
+
+t.test("only the same command continues an abandoned reboot", async t => {
+  for (const [due, line, first] of [
+    ["all", "--all", "w2"],
+    ["w2 w1,w2", "w2 w1", "w2"],
+    ["w2", "--all", "w1"],
+    ["true", "--all", "w1"],
+    ["all", "w1 w2", "w1"],
+    ["all", "--all --if-needed", "w1"],
+  ] as const) {
+    t.equal((await reboot(t, line, { [DUE]: due })).first, first, `${line} after ${due}`);
+  }
+});
+
+t.test("a command takes no host from an earlier one", async t => {
+  const { written } = await reboot(t, "w2", { ...TURN, [DUE]: "all" }, "drain");
+  t.match(written, { Labels: { [DUE]: /^all w2$/ } });
+});
+
+t.test("the turn of a node that a user has made active is over", async t => {
+  t.equal((await reboot(t, "w2", TURN)).first, "w2");
+});
