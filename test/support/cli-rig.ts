@@ -6,7 +6,7 @@ import { PassThrough, Readable } from "node:stream";
 import { Command } from "commander";
 import type { Test } from "tap";
 import { plainSwitches } from "../../cli/argv.ts";
-import { ApiClient } from "../../cli/client.ts";
+import { ApiClient, ApiError } from "../../cli/client.ts";
 import type { CliContext } from "../../cli/context.ts";
 import { visible } from "../../cli/format/visible.ts";
 
@@ -20,11 +20,14 @@ export interface Seen {
   readonly auth: string | undefined;
 }
 
-/** A daemon that answers from a table and keeps the requests. A function makes a new answer. */
+/**
+ * A daemon that answers from a table and keeps the requests. A function makes a new answer, and an
+ * `ApiError` gives its status.
+ */
 export async function fakeDaemon(
   test: Test,
   answers: Readonly<Record<string, unknown>>,
-): Promise<{ readonly socket: string; readonly seen: Seen[] }> {
+): Promise<{ readonly socket: string; readonly seen: Seen[]; readonly server: Server }> {
   const dir = mkdtempSync(join(tmpdir(), "swarmd-cli-"));
   const socket = join(dir, "s");
   const seen: Seen[] = [];
@@ -38,6 +41,7 @@ export async function fakeDaemon(
     const entry = answers[`${method} ${path.split("?")[0]}`];
     const answer: unknown = typeof entry === "function" ? entry() : entry;
     response.statusCode = answer === undefined ? 404 : 200;
+    if (answer instanceof ApiError) response.statusCode = answer.status;
     response.end(JSON.stringify(answer ?? { message: `no such thing: ${path}` }));
   });
   await new Promise<void>(resolve => server.listen(socket, resolve));
@@ -45,7 +49,7 @@ export async function fakeDaemon(
     server.close();
     rmSync(dir, { recursive: true, force: true });
   });
-  return { socket, seen };
+  return { socket, seen, server };
 }
 
 export interface Ran {

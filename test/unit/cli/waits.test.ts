@@ -1,0 +1,249 @@
+import { once } from "node:events";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { ApiError } from "../../../cli/client.ts";
+import type { CliContext } from "../../../cli/context.ts";
+import { CliError } from "../../../cli/errors.ts";
+import { addCommands } from "../../../cli/program.ts";
+import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
+
+/** Each command that waits meets Ctrl-C, the death of the leader, slow work and its timeout. */
+
+const FILE = 'name: shop\nservices:\n  web: { image: "web:1", pull_policy: never }\n';
+const OWN = "/swarmd/v1";
+const Version = { Index: 1 };
+const Spec = { Name: "web", Mode: { Replicated: { Replicas: 1 } }, UpdateConfig: { Monitor: 0 } };
+const NODE = { ID: "w1", Version, Spec: { Role: "worker" }, Status: { State: "ready" } };
+const MOVE = { id: "m", kind: "move", volumes: ["db"], from: "w1", to: "w2", services: [] };
+const OFFER = { ...MOVE, bytes: 1, replaced: [] };
+const RESTORE = { ...MOVE, volumes: [{ name: "db", bytes: 1, atMs: 0, keptAs: "" }] };
+const RELOCATION = { taskId: "t", service: "web", slot: 1, from: "w1", to: "w2" };
+const PLAN = { changes: ["web: new"], objects: [], volumes: {}, newPaths: [], warnings: [] };
+
+function tasks(State: string, DesiredState = State): object {
+  const task = { ID: "t", ServiceID: "web", Slot: 1, NodeID: "w1", CreatedAt: "2026-01-01" };
+  return { "GET /tasks": [{ ...task, DesiredState, Status: { State } }] };
+}
+
+function stack(state: string, runningJobs: readonly string[] = []): object {
+  const web = { name: "shop_web", state: state === "deploying" ? "waiting" : "ready", text: "" };
+  const failure = state === "rolled back" ? { service: web.name, reason: "exit 1" } : undefined;
+  const release = { number: 3, state, returnsTo: 1, failure };
+  return { [`GET ${OWN}/stacks/shop`]: { release, services: [web], specs: [], runningJobs } };
+}
+
+const deploys = (release: number): object => ({
+  [`POST ${OWN}/stacks/shop/deploy`]: { ...PLAN, release },
+  [`POST ${OWN}/stacks/shop/rollback`]: { release, returnsTo: 1, changes: release ? ["web"] : [] },
+});
+const moves = (phase: string): object => ({
+  [`GET ${OWN}/moves`]: [{ ...OFFER, phase, copiedBytes: 0, message: "" }],
+});
+const backups = (isBusy: boolean): object => ({
+  [`GET ${OWN}/bucket`]: { backups: [{ name: "db", isBusy, isChecking: isBusy }] },
+});
+const mesh = (settled: boolean): object => ({
+  [`GET ${OWN}/mesh`]: { generation: 2, settled, waitingFor: ["w1"] },
+});
+const rotation = (RootRotationInProgress: boolean): object => ({
+  "GET /swarm": { Version, Spec: {}, TLSInfo: { TrustRoot: "ROOT" }, RootRotationInProgress },
+});
+
+/** The answers that do not depend on how far the work is. */
+const ALWAYS = {
+  "GET /info": { Swarm: { NodeID: "m1", ControlAvailable: true } },
+  "GET /nodes": [NODE],
+  "GET /nodes/w1": NODE,
+  "GET /networks": [],
+  "GET /secrets": [],
+  "GET /configs": [],
+  "GET /secrets/key": { Spec: { Name: "key" } },
+  "GET /services": [{ ID: "web", Version, Spec: { ...Spec, Name: "shop_web" } }],
+  "GET /services/web": { ID: "web", Version, Spec },
+  "DELETE /services/web": {},
+  "POST /networks/create": { Id: "n" },
+  "POST /nodes/w1/update": {},
+  "POST /services/create": { ID: "web" },
+  "POST /services/web/update": {},
+  "POST /swarm/update": {},
+  [`GET ${OWN}/volumes`]: [],
+  [`POST ${OWN}/bucket/backup`]: ["db"],
+  [`POST ${OWN}/bucket/check`]: ["db"],
+  [`POST ${OWN}/bucket/recover`]: { lost: [{ name: "db", foundOn: [] }], unmet: [] },
+  [`POST ${OWN}/bucket/volumes/db/restore`]: { ...RESTORE, silentHosts: [] },
+  [`POST ${OWN}/mesh/rotate`]: { generation: 2 },
+  [`POST ${OWN}/nodes/w1/move-data`]: [OFFER],
+  [`POST ${OWN}/secrets/versions`]: { id: "key", isNew: true, services: ["web"] },
+  [`POST ${OWN}/stacks/shop/releases`]: { release: 0, changes: [] },
+  [`POST ${OWN}/volumes/w1/db/move`]: [OFFER],
+  [`POST ${OWN}/volumes/w1/db/use`]: MOVE,
+  [`PUT ${OWN}/volumes/w1/db/archive`]: MOVE,
+  ...deploys(3),
+};
+
+/** The answers while the cluster works, those afterwards, and what an early end must say. */
+type Work = readonly [open: object, done: object, afterwards: RegExp];
+
+const SERVICE: Work = [tasks("preparing"), tasks("running"), /continuing in background/];
+const RELEASE: Work = [stack("deploying"), stack("deployed"), /continues without this command/];
+const SAME_RELEASE: Work = [{ ...RELEASE[0], ...deploys(0) }, RELEASE[1], RELEASE[2]];
+const REMOVAL: Work = [
+  { ...stack("deployed"), ...tasks("running") },
+  tasks("shutdown"),
+  /tasks stop in the background/,
+];
+const MOVING: Work = [{ ...tasks("shutdown"), ...moves("copying") }, moves("done"), /continues/];
+const BACKUP: Work = [backups(true), backups(false), /continues in the background/];
+const JOB: Work = [
+  { ...stack("deployed", ["shop_migrate"]), ...tasks("running") },
+  stack("deployed"),
+  /no service was changed/,
+];
+const REBALANCE: Work = [
+  {
+    [`GET ${OWN}/rebalance`]: { moves: [RELOCATION], underway: [], skipped: [] },
+    [`POST ${OWN}/rebalance`]: { moves: [RELOCATION], underway: [] },
+    ...tasks("running", "shutdown"),
+  },
+  tasks("shutdown"),
+  /keep moving/,
+];
+
+/** Commands that end with `--timeout` are also run with a value for it. */
+const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
+  ["service create --no-resolve-image web:1 --timeout", SERVICE],
+  ["service update web --timeout", SERVICE],
+  ["service rollback web --timeout", SERVICE],
+  ["scale web=1 --timeout", SERVICE],
+  ["secret update key FILE --timeout", SERVICE],
+  ["stack deploy -c FILE --resolve-image never shop --timeout", JOB],
+  ["stack deploy -c FILE --resolve-image never --detach=false shop --timeout", SERVICE],
+  ["stack rollback shop --timeout", RELEASE],
+  ["stack rollback shop --timeout", SAME_RELEASE],
+  ["stack rm --detach=false shop --timeout", REMOVAL],
+  ["compose -f FILE up --timeout", RELEASE],
+  ["compose -f FILE up --timeout", SAME_RELEASE],
+  ["compose -f FILE up -d --wait --wait-timeout", RELEASE],
+  ["compose -f FILE down --timeout", REMOVAL],
+  ["node drain --wait w1 --timeout", [tasks("running"), tasks("shutdown"), /Draining continues/]],
+  ["node drain --move-data w1", MOVING],
+  ["service rebalance -y --timeout", REBALANCE],
+  ["volume move -y w1/db w2 --timeout", MOVING],
+  ["volume restore -y db --timeout", MOVING],
+  ["volume use w1/db", MOVING],
+  ["volume import w1/db", MOVING],
+  ["volume backup db --timeout", BACKUP],
+  ["bucket backup", BACKUP],
+  ["bucket check", BACKUP],
+  ["bucket restore -y", MOVING],
+  ["network rotate-keys", [mesh(false), mesh(true), /rotation continues/]],
+  ["ca --rotate", [rotation(true), rotation(false), /rotation continues/]],
+];
+
+/** What can happen while a command sleeps. */
+interface Events {
+  readonly interrupt: () => void;
+  readonly closeOutput: () => void;
+  readonly killLeader: () => void;
+  /** The manager is back, and refuses everything until `finish`. */
+  readonly restart: () => Promise<unknown>;
+  readonly finish: () => void;
+}
+
+const FOLDER = t.testdir({ "compose.yaml": FILE });
+/** Each sleep takes this long, so that a minute has few looks. */
+const SLEEP_MS = 4_000;
+
+/** `script` has the event of each sleep, or null. */
+async function run(
+  t: Test,
+  line: string,
+  [open, done]: Work,
+  ...script: readonly (keyof Events | null)[]
+): Promise<Ran & { readonly sleeps: number }> {
+  const answers: Record<string, unknown> = { ...ALWAYS, ...open };
+  const { socket, server } = await fakeDaemon(t, answers);
+  const [interrupt, output] = [new AbortController(), new AbortController()];
+  const events: Events = {
+    interrupt: () => interrupt.abort(),
+    closeOutput: () => output.abort(),
+    killLeader: () => server.close().closeAllConnections(),
+    restart: () => {
+      for (const route of Object.keys(answers)) answers[route] = new ApiError(503, "no leader");
+      return once(server.listen(socket), "listening");
+    },
+    finish: () => void Object.assign(answers, ALWAYS, open, done),
+  };
+  let sleeps = 0;
+  const own: Partial<CliContext> = {
+    interrupt: interrupt.signal,
+    signal: AbortSignal.any([interrupt.signal, output.signal]),
+    nowMs: () => sleeps * SLEEP_MS,
+    sleep: async () => {
+      const event = script[sleeps];
+      sleeps += 1;
+      if (sleeps > 100) throw new Error("the wait has no end");
+      if (event) await events[event]();
+    },
+  };
+  const words = line.split(" ").map(word => word.replace("FILE", join(FOLDER, "compose.yaml")));
+  const ran = await runProgram(socket, words, (program, context) =>
+    addCommands(program, { ...context, ...own }, words[0]),
+  );
+  return { ...ran, sleeps };
+}
+
+const failure = ({ error }: Ran): string =>
+  error instanceof CliError && error.exitCode === 1 ? error.message : `not a failure: ${error}`;
+
+for (const [full, work] of COMMANDS) {
+  const [, line = full, flag] = /^(.*) (--\S*timeout)$/.exec(full) ?? [];
+  const [, , afterwards] = work;
+  t.test(line, async t => {
+    const interrupted = failure(await run(t, line, work, "interrupt"));
+    t.match(interrupted, /interrupted\n/, "Ctrl-C");
+    t.match(interrupted, afterwards);
+    const elected = await run(t, line, work, "killLeader", "restart", "finish");
+    t.match(elected, { error: null, sleeps: 3 }, "it outlasts the leader");
+    const lost = failure(await run(t, line, work, "killLeader"));
+    t.match(lost, /Cannot connect/, "no manager returns");
+    t.match(lost, afterwards);
+    const slow = await run(t, line, work, "closeOutput", null, null, "finish");
+    t.match(slow, { error: null, sleeps: 4 }, "it needs no reader");
+    t.match(slow.out + slow.err, /waiting|progress|web: /i, "it is not silent");
+    if (flag === undefined) return;
+    const limit = flag === "--timeout" ? "10s" : "10";
+    const late = await run(t, line.replace(/( web:1)?$/, ` ${flag} ${limit}$1`), work);
+    t.equal(late.sleeps, 3);
+    t.match(failure(late), /(after|within) 10s/);
+    t.match(failure(late), afterwards);
+  });
+}
+
+t.test("a command that finds a release open fails with it", async t => {
+  const [open, , afterwards] = SAME_RELEASE;
+  const work: Work = [open, stack("rolled back"), afterwards];
+  const back = /Release 3 has failed\. shop is back at release 1/;
+  const up = "compose -f FILE up";
+  t.match(failure(await run(t, up, work, "killLeader", "restart", "finish")), back);
+  t.match(failure(await run(t, up, [{ ...open, ...stack("rolled back") }, {}, afterwards])), back);
+  t.match(await run(t, `${up} -d`, work), { error: null, sleeps: 0 }, "-d does not wait");
+});
+
+t.test("a repeated rollback does not undo the one that is open", async t => {
+  const { socket, seen } = await fakeDaemon(t, { ...deploys(0), ...stack("deploying") });
+  await runProgram(socket, ["stack", "rollback", "-d", "shop"], addCommands);
+  t.match(seen[1]?.url, /rollback\?to=1&/);
+});
+
+t.test("a rebalance continues after the moves of another one", async t => {
+  const [open, done, afterwards] = REBALANCE;
+  const earlier = { moves: [], underway: [{ ...RELOCATION, service: "api" }], skipped: [] };
+  const work: Work = [
+    { ...open, [`GET ${OWN}/rebalance`]: earlier },
+    { ...open, ...done },
+    afterwards,
+  ];
+  const { out } = await run(t, "service rebalance -y", work, "finish");
+  t.match(out, /api\.1 has left w1\n.*web\.1 has left w1\n$/s);
+});
