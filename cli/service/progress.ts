@@ -23,7 +23,7 @@ export function waitForServices(
 ): Promise<void> {
   const watches = ids.map(id => new ServiceWatch(context, id, rollback));
   const isOne = watches.length === 1;
-  const afterwards = "Operation continuing in background. See: swarmd ps";
+  const afterwards = "Operation continuing in background.";
   return follow(context, { afterwards, timeout, quiet }, async progress => {
     for (const watch of watches) await watch.look();
     if (context.stdoutIsTty) {
@@ -40,6 +40,7 @@ export function waitForServices(
     const late = open.flatMap(({ name, lines: [headline = ""], problems }) => [
       `service ${name} has not converged within ${timeout}: ${headline}`,
       ...problems,
+      `See its tasks: swarmd ps ${name}`,
     ]);
     return new Pending(`${names} must converge`, late.join("\n"));
   });
