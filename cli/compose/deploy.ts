@@ -1,4 +1,5 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
+import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
@@ -65,8 +66,12 @@ interface StoredObject {
 
 type ObjectKind = "secret" | "config";
 
-interface ReadObject extends PlannedObject {
-  readonly data: string;
+interface CheckedFile {
+  readonly networks: ReadonlyMap<string, ApiObject>;
+  /** Their specs have the content. */
+  readonly secrets: readonly PlannedObject[];
+  readonly configs: readonly PlannedObject[];
+  readonly services: readonly PlannedService[];
 }
 
 /** A deployment remembers its finished steps for the error message. */
@@ -82,24 +87,15 @@ class Deployment {
 
   /** Returns the ids of the created and updated services. */
   async run(file: ComposeFile): Promise<string[]> {
-    const { stack } = this.#options;
-    const planned = planServices(stack, file);
-    const networks = planNetworks(stack, file);
-    const secrets = this.#readAll(planObjects(stack, "secret", file.secrets));
-    const configs = this.#readAll(planObjects(stack, "config", file.configs));
-    await this.#checkManager();
-    const services = await this.#allowed(file, planned);
-    await this.#checkExternal(networks.external);
+    const { networks, secrets, configs, services } = await this.#checked(file);
     await this.#deps.beforeChanges?.();
     try {
-      await this.#createNetworks(networks.own);
+      await this.#createNetworks(networks);
       for (const secret of secrets) await this.#putObject("secret", secret);
       for (const config of configs) await this.#putObject("config", config);
       const specs = await this.#specsOf(services);
-      const inactive = file.inactive?.keys() ?? [];
       // Docker removes first, also if the new services then cannot be deployed.
-      if (this.#options.prune)
-        await this.#prune([...Object.keys(file.services), ...inactive], specs);
+      await this.#prune(file, specs);
       const ids = await this.#deployServices(specs);
       await this.#record();
       return ids;
@@ -109,10 +105,46 @@ class Deployment {
     }
   }
 
-  #readAll(planned: readonly PlannedObject[]): ReadObject[] {
+  /** Asks the leader what `run` would change. */
+  async plan(file: ComposeFile): Promise<DeployOutcome> {
+    const { networks, secrets, configs, services } = await this.#checked(file);
+    const specs = new Map(services.map(({ name, trial }) => [name, trial]));
+    const held = new Map((await this.#held(specs)).map(one => [one.Spec.Name, one]));
+    const Services: ApiObject[] = [];
+    for (const spec of specs.values()) {
+      Services.push((await this.#withImage(spec, held.get(String(spec["Name"])))).ready);
+    }
+    const request = {
+      Networks: [...networks.values()],
+      Secrets: secrets.map(({ spec }) => spec),
+      Configs: configs.map(({ spec }) => spec),
+      Services,
+      Remove: (await this.#orphans(file, specs)).map(({ Spec }) => Spec.Name),
+    };
+    const path = `/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}/deploy`;
+    return (await this.#deps.api.post(path, request, {
+      plan: "true",
+      specs: "true",
+    })) as DeployOutcome;
+  }
+
+  /** Reads the file and its objects, and checks what can be known before any change. */
+  async #checked(file: ComposeFile): Promise<CheckedFile> {
+    const { stack } = this.#options;
+    const planned = planServices(stack, file);
+    const networks = planNetworks(stack, file);
+    const secrets = this.#readAll(planObjects(stack, "secret", file.secrets));
+    const configs = this.#readAll(planObjects(stack, "config", file.configs));
+    await this.#checkManager();
+    const services = await this.#allowed(file, planned);
+    await this.#checkExternal(networks.external);
+    return { networks: networks.own, secrets, configs, services };
+  }
+
+  #readAll(planned: readonly PlannedObject[]): PlannedObject[] {
     return planned.map(object => {
-      const bytes = this.#contentOf(object);
-      return { ...object, data: Buffer.from(bytes).toString("base64") };
+      const Data = Buffer.from(this.#contentOf(object)).toString("base64");
+      return Data === "" ? object : { ...object, spec: { ...object.spec, Data } };
     });
   }
 
@@ -199,14 +231,23 @@ class Deployment {
     return planServices(this.#options.stack, rest);
   }
 
+  /** The services that `prune` removes, by name. */
+  async #orphans(
+    file: ComposeFile,
+    specs: ReadonlyMap<string, ApiObject>,
+  ): Promise<readonly ServiceObject[]> {
+    const { stack, prune } = this.#options;
+    const wanted = new Set([...Object.keys(file.services), ...(file.inactive?.keys() ?? [])]);
+    return (prune ? await this.#held(specs) : [])
+      .filter(({ Spec }) => !wanted.has(unscoped(stack, Spec.Name)))
+      .sort((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
+  }
+
   /** As in docker, an object that cannot be removed only causes a message. */
-  async #prune(names: readonly string[], specs: ReadonlyMap<string, ApiObject>): Promise<void> {
+  async #prune(file: ComposeFile, specs: ReadonlyMap<string, ApiObject>): Promise<void> {
     const { api, out, warn } = this.#deps;
     this.#deps.interrupt?.throwIfAborted();
-    const wanted = new Set(names);
-    const held = await this.#held(specs);
-    for (const { ID, Spec } of [...held].sort((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1))) {
-      if (wanted.has(unscoped(this.#options.stack, Spec.Name))) continue;
+    for (const { ID, Spec } of await this.#orphans(file, specs)) {
       out(`Removing service ${Spec.Name}\n`);
       try {
         await api.remove(`/services/${ID}`);
@@ -250,11 +291,9 @@ class Deployment {
   }
 
   /** An existing object can only get new labels. With another content it gets a new version. */
-  async #putObject(kind: ObjectKind, object: ReadObject): Promise<void> {
+  async #putObject(kind: ObjectKind, { name, spec }: PlannedObject): Promise<void> {
     const { api, out, interrupt } = this.#deps;
     interrupt?.throwIfAborted();
-    const { name } = object;
-    const spec = object.data === "" ? object.spec : { ...object.spec, Data: object.data };
     const found = await api.find(`/${kind}s/${encodeURIComponent(name)}`);
     if (found === null) {
       out(`Creating ${kind} ${name}\n`);
@@ -413,13 +452,32 @@ class Deployment {
     }
   }
 
+  /** The spec with the digest of its image, and what it takes over from the present service. */
+  async #withImage(
+    spec: ApiObject,
+    known: ServiceObject | undefined,
+    auth: string | null = null,
+  ): Promise<{ readonly ready: ApiObject; readonly warning: string | null }> {
+    const { api } = this.#deps;
+    const { resolveImage } = this.#options;
+    const image = rawImage(spec);
+    if (known === undefined) return withDigest(api, spec, image, resolveImage !== "never", auth);
+    const same = image === known.Spec.Labels?.[IMAGE_LABEL];
+    const held = known.Spec.TaskTemplate?.ContainerSpec?.Image ?? "";
+    const asks = resolveImage === "always" || (resolveImage === "changed" && !same);
+    // A deployment does not force an update, so this counter stays the same.
+    const forced = withRawTask(spec, { ForceUpdate: known.Spec.TaskTemplate?.ForceUpdate ?? 0 });
+    const found = await withDigest(api, forced, same && !asks ? held : image, asks, auth);
+    // A registry that does not answer is no reason to restart the service's tasks.
+    if (found.warning === null || !same || !hasDigest(held)) return found;
+    return { ready: withRawImage(forced, held), warning: keptImage(known.Spec.Name, image) };
+  }
+
   async #createService(name: string, spec: ApiObject): Promise<string> {
     const { api, out, warn } = this.#deps;
-    const image = rawImage(spec);
-    const auth = await this.#deps.authOf(image);
+    const auth = await this.#deps.authOf(rawImage(spec));
     out(`Creating service ${name}\n`);
-    const asks = this.#options.resolveImage !== "never";
-    const { ready } = await withDigest(api, spec, image, asks, auth);
+    const { ready } = await this.#withImage(spec, undefined, auth);
     const answer = dictOf(
       await saying(`failed to create service ${name}`, () =>
         api.post("/services/create", ready, {}, authHeader(auth)),
@@ -430,9 +488,8 @@ class Deployment {
   }
 
   async #updateService(name: string, spec: ApiObject, known: ServiceObject): Promise<string> {
-    const { api, out, warn } = this.#deps;
-    const image = rawImage(spec);
-    const auth = await this.#deps.authOf(image);
+    const { out, warn } = this.#deps;
+    const auth = await this.#deps.authOf(rawImage(spec));
     out(`Updating service ${name} (id: ${known.ID})\n`);
     if (isLeftEnded(spec) && !isLeftEnded(known.Spec)) {
       warn(
@@ -440,19 +497,7 @@ class Deployment {
           '(restart: "no")',
       );
     }
-    const same = image === known.Spec.Labels?.[IMAGE_LABEL];
-    const held = known.Spec.TaskTemplate?.ContainerSpec?.Image ?? "";
-    const { resolveImage } = this.#options;
-    const asks = resolveImage === "always" || (resolveImage === "changed" && !same);
-    const wanted = same && !asks ? held : image;
-    // A deployment does not force an update, so this counter stays the same.
-    const force = known.Spec.TaskTemplate?.ForceUpdate ?? 0;
-    const forced = withRawTask(spec, { ForceUpdate: force });
-    const found = await withDigest(api, forced, wanted, asks, auth);
-    // A registry that does not answer is no reason to restart the service's tasks.
-    const keeps = found.warning !== null && same && hasDigest(held);
-    const ready = keeps ? withRawImage(forced, held) : found.ready;
-    const warning = keeps ? keptImage(name, image) : found.warning;
+    const { ready, warning } = await this.#withImage(spec, known, auth);
     const mode = readService(known.Spec).mode;
     const remove = `remove the service and deploy again: swarmd service rm ${name}`;
     const isScheduled = dictOf(spec["Labels"])[CRON_LABEL] !== undefined;
@@ -514,4 +559,13 @@ export function deployStack(
   deps: DeployDeps,
 ): Promise<string[]> {
   return new Deployment(options, deps).run(file);
+}
+
+/** Returns the leader's plan for the deployment, and changes nothing. */
+export function planStack(
+  file: ComposeFile,
+  options: DeployOptions,
+  deps: DeployDeps,
+): Promise<DeployOutcome> {
+  return new Deployment(options, deps).plan(file);
 }

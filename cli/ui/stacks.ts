@@ -2,9 +2,8 @@ import type { StackReport } from "../../src/model/answers/stack-report.ts";
 import type { ApiClient } from "../client.ts";
 import { composeError } from "../compose/core/errors.ts";
 import { checkStackName } from "../compose/core/names.ts";
-import { deployStack } from "../compose/deploy.ts";
+import { type DeployDeps, deployStack, planStack } from "../compose/deploy.ts";
 import { loadStackFiles } from "../compose/files.ts";
-import { Rehearsal } from "../compose/rehearsal.ts";
 import { removeStack } from "../compose/remove.ts";
 import { stackApi } from "../stack/api.ts";
 
@@ -68,23 +67,26 @@ export async function answerStack(
         "path, or use `swarmd stack deploy`",
     );
   }
-  const rehearsal = new Rehearsal(api);
+  const options = { stack, prune, resolveImage: "always" } as const;
+  const deps: DeployDeps = {
+    api,
+    out: () => undefined,
+    warn,
+    readBytes,
+    lookUp: () => undefined,
+    authOf: () => Promise.resolve(null),
+  };
   try {
-    await deployStack(
-      compose,
-      { stack, prune, resolveImage: "always" },
-      {
-        api: action === "plan" ? rehearsal : api,
-        out: () => undefined,
-        warn,
-        readBytes,
-        lookUp: () => undefined,
-        authOf: () => Promise.resolve(null),
-      },
-    );
+    if (action === "deploy") {
+      await deployStack(compose, options, deps);
+      return { warnings, created: [], services: [] };
+    }
+    const plan = await planStack(compose, options, deps);
+    // COMPAT(0.3): its leader names the changes only in words.
+    const notes = [...warnings, ...plan.warnings, ...(plan.steps ? [] : plan.changes)];
+    return { warnings: notes, created: plan.objects, services: plan.steps ?? [] };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     throw composeError([error.message, ...warnings].join("\n"));
   }
-  return { warnings, created: rehearsal.created, services: rehearsal.services };
 }

@@ -7,7 +7,6 @@ import t from "tap";
 import { newBackup } from "../../src/bucket/core/standing.ts";
 import { nextScheduleState } from "../../src/model/service/schedule-state.ts";
 import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
-import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import { SELF_ID } from "../support/control-rig.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { ask } from "../support/fake-engine.ts";
@@ -185,14 +184,6 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
   t.teardown(() => browser.close());
   const { page, cluster } = browser;
   cluster.engine.json("GET /networks", []);
-  for (const { id } of cluster.rig.store.view.table("nodes").unordered()) {
-    cluster.rig.store.put({
-      op: "patch",
-      table: "nodes",
-      id,
-      fields: { stateFeatures: OWN_FEATURES },
-    });
-  }
   const file = (image: string): string => `services:\n  web:\n    image: ${image}\n`;
   await browser.go("#/services");
   await page.getByRole("button", { name: "Deploy a stack…" }).click();

@@ -155,6 +155,7 @@ function StackPlan({ report }: { readonly report: StackReport }) {
       {warnings.map(warning => (
         <p key={warning}>{warning}</p>
       ))}
+      {warnings.length + created.length + services.length === 0 && <p>No changes.</p>}
       <ul>
         {created.map(what => (
           <li key={what}>New: {what}</li>
@@ -168,11 +169,10 @@ function StackPlan({ report }: { readonly report: StackReport }) {
               </li>
             );
           }
-          const changes = specChanges(before, after);
           return (
             <li key={name}>
-              {changes.length === 0 ? "Unchanged" : "Changed"}: service {name}
-              {changes.length > 0 && <ChangeTable changes={changes} />}
+              Changed: service {name}
+              <ChangeTable changes={specChanges(before, after)} />
             </li>
           );
         })}

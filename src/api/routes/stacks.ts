@@ -30,11 +30,12 @@ export const STACK_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/deploy",
     access: "operations",
-    query: { plan: boolParam, takeOver: boolParam, interruptJobs: boolParam },
+    query: { plan: boolParam, specs: boolParam, takeOver: boolParam, interruptJobs: boolParam },
     body: STACK_REQUEST_SHAPE,
     help:
       "Takes the networks, secrets, configs and services of a compose project, checks all, and deploys " +
-      "them as one release. `?plan=true`: changes nothing. `?takeOver=true`: also if another command " +
+      "them as one release. `?plan=true`: changes nothing, and with `?specs=true` returns the specs " +
+      "that would change. `?takeOver=true`: also if another command " +
       "has made the stack. `?interruptJobs=true`: also while a job of the stack runs.",
     answer: async ({ params, query, body: request }, exchange) => {
       if (exchange.limited !== null) {
@@ -53,6 +54,7 @@ export const STACK_ROUTES = [
       const id = exchange.deps.ids.newId();
       const options = {
         isPlan: query.plan,
+        withSpecs: query.specs,
         takesOver: query.takeOver,
         interruptsJobs: query.interruptJobs,
       };

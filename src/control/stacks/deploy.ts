@@ -1,10 +1,16 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { StackRequest } from "../../model/answers/stack-request.ts";
-import type { DeployOutcome, StackOutcome } from "../../model/answers/stack-views.ts";
+import type { DeployOutcome, ServiceStep, StackOutcome } from "../../model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
-import { restarted, withForceUpdateOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
+import {
+  restarted,
+  withForceUpdateOf,
+  withoutAuth,
+  withRegistryAuth,
+  withTargets,
+} from "../../model/service/edit-spec.ts";
 import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { withSharedFiles } from "../../model/service/shared-files.ts";
@@ -41,6 +47,8 @@ export interface DeployArgs {
   readonly request: StackRequest;
   /** Only checks, and returns what would happen. */
   readonly isPlan: boolean;
+  /** A plan also returns the specs that change. */
+  readonly withSpecs?: boolean;
   /** Also if another command has made the stack. */
   readonly takesOver: boolean;
   /** Also while a job of the stack runs. */
@@ -84,7 +92,7 @@ export async function deployProject(
   const deployment = { stack, request, ids, isRun, live: ctx };
   const trial = await trialOf(ctx);
   const { objects, warnings } = await putObjects(trial, request, ids);
-  const { writes, ...plan } = await planRelease(trial, deployment);
+  const { writes, steps, outcome: plan } = await planRelease(trial, deployment);
   await trial.submit(writes);
   const ofServices = servicesOfStack(trial.view, stack).flatMap(one => [
     ...volumeWarnings(trial.view, one),
@@ -102,7 +110,10 @@ export async function deployProject(
       ...watcherNotes(trial.view, stack),
     ],
   };
-  if (isPlan) return { ...facts, ...plan, obstacles };
+  if (isPlan) {
+    const shown = args.withSpecs === true ? steps.map(step => shownStep(trial, step)) : [];
+    return { ...facts, ...plan, obstacles, steps: shown };
+  }
   const spareJobs = ({ changes }: StackOutcome): void => {
     if (changes.length > 0 && !isRun && args.interruptsJobs !== true)
       checkNoJobRuns(ctx.view, stack);
@@ -112,7 +123,7 @@ export async function deployProject(
   await createPaths(ctx, place);
   for (const spec of Services) await lookForRequirements(ctx, spec);
   const attempt = async (): Promise<StackOutcome> => {
-    const { writes: changes, ...outcome } = await planRelease(ctx, deployment);
+    const { writes: changes, outcome } = await planRelease(ctx, deployment);
     spareJobs(outcome);
     if (changes.length > 0) await ctx.submit(changes);
     return outcome;
@@ -131,18 +142,22 @@ interface Deployment {
   readonly live: OperationContext;
 }
 
-async function planRelease(
-  ctx: OperationContext,
-  deployment: Deployment,
-): Promise<StackOutcome & { readonly writes: readonly Change[] }> {
+interface PlannedRelease {
+  readonly outcome: StackOutcome;
+  readonly steps: readonly Step[];
+  readonly writes: readonly Change[];
+}
+
+async function planRelease(ctx: OperationContext, deployment: Deployment): Promise<PlannedRelease> {
   const { stack, ids, isRun, live } = deployment;
   const { steps, services } = await stepsOf(ctx, deployment);
   // Deploying the old version again acknowledges a rollback, which is a problem until then.
   const wasRolledBack = releasesOf(live.view, stack).at(-1)?.state === "rolled back";
-  if (steps.length === 0 && !wasRolledBack) return { release: 0, changes: [], writes: [] };
+  if (steps.length === 0 && !wasRolledBack)
+    return { outcome: { release: 0, changes: [] }, steps, writes: [] };
   const writes = await checkedChanges(ctx, steps, { ids });
   const changes = linesOf(stack, steps);
-  if (isRun) return { release: 0, changes, writes };
+  if (isRun) return { outcome: { release: 0, changes }, steps, writes };
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : nameOf(after)));
   const history = appendRelease(live, stack, {
     origin: "compose up",
@@ -151,7 +166,17 @@ async function planRelease(
     watched,
     changes,
   });
-  return { release: history.number, changes, writes: [...writes, ...history.changes] };
+  const outcome = { release: history.number, changes };
+  return { outcome, steps, writes: [...writes, ...history.changes] };
+}
+
+/** With the names of networks instead of their ids, as in a file. */
+function shownStep({ view }: OperationContext, { before, after }: Step): ServiceStep {
+  const named = (id: string): string => view.table("networks").get(id)?.spec.Name ?? id;
+  const shown = (spec: ServiceSpec | undefined): ServiceSpec | null =>
+    spec === undefined ? null : withTargets(withoutAuth(spec), named);
+  const name = nameOf(after ?? before?.spec ?? {});
+  return { name, before: shown(before?.spec), after: shown(after) };
 }
 
 /** Also returns all specs of the stack afterwards. */
@@ -217,7 +242,7 @@ function stepFor(trial: OperationContext, sent: ServiceSpec, deployment: Deploym
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
   const allowed = checkOperation(trial, SERVICE_OPERATIONS["service.update"].access, update);
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
-  if (sameTasks(before.spec, after) && isStuck(live, before))
+  if (readService(after).isCompose && sameTasks(before.spec, after) && isStuck(live, before))
     return { before, after: restarted(after) };
   const isSame = sameService(before.spec, after) && authOf(after) === authOf(before.spec);
   return isSame ? null : { before, after };

@@ -150,7 +150,18 @@ export const STACK_OPERATIONS = {
     kind: "write",
     repeatable: true,
     timeoutMs: DEPLOY_TIMEOUT_MS,
-    access: { role: "deploy", on: ofStack },
+    access: {
+      role: "deploy",
+      on: ofStack,
+      show: (asked, outcome) => ({
+        ...outcome,
+        steps: (outcome.steps ?? []).map(({ name, before, after }) => ({
+          name,
+          before: before && shownSpec(asked, before),
+          after: after && shownSpec(asked, after),
+        })),
+      }),
+    },
     run: deployProject,
   }),
   "stack.record": operation({

@@ -43,6 +43,15 @@ export interface StackOutcome {
   readonly changes: readonly string[];
 }
 
+/** What a deployment does to a service. */
+export interface ServiceStep {
+  readonly name: string;
+  /** Null if the service is new. */
+  readonly before: ServiceSpec | null;
+  /** Null if the service is removed. */
+  readonly after: ServiceSpec | null;
+}
+
 export interface DeployOutcome extends StackOutcome {
   /** New networks, and new or changed secrets and configs: `network shop_default`. */
   readonly objects: readonly string[];
@@ -57,6 +66,8 @@ export interface DeployOutcome extends StackOutcome {
   readonly warnings: readonly string[];
   /** In a plan: the containers that must stop before the deployment, as text. COMPAT(0.3): absent. */
   readonly obstacles?: readonly string[];
+  /** In a plan, if they were asked for: the services that change. COMPAT(0.3): absent. */
+  readonly steps?: readonly ServiceStep[];
 }
 
 export interface RollbackOutcome extends StackOutcome {

@@ -246,9 +246,14 @@ t.test("a stack is planned without a change, deployed as planned, and removed", 
   await ask("deploy", file("web"));
   t.same(names(), ["shop_web"]);
   const again = await ask("plan", file("web"));
-  t.same(again.created, []);
-  const [step] = again.services;
-  t.same(specChanges(step?.before, step?.after), [], "deploying the same file changes nothing");
+  t.same([again.created, again.services], [[], []], "deploying the same file changes nothing");
+  const edited = await ask("plan", file("web").replace("hello", "goodbye"));
+  t.same(edited.created, ["config shop_motd"], "a config with other content gets a new version");
+  t.same(
+    edited.services.flatMap(({ before, after }) => specChanges(before, after)).map(one => one.what),
+    ["Configs[0].ConfigID"],
+    "the service that has the config is updated",
+  );
   const moved = await ask("plan", file("api"), true);
   t.match(
     moved.services.map(({ name, before, after }) => [name, before === null, after === null]),
