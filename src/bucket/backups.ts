@@ -3,6 +3,7 @@ import { errorMessage } from "../base/errors.ts";
 import type { BackupView } from "../model/answers/bucket-views.ts";
 import type { ReadDueTimes } from "../model/service/schedule.ts";
 import type { Change } from "../model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import { backupOf, bucketOf } from "../model/volumes/backups.ts";
 import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import { onChanges } from "../state/on-changes.ts";
@@ -10,8 +11,6 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import { type Errand, errandsOf, LOOK_AGAIN_MS, stillsOf } from "./core/agenda.ts";
 import { bucketView, newBackup } from "./core/standing.ts";
 import { ErrandRun, type ErrandRunDeps } from "./errand-run.ts";
-
-const CHANGES_MAX = 200;
 
 /** Runs on the leader. It starts backups and checks, one at a time on each node. */
 export class Backups {
@@ -51,7 +50,7 @@ export class Backups {
       .filter(({ name }) => backupOf(view, name) === undefined)
       .map(({ name }): Change => ({ op: "create", table: "backups", row: newBackup(name, nowMs) }));
     if (rows.length > 0) {
-      await store.submit(rows.slice(0, CHANGES_MAX), group.signal);
+      await store.submit(rows.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
       return 0;
     }
     this.#removeStills(backups, group);

@@ -1,5 +1,5 @@
 import { sleep } from "../base/clock.ts";
-import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import { errorMessage, SwarmError } from "../base/errors.ts";
 import { MS_PER_DAY } from "../base/units.ts";
 import type { BackupResult } from "../model/node/backup-work.ts";
 import {
@@ -8,7 +8,7 @@ import {
   type Bucket,
   CLUSTER_BACKUP,
 } from "../model/state/bucket-rows.ts";
-import { type Change, STALE_CODES } from "../model/state/change.ts";
+import { type Change, isStale } from "../model/state/change.ts";
 import { backupOf, bucketOf } from "../model/volumes/backups.ts";
 import { repositoryOf } from "../recovery/repositories.ts";
 import type { MoverDeps } from "../volumes/move-run.ts";
@@ -180,7 +180,7 @@ export class ErrandRun {
       if (changes.length > 0) await store.submit(changes, signal);
     } catch (error) {
       // A user has requested a backup meanwhile.
-      if (!STALE_CODES.some(code => isSwarmError(error, code))) throw error;
+      if (!isStale(error)) throw error;
       await this.#write(edit, signal);
     }
   }

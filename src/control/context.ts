@@ -3,6 +3,7 @@ import type { Person } from "../model/access/person.ts";
 import { type AllAnswers, askAll } from "../model/node/ask.ts";
 import type { Question, QuestionName } from "../model/node/questions.ts";
 import type { Change } from "../model/state/change.ts";
+import { inParts } from "../model/state/change.ts";
 import type { Node, TableName } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { Lock } from "./core/locks.ts";
@@ -71,4 +72,12 @@ export function warnOfSilence(ctx: OperationContext, silent: ReadonlyMap<string,
     ctx.warn(`no answer from node ${hostOf(ctx.view, id)}: ${why}`);
   }
   if (silent.size > NAMED_MAX) ctx.warn(`no answer from ${silent.size - NAMED_MAX} more nodes`);
+}
+
+/** For changes that need not be made at once, and may be too many for one transaction. */
+export async function submitInParts(
+  ctx: OperationContext,
+  changes: readonly Change[],
+): Promise<void> {
+  for (const part of inParts(changes)) await ctx.submit(part);
 }

@@ -1,10 +1,10 @@
 import { allOf, type Deferred, newDeferred, withSignal } from "../base/async.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
-import { errorMessage, isSwarmError } from "../base/errors.ts";
+import { errorMessage } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
-import { type Change, type Commit, STALE_CODES } from "../model/state/change.ts";
+import { type Change, type Commit, isStale } from "../model/state/change.ts";
 import { type Plan, type PlanNote, type Planner, PlannerCaches } from "../model/state/planner.ts";
 import type { StateStore } from "../state/ports.ts";
 import { Agenda } from "./agenda.ts";
@@ -296,7 +296,7 @@ export class PlannerLoop {
   }
 
   #onRefused(i: number, batch: Batch, error: unknown): void {
-    const stale = STALE_CODES.some(code => isSwarmError(error, code));
+    const stale = isStale(error);
     const fields = { planner: this.#deps.planners[i]?.name, error: errorMessage(error) };
     if (stale) this.#deps.logger.debug("a plan is stale and is computed again", fields);
     else this.#deps.logger.warn("a plan was not committed", fields);

@@ -1,10 +1,10 @@
 import { aborted, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
-import { errorMessage, isSwarmError } from "../base/errors.ts";
+import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { FoundVolume } from "../model/node/volume-work.ts";
-import { type Change, STALE_CODES } from "../model/state/change.ts";
+import { type Change, inParts, isStale } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import type { StateStore } from "../state/ports.ts";
 import {
@@ -29,8 +29,6 @@ const RETRY_MS = 1_000;
 const SLOW_MS = 2_000;
 /** Tasks whose changes are computed in one turn of the event loop. */
 const TASKS_PER_TURN = 50;
-/** Changes in one transaction. */
-const CHANGES_MAX = 200;
 
 export interface VolumeFinderDeps {
   readonly carrier: QuestionCarrier;
@@ -229,12 +227,9 @@ export class VolumeFinder {
   /** Skips changes of a row that has changed meanwhile. Its task is searched for again. */
   async #submit(changes: readonly Change[], signal: AbortSignal): Promise<void> {
     try {
-      for (let at = 0; at < changes.length; at += CHANGES_MAX) {
-        await this.#deps.store.submit(changes.slice(at, at + CHANGES_MAX), signal);
-      }
+      for (const part of inParts(changes)) await this.#deps.store.submit(part, signal);
     } catch (error) {
-      const isStale = STALE_CODES.some(code => isSwarmError(error, code));
-      if (!isStale) throw error;
+      if (!isStale(error)) throw error;
     }
   }
 }

@@ -1,5 +1,6 @@
 import { askAll } from "../model/node/ask.ts";
 import type { Change } from "../model/state/change.ts";
+import { inParts } from "../model/state/change.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { dueMarks } from "./core/marks.ts";
 import { nextInquiry, verdicts } from "./core/verdict.ts";
@@ -11,8 +12,6 @@ const AGAIN_MS = 5_000;
 const NAMES_MAX = 1_000;
 /** Marks in one question. Each is flushed to disk. */
 const MARKS_MAX = 50;
-/** Changes in one transaction. */
-const CHANGES_MAX = 200;
 
 /**
  * Runs on the leader. It has the nodes write on their disks which copies are homes and which were left,
@@ -91,8 +90,6 @@ export class VolumeMarker {
   }
 
   async #submit(changes: readonly Change[], signal: AbortSignal): Promise<void> {
-    for (let at = 0; at < changes.length; at += CHANGES_MAX) {
-      await this.#deps.store.submit(changes.slice(at, at + CHANGES_MAX), signal);
-    }
+    for (const part of inParts(changes)) await this.#deps.store.submit(part, signal);
   }
 }

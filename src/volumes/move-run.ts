@@ -2,7 +2,7 @@ import { sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Installation } from "../model/node/volume-work.ts";
-import { type Change, STALE_CODES } from "../model/state/change.ts";
+import { type Change, isStale, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
 import { bucketOf } from "../model/volumes/backups.ts";
 import { homesOf } from "../model/volumes/homes.ts";
@@ -27,7 +27,6 @@ const LIVE_ROUNDS_MAX = 3;
 /** A copy breaks when one of the daemons restarts. It goes on where it was. */
 const ATTEMPTS_MAX = 3;
 const RETRY_MS = 1_000;
-const CHANGES_MAX = 200;
 
 /** Takes one move from its present phase to its end (docs/design/volumes.md). */
 export class MoveRun {
@@ -208,7 +207,8 @@ export class MoveRun {
 
   async #commit(signal: AbortSignal): Promise<void> {
     const { view } = this.#deps.store;
-    const marks = (): readonly Change[] => forgetChanges(view, this.#move).slice(0, CHANGES_MAX);
+    const marks = (): readonly Change[] =>
+      forgetChanges(view, this.#move).slice(0, MAX_CHANGES_PER_TRANSACTION);
     while (marks().length > 0) await this.#write(marks, signal);
     await this.#write(() => commitChanges(view, this.#move), signal);
   }
@@ -238,7 +238,7 @@ export class MoveRun {
         await this.#deps.store.submit(changes(), signal);
         return;
       } catch (error) {
-        if (!STALE_CODES.some(code => isSwarmError(error, code))) throw error;
+        if (!isStale(error)) throw error;
       }
     }
   }

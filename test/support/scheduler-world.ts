@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { RngIdSource } from "../../src/base/ids.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import type { Change } from "../../src/model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../src/model/state/change.ts";
 import type { Plan } from "../../src/model/state/planner.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
 import type { StateView } from "../../src/model/state/view.ts";
@@ -11,7 +12,6 @@ import {
   SCHEDULER_KEY,
   Scheduler,
 } from "../../src/scheduler/core/scheduler.ts";
-import { MAX_CHANGES_PER_TRANSACTION } from "../../src/state/core/transaction-codec.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "./rows.ts";
 import { VirtualClock } from "./virtual-clock.ts";

@@ -1,6 +1,7 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { BackupView } from "../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE } from "../../model/node/backup-work.ts";
+import { runsOlder } from "../../model/state/abilities.ts";
 import { CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -45,7 +46,7 @@ export function placeOf(view: StateView, name: string): Pick<Errand, "nodeId" | 
   // A stale copy must not become the newest backup.
   const doubt = doubtAbout(view, name);
   if (doubt !== "") return { nodeId: "", obstacle: doubt };
-  const obstacle = `node ${hostnameOf(node)} runs an older swarmd: upgrade it`;
+  const obstacle = runsOlder(`node ${hostnameOf(node)}`);
   return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
 }
 

@@ -14,6 +14,7 @@ import type {
 } from "../../model/node/backup-work.ts";
 import type { Answerers } from "../../model/node/questions.ts";
 import type { DiskAmount } from "../../model/node/volume-work.ts";
+import { runsOlder } from "../../model/state/abilities.ts";
 import { CLUSTER_PATH } from "../../recovery/repositories.ts";
 import { type Engine, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
@@ -149,7 +150,7 @@ export class BucketWork implements BucketWorker {
   async maintain(job: UpkeepJob, signal: AbortSignal): Promise<void> {
     if (job.action === "keep-stills") return keepStills(this.#deps.engine, job.names, signal);
     if (job.action === "expire") {
-      throw new SwarmError("failed_precondition", "the leader runs an older swarmd: upgrade it");
+      throw new SwarmError("failed_precondition", runsOlder("the leader"));
     }
     await checkRestic(signal);
     // A check must read the bucket, and not what an earlier command has left here.

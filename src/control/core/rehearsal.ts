@@ -14,6 +14,7 @@ import { readService } from "../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../model/service/schedule.ts";
 import { currentRun, startRun } from "../../model/service/schedule-state.ts";
 import type { Change, TransactionResult } from "../../model/state/change.ts";
+import { inParts } from "../../model/state/change.ts";
 import { earliest, type Planner, PlannerCaches } from "../../model/state/planner.ts";
 import {
   type Availability,
@@ -35,7 +36,7 @@ import { isUpdating } from "../../orchestrator/core/update.ts";
 import { applyTransaction } from "../../state/core/apply.ts";
 import type { StateTables } from "../../state/core/tables.ts";
 import { rpcError } from "./errors.ts";
-import { copyOfState, type Pause, ROWS_AT_ONCE } from "./state-copy.ts";
+import { copyOfState, type Pause } from "./state-copy.ts";
 
 const COPIED_TABLES = [
   "cluster",
@@ -208,8 +209,8 @@ class Rehearsal {
   }
 
   async apply(changes: readonly Change[]): Promise<void> {
-    for (let at = 0; at < changes.length; at += ROWS_AT_ONCE) {
-      const result = this.#commit(changes.slice(at, at + ROWS_AT_ONCE));
+    for (const part of inParts(changes)) {
+      const result = this.#commit(part);
       assert(result.ok, `a rehearsed plan fits its own state: ${result.ok ? "" : result.message}`);
       await this.#pause();
     }

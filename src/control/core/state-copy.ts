@@ -4,7 +4,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { StateTables } from "../../state/core/tables.ts";
 
 /** Rows that are written between two looks at the clock. */
-export const ROWS_AT_ONCE = 200;
+const ROWS_AT_ONCE = 200;
 
 /** Lets other work run if it is time. Rejects if nobody waits for the result any more. */
 export type Pause = () => Promise<void>;

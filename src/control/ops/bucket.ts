@@ -7,6 +7,7 @@ import type { BackupView, BucketView } from "../../model/answers/bucket-views.ts
 import { askAll } from "../../model/node/ask.ts";
 import { BACKUP_LABEL, BUCKET_FEATURE } from "../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../model/service/options/data.ts";
+import { runsOlder } from "../../model/state/abilities.ts";
 import {
   type BackupFields,
   BUCKET_ID,
@@ -23,14 +24,13 @@ import type { Asked } from "../access/powers.ts";
 import { sees, shownText } from "../access/sight.ts";
 import { ADMINS, ofAnyProject, ofCluster } from "../access/subjects.ts";
 import { ofVolumeGroup } from "../access/volumes.ts";
-import { askerOf, type OperationContext } from "../context.ts";
+import { askerOf, type OperationContext, submitInParts } from "../context.ts";
 import { hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 import type { None } from "../views.ts";
 import { clusterOf } from "./swarm.ts";
 import { refuse } from "./volume-moves.ts";
 import { readyNodes } from "./volume-reports.ts";
-import { submitInParts } from "./volumes.ts";
 
 /** Sets the bucket, and requests backups. The leader's `Backups` makes them. */
 
@@ -76,7 +76,7 @@ async function setBucket(
   const { view, signal } = ctx;
   checkAccess(access);
   const older = managerWithout(view, BUCKET_FEATURE);
-  if (older !== null) refuse(`manager ${older} runs an older swarmd: upgrade it first`);
+  if (older !== null) refuse(runsOlder(`manager ${older}`));
   const { nodeId } = ctx.status();
   const isSame = (known: Bucket | undefined): boolean =>
     known?.address === access.address && known.password === access.password;

@@ -1,4 +1,3 @@
-import { isSwarmError } from "../../base/errors.ts";
 import type { CronJob, CronRun } from "../../model/answers/cron-job.ts";
 import { toolIn } from "../../model/service/foreign-labels.ts";
 import type { Schedule } from "../../model/service/options/schedule.ts";
@@ -23,6 +22,7 @@ import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { findService, visibleServices } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
+import { againIfStale } from "../trial.ts";
 import type { None, Ref } from "../views.ts";
 
 function listCronJobs(ctx: OperationContext, args: Ref): readonly CronJob[] {
@@ -92,26 +92,20 @@ function findScheduled(view: StateView, ref: string): readonly [Service, Schedul
   throw rpcError("failed_precondition", `service ${service.spec.Name} has no schedule: ${why}`);
 }
 
-/** Limit of tries. Planners write the same row, so a change may come too late. */
-const TRIES = 5;
-
 /** Changes a service on a schedule. `fieldsOf` sees its newest state, and may refuse. */
 async function changeScheduled(
   ctx: OperationContext,
   ref: string,
   fieldsOf: (service: Service, state: ScheduleState) => Partial<Service>,
 ): Promise<void> {
-  for (let tries = 1; ; tries += 1) {
+  // Planners write the same row.
+  await againIfStale(async () => {
     const [service, state] = findScheduled(ctx.view, ref);
     const { id, version: ifVersion } = service;
-    const fields = fieldsOf(service, state);
-    try {
-      await ctx.submit([{ op: "patch", table: "services", id, fields, ifVersion }]);
-      return;
-    } catch (error) {
-      if (!isSwarmError(error, "out_of_sequence") || tries === TRIES) throw error;
-    }
-  }
+    await ctx.submit([
+      { op: "patch", table: "services", id, fields: fieldsOf(service, state), ifVersion },
+    ]);
+  });
 }
 
 async function runCronJob(ctx: OperationContext, args: Ref): Promise<None> {

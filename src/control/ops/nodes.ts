@@ -14,7 +14,7 @@ import { allVolumes } from "../../volumes/core/listing.ts";
 import { lostWithNode, recordsAfterRemoval } from "../../volumes/core/rejoin.ts";
 import { shownManagers, shownNode } from "../access/sight.ts";
 import { ADMINS, ofAnyProject } from "../access/subjects.ts";
-import { askerOf, type OperationContext } from "../context.ts";
+import { askerOf, type OperationContext, submitInParts } from "../context.ts";
 import { outOfSequence, rpcError } from "../core/errors.ts";
 import { nodeTest } from "../core/filters.ts";
 import { findNode } from "../core/lookup.ts";
@@ -29,9 +29,6 @@ const PLAN_TIMEOUT_MS = 60_000;
 
 /** A manager leaves the Raft group a moment after its demotion, and a script removes it at once. */
 const DEMOTION_WAIT_MS = 5_000;
-
-/** Changes in one transaction while the tasks of a removed node are given up. */
-const MAX_ORPHANS_PER_SUBMIT = 200;
 
 function listNodes(
   ctx: OperationContext,
@@ -140,9 +137,7 @@ async function removeNode(
     ];
     warnOfBackups(ctx, lost);
     // Delete the node last, so that an interrupted removal can be repeated.
-    for (let at = 0; at < changes.length; at += MAX_ORPHANS_PER_SUBMIT) {
-      await ctx.submit(changes.slice(at, at + MAX_ORPHANS_PER_SUBMIT));
-    }
+    await submitInParts(ctx, changes);
   });
   return {};
 }

@@ -1,11 +1,11 @@
 import { isAtLeast, isLimited, roleOn } from "../../model/access/projects.ts";
 import type { MoveView, RebalanceView } from "../../model/answers/pool-views.ts";
 import type { Change } from "../../model/state/change.ts";
+import { inParts } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { planRebalance, reasonToSkip, type TaskMove } from "../../orchestrator/core/rebalance.ts";
-import { MAX_CHANGES_PER_TRANSACTION } from "../../state/core/transaction-codec.ts";
 import { type Asked, powersIn } from "../access/powers.ts";
 import { ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
@@ -66,9 +66,8 @@ async function rebalance(
 }
 
 async function markTasks(ctx: OperationContext, moves: readonly TaskMove[]): Promise<void> {
-  for (let at = 0; at < moves.length; at += MAX_CHANGES_PER_TRANSACTION) {
-    const changes = moves
-      .slice(at, at + MAX_CHANGES_PER_TRANSACTION)
+  for (const part of inParts(moves)) {
+    const changes = part
       .filter(({ task }) => ctx.view.table("tasks").get(task.id) !== undefined)
       .map(({ task: { id }, toNodeId: nodeId }): Change => {
         const fields = { relocation: { nodeId, sinceMs: ctx.nowMs } };

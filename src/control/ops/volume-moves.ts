@@ -1,7 +1,7 @@
-import { isSwarmError } from "../../base/errors.ts";
 import type { MoveOffer, MoveView, PlannedMove } from "../../model/answers/slot-views.ts";
 import type { DiskAmount, VolumeReport } from "../../model/node/volume-work.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
+import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -25,6 +25,7 @@ import type { OperationContext } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { findNode, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
+import { againIfStale } from "../trial.ts";
 import type { None, Ref } from "../views.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 
@@ -40,7 +41,7 @@ export function refuse(text: string): never {
 
 export function checkManagers(view: StateView): void {
   const manager = managerWithout(view, HOMES_FEATURE);
-  if (manager !== null) refuse(`manager ${manager} runs an older swarmd: upgrade it first`);
+  if (manager !== null) refuse(runsOlder(`manager ${manager}`));
 }
 
 export function offerOf(
@@ -215,18 +216,14 @@ async function cancelMove(
   ctx: OperationContext,
   { name }: { readonly name: string },
 ): Promise<None> {
-  for (;;) {
+  // The move writes its progress into the same row.
+  await againIfStale(async () => {
     const move = moveOf(ctx.view, name);
     if (!move || !isCancelable(move))
       throw rpcError("not_found", `volume ${name} is not being moved`);
-    try {
-      await ctx.submit([patchMove(move, { phase: "failed", message: `canceled by ${ctx.by}` })]);
-      return {};
-    } catch (error) {
-      // The move has reported its progress meanwhile.
-      if (!isSwarmError(error, "out_of_sequence")) throw error;
-    }
-  }
+    await ctx.submit([patchMove(move, { phase: "failed", message: `canceled by ${ctx.by}` })]);
+  });
+  return {};
 }
 
 export const MOVE_OPERATIONS = {

@@ -4,6 +4,7 @@ import type { RecoveryView, RestoreView } from "../../model/answers/bucket-views
 import { BACKED_UP_AT_ONCE, type BackupPart } from "../../model/node/backup-work.ts";
 import type { DiskAmount, VolumeReport } from "../../model/node/volume-work.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { runsOlder } from "../../model/state/abilities.ts";
 import type { Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
@@ -15,6 +16,7 @@ import { lackOfRoom, MoveTargets, obstacleNow } from "../../volumes/core/move-pl
 import { ADMINS } from "../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../access/volumes.ts";
 import type { OperationContext } from "../context.ts";
+import { submitInParts } from "../context.ts";
 import { findNode, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
 import { chooseBackups, listBackups } from "./backup-choice.ts";
@@ -23,7 +25,6 @@ import { nodeRemoval } from "./nodes.ts";
 import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "./volume-data.ts";
 import { offerOf, refuse } from "./volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
-import { submitInParts } from "./volumes.ts";
 
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
 
@@ -100,7 +101,7 @@ function keptName(name: string, nowMs: number): string {
 
 function checkTarget(view: StateView, node: Node, report: VolumeReport, size: DiskAmount): void {
   const host = hostOf(view, node.id);
-  if (!node.description?.backsUp) refuse(`node ${host} runs an older swarmd: upgrade it`);
+  if (!node.description?.backsUp) refuse(runsOlder(`node ${host}`));
   report.volumes.forEach(checkCopyable);
   const lack = lackOfRoom(host, size, report.room);
   if (lack !== "") refuse(lack);

@@ -26,7 +26,7 @@ import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { allVolumes, isInUse, keptVolumes, namesInCluster } from "../../volumes/core/listing.ts";
 import { ofAnyProject, ofReplica, only } from "../access/subjects.ts";
 import { ofVolume, shownVolumes } from "../access/volumes.ts";
-import { askerOf, type OperationContext, warnOfSilence } from "../context.ts";
+import { askerOf, type OperationContext, submitInParts, warnOfSilence } from "../context.ts";
 import { rpcError } from "../core/errors.ts";
 import { findNode, findService, hostOf } from "../core/lookup.ts";
 import { operation } from "../operation.ts";
@@ -36,8 +36,6 @@ import { answered, readyNodes, reportsOf, warnOfBackups } from "./volume-reports
 /** A list waits no longer for sizes. */
 const SIZE_WAIT_MS = 3_000;
 const SURVEY_TIMEOUT_MS = 15_000;
-/** Changes in one transaction. */
-const CHANGES_MAX = 200;
 
 /** `name` limits the list to one volume; empty for all. */
 async function surveyVolumes(
@@ -128,15 +126,6 @@ async function releaseSlot(
   await submitInParts(ctx, releaseChanges(ctx.view, service, slot, ctx.nowMs));
   warnOfBackups(ctx, [...tie.volumes, ...awaited]);
   return tie;
-}
-
-export async function submitInParts(
-  ctx: OperationContext,
-  changes: readonly Change[],
-): Promise<void> {
-  for (let at = 0; at < changes.length; at += CHANGES_MAX) {
-    await ctx.submit(changes.slice(at, at + CHANGES_MAX));
-  }
 }
 
 function checkNotMoving(view: StateView, name: string): void {

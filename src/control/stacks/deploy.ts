@@ -16,6 +16,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { withSharedFiles } from "../../model/service/shared-files.ts";
 import { withFullNamesOf } from "../../model/service/short-names.ts";
 import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
+import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
@@ -65,8 +66,7 @@ export async function deployProject(
 ): Promise<DeployOutcome> {
   const { name: stack, id, isPlan } = args;
   const old = managerWithout(ctx.view, COMPOSE_FEATURE);
-  if (old !== null)
-    refuse(`manager ${old} runs an older swarmd: upgrade it first (swarmd up --upgrade)`);
+  if (old !== null) refuse(runsOlder(`manager ${old}`));
   const sent = {
     ...args.request,
     Services: (args.request.Services ?? []).map(normalizeServiceSpec),

@@ -38,3 +38,8 @@ export function abilitiesWith(has: (flag: AbilityFlag) => boolean): Abilities {
 }
 
 export const OWN_ABILITIES = abilitiesWith(() => true);
+
+/** Why something is refused during an upgrade. `who` is such as `manager m1`. */
+export function runsOlder(who: string): string {
+  return `${who} runs an older swarmd: upgrade it first (swarmd up --upgrade)`;
+}

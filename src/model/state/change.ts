@@ -1,3 +1,4 @@
+import { isSwarmError } from "../../base/errors.ts";
 import type { TableName, Tables, TaskStatus } from "./rows.ts";
 
 type RowFields<T extends TableName> = Omit<Tables[T], "version" | "createdAtMs" | "updatedAtMs">;
@@ -66,7 +67,21 @@ export type TransactionResult =
     };
 
 /** The errors of a transaction whose rows have changed since it was made. */
-export const STALE_CODES = ["out_of_sequence", "already_exists", "not_found"] as const;
+const STALE_CODES = ["out_of_sequence", "already_exists", "not_found"] as const;
+
+export function isStale(error: unknown): boolean {
+  return STALE_CODES.some(code => isSwarmError(error, code));
+}
+
+/** As in SwarmKit (MaxChangesPerTransaction). */
+export const MAX_CHANGES_PER_TRANSACTION = 200;
+
+/** Splits changes that need not be made at once into those of several transactions. */
+export function inParts<T>(changes: readonly T[]): readonly (readonly T[])[] {
+  const size = MAX_CHANGES_PER_TRANSACTION;
+  const length = Math.ceil(changes.length / size);
+  return Array.from({ length }, (_, i) => changes.slice(i * size, (i + 1) * size));
+}
 
 /** A row before and after a transaction. Null: it does not exist then. */
 export type RowEvent = {

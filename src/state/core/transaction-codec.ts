@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { Change, Transaction } from "../../model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../model/state/change.ts";
 import { TABLE_NAMES } from "../../model/state/rows.ts";
 import type { StateFeature } from "../../model/state/state-feature.ts";
 import { TASK_STATES } from "../../model/state/task-state.ts";
@@ -17,8 +18,6 @@ const FEATURES_FORMAT = 2;
  * because a service's spec is stored twice here: as the present one and as a version.
  */
 export const MAX_TRANSACTION_BYTES = 3 * 1024 * 1024;
-/** Changes in one transaction (SwarmKit MaxChangesPerTransaction). */
-export const MAX_CHANGES_PER_TRANSACTION = 200;
 
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();

@@ -3,6 +3,7 @@
  * the daemon (Raft on disk, state, planners, dispatcher, cluster port with TLS) with the daemon's
  * flags.
  */
+
 import { setMaxListeners } from "node:events";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
@@ -18,11 +19,11 @@ import { ImageStore } from "../../../src/images/store.ts";
 import { ImageTaker, type NodeImages } from "../../../src/images/taker.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import type { Change, Commit } from "../../../src/model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import type { RootCa } from "../../../src/pki/ca.ts";
 import { RAFT_CLIENT_LIMITS } from "../../../src/raft/transport/grpc-transport.ts";
 import { RpcClients } from "../../../src/rpc/clients.ts";
 import type { Identity } from "../../../src/rpc/ports.ts";
-import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/state/core/transaction-codec.ts";
 import { KernelRng, newIdSource } from "../../../src/system/kernel-rng.ts";
 import { newLogger } from "../../../src/system/logger.ts";
 import { realClock } from "../../../src/system/real.ts";

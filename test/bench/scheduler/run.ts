@@ -5,12 +5,10 @@ import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import type { Change } from "../../../src/model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import { PlannerLoop } from "../../../src/orchestrator/loop.ts";
 import { SCHEDULER_KEY, Scheduler } from "../../../src/scheduler/core/scheduler.ts";
-import {
-  encodeTransaction,
-  MAX_CHANGES_PER_TRANSACTION,
-} from "../../../src/state/core/transaction-codec.ts";
+import { encodeTransaction } from "../../../src/state/core/transaction-codec.ts";
 import { ReplicatedStore } from "../../../src/state/store.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { rowsOf, type Shape } from "./shapes.ts";

@@ -6,6 +6,7 @@ import { readService } from "../../../src/model/service/read-service.ts";
 import { nextScheduleState, suspend } from "../../../src/model/service/schedule-state.ts";
 import { nextStartWait, servicesAfter } from "../../../src/model/service/start-order.ts";
 import type { Change } from "../../../src/model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import { type Planner, PlannerCaches } from "../../../src/model/state/planner.ts";
 import {
   type ScheduleState,
@@ -33,7 +34,6 @@ import { releaseChanges } from "../../../src/orchestrator/core/slot-release.ts";
 import { StartOrderPlanner } from "../../../src/orchestrator/core/start-order-planner.ts";
 import { volumeRecorder } from "../../../src/orchestrator/core/volume-records.ts";
 import { readDueTimes } from "../../../src/orchestrator/due-times.ts";
-import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/state/core/transaction-codec.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aCluster, aNetwork, aNode, aService, aStatus, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";

@@ -6,13 +6,13 @@ import { SeededRng } from "../../../src/base/rng.ts";
 import { NS_PER_S } from "../../../src/base/units.ts";
 import type { ServiceSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { nodeHealthPlanner } from "../../../src/orchestrator/core/node-health.ts";
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
 import { reaperPlanner } from "../../../src/orchestrator/core/reaper.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
-import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/state/core/transaction-codec.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import {
   aCluster,

@@ -3,6 +3,7 @@ import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import type { Change, Transaction } from "../../../src/model/state/change.ts";
+import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import { applyTransaction } from "../../../src/state/core/apply.ts";
 import { canonicalJson } from "../../../src/state/core/canonical.ts";
 import { Digester } from "../../../src/state/core/digest.ts";
@@ -16,7 +17,6 @@ import { StateTables } from "../../../src/state/core/tables.ts";
 import {
   decodeTransaction,
   encodeTransaction,
-  MAX_CHANGES_PER_TRANSACTION,
   MAX_TRANSACTION_BYTES,
 } from "../../../src/state/core/transaction-codec.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
