@@ -1,7 +1,9 @@
+import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
 import { hostOf } from "../control/core/lookup.ts";
 import type { ManagerStanding } from "../control/core/problems/hosts.ts";
+import { isUnexamined } from "../control/core/problems/unexamined.ts";
 import { askTraffic } from "../control/core/site-traffic.ts";
 import { findProblems } from "../control/problems.ts";
 import { needsAttention, type Problem } from "../model/answers/problem.ts";
@@ -11,14 +13,13 @@ import type { DeliveryFailure, Receiver } from "../model/state/receiver-rows.ts"
 import { type DutyDeps, onChanges } from "../state/on-changes.ts";
 import { Damper } from "./core/damper.ts";
 import { requestFor } from "./core/messages.ts";
-import { type News, newsFor, toldAfter } from "./core/news.ts";
+import { newsFor } from "./core/news.ts";
 import { type CallWebhook, deliver, type Refusal, Retries } from "./webhook.ts";
 
 export const ROUND_MS = 10_000;
 const HEARTBEAT_MS = MS_PER_MINUTE;
 /** Each node of the edge is asked, and the counts cover several minutes. */
 const TRAFFIC_MS = MS_PER_MINUTE;
-const NO_NEWS: News = { begun: [], ended: [] };
 
 export interface NotifyDeps extends DutyDeps {
   readonly nodeId: string;
@@ -103,8 +104,16 @@ export class Notifier {
       this.#trafficDueMs = clock.monoMs() + (isFirst ? ROUND_MS : TRAFFIC_MS);
     }
     const facts = { nowMs: clock.nowMs(), managers: managers() };
-    const problems = findProblems(store.view, facts, this.#traffic).filter(needsAttention);
-    this.#damper.observe(problems, clock.monoMs());
+    const listed = findProblems(store.view, facts, this.#traffic);
+    const problems = listed.filter(needsAttention);
+    const told = store.view
+      .table("receivers")
+      .unordered()
+      .flatMap(receiver => receiver.told);
+    const unexamined = told.filter(({ key }) =>
+      isUnexamined(store.view, { ...facts, listed }, key),
+    );
+    this.#damper.observe(problems, unexamined, clock.monoMs());
     this.#lasting = problems.filter(problem => this.#damper.hasBegun(problem));
     this.#roundDueMs = clock.monoMs() + ROUND_MS;
   }
@@ -134,17 +143,20 @@ export class Notifier {
   /** Returns the fields of the row that change. */
   async #send(receiver: Receiver, line: Line, signal: AbortSignal): Promise<Partial<Receiver>> {
     const { store, clock, nodeId } = this.#deps;
-    const { url, format, told, isTestRequested } = receiver;
+    const { url, format, isTestRequested } = receiver;
     if (url === "" || !(isTestRequested || line.retries.isDue(clock.monoMs()))) return {};
-    const hasEnded = (key: string): boolean => this.#damper.hasEnded(key, clock.monoMs());
-    const news = isTestRequested ? NO_NEWS : newsFor(store.view, receiver, this.#lasting, hasEnded);
-    if (!isTestRequested && news.begun.length + news.ended.length === 0) return {};
+    const moment = { damper: this.#damper, nowMs: clock.monoMs() };
+    const { told, ...news } = isTestRequested
+      ? { begun: [], ended: [], told: receiver.told }
+      : newsFor(store.view, receiver, this.#lasting, moment);
+    // A problem that has eased is recorded without a message.
+    if (!isTestRequested && news.begun.length + news.ended.length === 0)
+      return deepEqual(told, receiver.told) ? {} : { told };
     const origin = { from: hostOf(store.view, nodeId), atMs: clock.nowMs() };
     const message = { ...news, ...origin, ...(isTestRequested && { isTest: isTestRequested }) };
     const refusal = await deliver(requestFor(format, url, message), this.#deps, signal);
     line.retries.record(refusal, clock.monoMs());
-    if (refusal === null)
-      return { told: toldAfter(told, news), sentAtMs: origin.atMs, failure: null };
+    if (refusal === null) return { told, sentAtMs: origin.atMs, failure: null };
     const failure = this.#failureAfter(receiver, receiver.failure, refusal);
     return failure === receiver.failure ? {} : { failure };
   }

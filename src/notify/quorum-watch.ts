@@ -5,7 +5,7 @@ import type { Receiver, ToldProblem } from "../model/state/receiver-rows.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { Damper } from "./core/damper.ts";
 import { requestFor } from "./core/messages.ts";
-import { newsFor, toldAfter } from "./core/news.ts";
+import { newsFor } from "./core/news.ts";
 import { type NotifyDeps, ROUND_MS } from "./notifier.ts";
 import { deliver, Retries } from "./webhook.ts";
 
@@ -22,17 +22,17 @@ export async function watchQuorum(deps: NotifyDeps, signal: AbortSignal): Promis
   const { store, clock, logger, nodeId } = deps;
   const damper = new Damper(clock.monoMs());
   const lines = new Map<string, Line>();
-  const hasEnded = (key: string): boolean => damper.hasEnded(key, clock.monoMs());
 
   const tell = async (receiver: Receiver, lasting: readonly Problem[]): Promise<void> => {
     const line = lines.get(receiver.id) ?? { retries: new Retries(), told: [] };
     lines.set(receiver.id, line);
-    const news = newsFor(store.view, { ...receiver, told: line.told }, lasting, hasEnded);
+    const moment = { damper, nowMs: clock.monoMs() };
+    const news = newsFor(store.view, { ...receiver, told: line.told }, lasting, moment);
     if (news.begun.length + news.ended.length === 0 || !line.retries.isDue(clock.monoMs())) return;
     const message = { ...news, from: hostOf(store.view, nodeId), atMs: clock.nowMs() };
     const refusal = await deliver(requestFor(receiver.format, receiver.url, message), deps, signal);
     line.retries.record(refusal, clock.monoMs());
-    if (refusal === null) line.told = toldAfter(line.told, news);
+    if (refusal === null) line.told = news.told;
     else logger.warn("cannot notify a receiver", { receiver: receiver.id, error: refusal.message });
   };
 
@@ -41,7 +41,7 @@ export async function watchQuorum(deps: NotifyDeps, signal: AbortSignal): Promis
     if (receivers.length === 0) return null;
     const managers = deps.managers();
     const problems = [quorumProblem(store.view, managers)].filter(problem => problem !== null);
-    damper.observe(problems, clock.monoMs());
+    damper.observe(problems, [], clock.monoMs());
     const isSpeaker = managers.every(one => !one.reachable || one.nodeId >= nodeId);
     const lasting = problems.filter(problem => isSpeaker && damper.hasBegun(problem));
     await Promise.all(receivers.map(receiver => tell(receiver, lasting)));

@@ -83,14 +83,21 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
   const manager = lab.host(leader.name === "m2" ? "m3" : "m2");
   const w1 = lab.host("w1");
   const requests = await startReceiver(t, lab);
-  const heard = (): readonly string[] =>
-    requests()
+  const heard = (): readonly string[] => {
+    const news = requests()
       .filter(line => line.startsWith("/hook "))
-      .map(line => JSON.parse(line.slice("/hook ".length)) as News)
-      .flatMap(({ begun, ended }) => [
-        ...begun.map(one => one.text),
-        ...ended.map(one => `over: ${one.text}`),
-      ]);
+      .map(line => JSON.parse(line.slice("/hook ".length)) as News);
+    const begun = news.flatMap(one => one.begun);
+    // On a slow machine, the disk may be sent as a warning before it is full.
+    const hasWarned = begun.some(({ kind, level }) => kind === "disk" && level === "warning");
+    const firsts = begun.filter(
+      ({ kind, level }) => !(hasWarned && kind === "disk" && level === "urgent"),
+    );
+    return [
+      ...firsts.map(one => one.text),
+      ...news.flatMap(({ ended }) => ended.map(one => `over: ${one.text}`)),
+    ];
+  };
   const untilHeard = (text: string) =>
     until(text, () => heard().includes(text), MESSAGE_TIMEOUT_MS);
   const create = (name: string, host: string, ...rest: string[]): Promise<string> => {

@@ -12,6 +12,8 @@ export interface ToldProblem {
   readonly kind: string;
   readonly text: string;
   readonly owner: string;
+  /** How bad the receiver believes it to be (`gradeOf`). COMPAT(0.3): absent in older rows. */
+  readonly grade?: number;
 }
 
 export interface DeliveryFailure {

@@ -1,6 +1,7 @@
 import { backoffMs } from "../../base/backoff.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
 import type { Problem, ProblemKind } from "../../model/answers/problem.ts";
+import type { ToldProblem } from "../../model/state/receiver-rows.ts";
 
 /** A problem is sent after it has lasted this long. A restart of a daemon takes less. */
 const HOLD_MS = 20 * MS_PER_S;
@@ -18,6 +19,22 @@ const LONGER_HOLDS_MS: { readonly [Kind in ProblemKind]?: number } = {
 /** A problem has ended after this time without it, which doubles each time that it comes back. */
 const QUIET = { baseMs: 30 * MS_PER_S, maxMs: 30 * MS_PER_MINUTE } as const;
 const FORGET_MS = MS_PER_HOUR;
+
+const WORST_GRADE = 2;
+
+/** A problem is sent again when its grade rises. */
+export function gradeOf({ kind, level }: Problem): number {
+  return kind === "crash-loop" ? WORST_GRADE : Number(level === "urgent");
+}
+
+/** Each grade begins and ends like a problem of its own. */
+function keyAt(key: string, grade: number): string {
+  return grade === 0 ? key : `${key} ${grade}`;
+}
+
+function keysUpTo(key: string, grade = 0): readonly string[] {
+  return Array.from({ length: grade + 1 }, (_, lower) => keyAt(key, lower));
+}
 
 interface Episode {
   readonly firstMs: number;
@@ -37,8 +54,12 @@ export class Damper {
     this.#startedMs = nowMs;
   }
 
-  observe(problems: readonly Problem[], nowMs: number): void {
-    const present = new Set(problems.map(({ key }) => key));
+  /** Problems that cannot be examined at present count as unchanged. */
+  observe(problems: readonly Problem[], unexamined: readonly ToldProblem[], nowMs: number): void {
+    const present = new Set([
+      ...problems.flatMap(problem => keysUpTo(problem.key, gradeOf(problem))),
+      ...unexamined.flatMap(({ key, grade }) => keysUpTo(key, grade)),
+    ]);
     for (const [key, episode] of this.#episodes) {
       if (present.has(key)) continue;
       if (nowMs - episode.lastMs > FORGET_MS) this.#episodes.delete(key);
@@ -56,6 +77,16 @@ export class Damper {
     const episode = this.#episodes.get(key);
     const holdMs = LONGER_HOLDS_MS[kind] ?? HOLD_MS;
     return episode !== undefined && episode.lastMs - episode.firstMs >= holdMs;
+  }
+
+  /** The grade of a problem that was sent, once a change of it has lasted. */
+  gradeAfter({ key, grade = WORST_GRADE }: ToldProblem, problem: Problem, nowMs: number): number {
+    const present = gradeOf(problem);
+    const hasLasted =
+      present > grade
+        ? this.hasBegun({ ...problem, key: keyAt(key, present) })
+        : this.hasEnded(keyAt(key, grade), nowMs);
+    return hasLasted ? present : grade;
   }
 
   /** A problem that an earlier leader has sent gets the same time, from the start of this one. */

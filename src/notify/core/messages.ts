@@ -86,7 +86,7 @@ const FORMATS: Readonly<Record<MessageFormat, (url: string, message: Message) =>
         atMs: message.atMs,
         text: textOf(message),
         begun: message.begun.map(({ link, cause, ...problem }) => problem),
-        ended: message.ended,
+        ended: message.ended.map(({ grade, ...problem }) => problem),
       }),
   };
 

@@ -3,10 +3,14 @@ import { addStatusCommand } from "../../../cli/commands/status.ts";
 import { GIB, MS_PER_DAY, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { type ProblemFacts, problemsOf } from "../../../src/control/core/problems/problems.ts";
 import { problemsFor } from "../../../src/control/core/problems/sight.ts";
+import { isUnexamined } from "../../../src/control/core/problems/unexamined.ts";
+import type { BackupView } from "../../../src/model/answers/bucket-views.ts";
 import type { SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { Problem } from "../../../src/model/answers/problem.ts";
+import type { Release } from "../../../src/model/state/release-rows.ts";
 import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
 import { completedText, rolledBackText } from "../../../src/model/state/update-text.ts";
+import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { aSpec } from "../../support/control-calls.ts";
@@ -17,6 +21,34 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 const MANAGERS = ["m1", "m2", "m3"];
 const ONCE = { TaskTemplate: { RestartPolicy: { Condition: "on-failure" } } } as const;
 const DOWN = { state: "down", message: "heartbeat failure", addr: "" } as const;
+const SITE: SiteView = {
+  host: "a.test",
+  path: "",
+  service: "web",
+  serviceId: "s",
+  problem: "5xx",
+  target: 80,
+  running: 1,
+  wanted: 1,
+  expiresAtMs: 0,
+  nextTryMs: 0,
+};
+const BACKUP: BackupView = {
+  name: "shop_db",
+  service: "db",
+  schedule: "",
+  problem: "late",
+  pauseLimitMs: 0,
+  last: null,
+  failure: null,
+  dueMs: 0,
+  lateAtMs: 0,
+  check: null,
+  checkDueMs: null,
+  isBusy: false,
+  isChecking: false,
+  isLost: false,
+};
 
 /** Three managers, a worker, and the service `web` with one replica and no task yet. */
 class Cluster {
@@ -45,6 +77,14 @@ class Cluster {
   addFailed(fields: Partial<Task> = {}): this {
     const status = aStatus("failed", { exitCode: 3 });
     return this.add({ status, desiredState: "shutdown", endedAtMs: this.clock.nowMs(), ...fields });
+  }
+
+  addRelease(number: number, state: Release["state"]): this {
+    const lists = { services: [], watched: [], changes: [] };
+    const failure = { service: "web", reason: "why", jobs: [] };
+    const row = { id: `shop/${number}`, stack: "shop", number, by: "", state, failure, ...lists };
+    this.store.put({ op: "create", table: "releases", row: { ...row, origin: "compose up" } });
+    return this;
   }
 
   setNode(id: string, fields: Partial<Node>): this {
@@ -213,8 +253,10 @@ t.test("disks", async t => {
       .lines();
   };
   t.same(linesWith(16 * GIB, 16), []);
-  t.same(linesWith(10 * GIB, 50), ["urgent: The disk of w1 is almost full: 90% used, 10 GiB free"]);
-  t.match(linesWith(50 * GIB, 0), [/100% of its inodes/]);
+  t.same(linesWith(10 * GIB, 50), [
+    "warning: The disk of w1 is almost full: 90% used, 10 GiB free",
+  ]);
+  t.match(linesWith(50 * GIB, 0), [/^urgent: .*100% of its inodes/]);
 });
 
 t.test("updates, runs and data", async t => {
@@ -254,18 +296,9 @@ t.test("updates, runs and data", async t => {
 
 t.test("sites, certificates and keys", async t => {
   const cluster = new Cluster().add();
-  const counts = { target: 80, running: 1, wanted: 1, expiresAtMs: 0, nextTryMs: 0 };
-  const site: SiteView = {
-    host: "a.test",
-    path: "",
-    service: "web",
-    serviceId: "s",
-    problem: "5xx",
-    ...counts,
-  };
-  t.same(cluster.lines({ sites: [site] }), ["urgent: a.test has a problem: 5xx"]);
+  t.same(cluster.lines({ sites: [SITE] }), ["urgent: a.test has a problem: 5xx"]);
   t.match(
-    cluster.lines({ sites: [{ ...site, running: 0 }] }),
+    cluster.lines({ sites: [{ ...SITE, running: 0 }] }),
     [/^note/],
     "its service is the problem",
   );
@@ -331,43 +364,15 @@ t.test("a receiver that fails is a problem", async t => {
 
 t.test("only the newest release of a stack counts", async t => {
   const cluster = new Cluster().add();
-  const release = (number: number, state: "rolled back" | "deployed"): readonly string[] => {
-    const lists = {
-      services: [],
-      watched: [],
-      changes: [],
-      failure: { service: "web", reason: "why", jobs: [] },
-    };
-    const row = {
-      id: `r${number}`,
-      stack: "shop",
-      number,
-      origin: "compose up",
-      by: "",
-      state,
-      ...lists,
-    } as const;
-    cluster.store.put({ op: "create", table: "releases", row });
-    return cluster.lines();
-  };
-  t.same(release(1, "rolled back"), ["warning: Release 1 of shop was rolled back: web: why"]);
-  t.same(release(2, "deployed"), []);
+  t.same(cluster.addRelease(1, "rolled back").lines(), [
+    "warning: Release 1 of shop was rolled back: web: why",
+  ]);
+  t.same(cluster.addRelease(2, "deployed").lines(), []);
 });
 
 t.test("backups", async t => {
-  const times = { pauseLimitMs: 0, last: null, failure: null, dueMs: 0, lateAtMs: 0, check: null };
-  const flags = { isBusy: false, isChecking: false, isLost: false };
-  const backup = {
-    name: "shop_db",
-    service: "db",
-    schedule: "",
-    problem: "late",
-    ...times,
-    ...flags,
-    checkDueMs: null,
-  };
   const problemsWith = (fields: object) =>
-    new Cluster().add().problems({ backups: [{ ...backup, ...fields }] });
+    new Cluster().add().problems({ backups: [{ ...BACKUP, ...fields }] });
   t.match(problemsWith({}), [{ kind: "backup", owner: "shop_db", detail: "late" }]);
   t.match(problemsWith({ isLost: true }), [{ cause: "down" }]);
   t.same(problemsWith({ problem: "" }), []);
@@ -376,6 +381,76 @@ t.test("backups", async t => {
   t.same(paused(2_500), []);
   t.match(paused(2_600), [{ level: "note", text: /paused it for 2.6 s/, detail: /fail at 5 s/ }]);
 });
+
+t.test("a dead host and its services name the restore of a volume that has a backup", async t => {
+  const spec = aSpec("web");
+  const Mounts = [{ Type: "volume", Source: "pg", Target: "/data" } as const];
+  const TaskTemplate = { ContainerSpec: { ...spec.TaskTemplate?.ContainerSpec, Mounts } };
+  const cluster = new Cluster({ spec: { ...spec, TaskTemplate } }).add().after(2);
+  cluster.setNode("w1", { status: DOWN }).setNode("m2", { status: DOWN });
+  const row = {
+    id: slotVolumeId("w1", "pg"),
+    nodeId: "w1",
+    name: "pg",
+    serviceName: "web",
+    slot: 1,
+    releasedTask: null,
+  };
+  cluster.store.put({ op: "create", table: "volumes", row });
+  const commands = (last: BackupView["last"]): readonly string[] =>
+    cluster
+      .problems({ backups: [{ ...BACKUP, name: "pg", problem: "", isLost: true, last }] })
+      .map(({ command }) => command);
+  const restore = "swarmd volume restore pg";
+  t.same(commands({ atMs: 0, bytes: 1, pauseMs: 0 }), ["swarmd node ps m2", restore, restore]);
+  t.same(commands(null), ["swarmd node ps m2", "swarmd node ps w1", "swarmd ps web"]);
+});
+
+t.test(
+  "a problem is unexamined while a greater one hides it, or its fix has no result",
+  async t => {
+    const isOpen = (cluster: Cluster, key: string, facts: Partial<ProblemFacts> = {}): boolean => {
+      const look = {
+        nowMs: cluster.clock.nowMs(),
+        managers: managers(),
+        ...facts,
+        listed: cluster.problems(facts),
+      };
+      return isUnexamined(cluster.store.view, look, key);
+    };
+    const keys = ["engine/w1", "disk/w1", "expiry/nodes", "tasks/s"];
+    const cluster = new Cluster().add();
+    const open = (): readonly string[] =>
+      [...keys, "disk/removed"].filter(key => isOpen(cluster, key));
+    t.same(open(), []);
+    cluster.setNode("w1", { status: DOWN });
+    t.same(open(), keys);
+    t.ok(isOpen(new Cluster().add({ status: aStatus("preparing") }), "tasks/s"));
+    t.ok(isOpen(cluster, "disk/m2", { managers: managers(["m2"]) }));
+
+    const updateStatus = {
+      state: "updating",
+      message: "",
+      startedAtMs: 0,
+      completedAtMs: 0,
+    } as const;
+    t.same(
+      [isOpen(new Cluster({ updateStatus }), "update/s"), isOpen(cluster, "update/s")],
+      [true, false],
+    );
+
+    const sites = [{ ...SITE, running: 0 }];
+    t.same(
+      [isOpen(cluster, "site/a.test", { sites }), isOpen(cluster, "site/a.test")],
+      [true, false],
+    );
+
+    const after = (["deploying", "rolled back", "deployed"] as const).map(state =>
+      isOpen(new Cluster().addRelease(2, state), "release/shop/1"),
+    );
+    t.same(after, [true, true, false]);
+  },
+);
 
 t.test("a project sees its own problems, without the names of other services", async t => {
   const cluster = new Cluster().add({ status: aStatus("pending", { err: "db has the port" }) });

@@ -101,6 +101,13 @@ class World {
     });
   }
 
+  setDisk(id: string, usedPercent: number): void {
+    const disk = { totalBytes: 100, freeBytes: 100 - usedPercent, totalInodes: 0, freeInodes: 0 };
+    const { description } = aNode({ id });
+    const fields = { description: description && { ...description, disk } };
+    this.store.put({ op: "patch", table: "nodes", id, fields });
+  }
+
   /** Returns the messages of these seconds. */
   async pass(seconds: number): Promise<readonly string[]> {
     await elapse(this.clock, seconds * MS_PER_S);
@@ -157,6 +164,46 @@ t.test("a short problem is not sent, and one that comes and goes is sent once", 
   }
   t.same(heard, ["ops +Host w1 is down"]);
   t.same(await world.pass(1_800), ["ops -Host w1 is down"]);
+});
+
+const FULL = "The disk of w1 is almost full";
+
+t.test("a problem of a host that dies ends only when the host is back without it", async t => {
+  const world = await started(t);
+  world.setDisk("w1", 90);
+  t.same(await world.pass(60), [`ops +${FULL}`]);
+  world.setHost("w1", "down");
+  t.same(await world.pass(120), ["ops +Host w1 is down"]);
+  await world.changeLeader();
+  t.same(await world.pass(120), []);
+  world.setHost("w1", "ready");
+  t.same(await world.pass(120), ["ops -Host w1 is down"]);
+  world.setDisk("w1", 50);
+  t.same(await world.pass(120), [`ops -${FULL}`]);
+});
+
+t.test("a problem is sent again each time that it gets worse for a while", async t => {
+  const world = await started(t);
+  const heardAt = (usedPercent: number, seconds = 300): Promise<readonly string[]> => {
+    world.setDisk("w1", usedPercent);
+    return world.pass(seconds);
+  };
+  t.same(await heardAt(86), [`ops +${FULL}`]);
+  t.same([...(await heardAt(99, 15)), ...(await heardAt(90))], [], "not for a moment");
+  t.same(await heardAt(99), [`ops +${FULL}`]);
+  await world.changeLeader();
+  t.same([...(await heardAt(90, 15)), ...(await heardAt(99))], [], "nor after a moment of relief");
+  t.same(await heardAt(90), []);
+  t.same(await heardAt(99), [`ops +${FULL}`]);
+  t.same(await heardAt(50), [`ops -${FULL}`]);
+});
+
+t.test("a problem that release 0.3 has sent is not repeated", async t => {
+  const world = new World(t);
+  world.addReceiver("ops", { told: [{ key: "disk/w1", kind: "disk", text: FULL, owner: "" }] });
+  world.setDisk("w1", 99);
+  await world.changeLeader();
+  t.same(await world.pass(300), []);
 });
 
 t.test(

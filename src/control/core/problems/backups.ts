@@ -1,3 +1,4 @@
+import { listed } from "../../../base/text.ts";
 import { MS_PER_S } from "../../../base/units.ts";
 import { keptNames, OFF } from "../../../bucket/core/policy.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
@@ -13,6 +14,21 @@ const NOTE = {
   command: "swarmd bucket status",
   link: "#/storage",
 } as const;
+
+/** Names the restore, if a backup can replace volumes that `isOwn` accepts and no live host has. */
+export function withRestore(
+  problem: Problem,
+  backups: readonly BackupView[],
+  isOwn: (volume: string) => boolean,
+): Problem {
+  const lost = backups.flatMap(({ name, isLost, last }) =>
+    isLost && last && isOwn(name) ? name : [],
+  );
+  if (lost.length === 0) return problem;
+  const advice = `if the host is permanently lost, restore ${listed(lost)}`;
+  const detail = problem.detail === "" ? advice : `${problem.detail}; ${advice}`;
+  return { ...problem, detail, command: `swarmd volume restore ${lost[0]}` };
+}
 
 function failures(backups: readonly BackupView[]): readonly Problem[] {
   return backups

@@ -1,4 +1,5 @@
 import { listed } from "../../../base/text.ts";
+import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { inodePercent, isUnderPressure, spacePercent } from "../../../model/state/disk.ts";
 import type { Node } from "../../../model/state/rows.ts";
@@ -6,7 +7,9 @@ import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { waitReason } from "../../../model/state/wait-reasons.ts";
 import { bytes, plural } from "../../../model/text/amounts.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
 import { hostOf } from "../lookup.ts";
+import { withRestore } from "./backups.ts";
 
 export interface ManagerStanding {
   readonly nodeId: string;
@@ -17,12 +20,16 @@ export interface ManagerStanding {
 
 /** A cluster needs so many managers to survive the loss of one. */
 const SAFE_MANAGERS = 3;
+const URGENT_DISK_PERCENT = 95;
 const ENGINE_LOST = waitReason("engineLost", {});
 
 /** `ofServices` names the services that lack tasks because a host is down. */
 export function hostProblems(
   view: StateView,
-  managers: readonly ManagerStanding[],
+  {
+    managers,
+    backups,
+  }: { readonly managers: readonly ManagerStanding[]; readonly backups: readonly BackupView[] },
   ofServices: readonly Problem[],
 ): readonly Problem[] {
   const voters = managers.filter(({ voter }) => voter);
@@ -40,7 +47,9 @@ export function hostProblems(
       isAway && isAtLimit ? "the cluster cannot lose another manager" : "",
       affected.length > 0 ? `short of tasks: ${listed(affected)}` : "",
     ];
-    problems.push(absence(view, node, effects));
+    const isOwn = (volume: string): boolean =>
+      homesOf(view, volume).some(({ nodeId }) => nodeId === node.id);
+    problems.push(withRestore(absence(view, node, effects), backups, isOwn));
   }
   return problems.filter(problem => problem !== null);
 }
@@ -131,7 +140,7 @@ function diskProblem(view: StateView, { id, description }: Node): Problem | null
   return {
     key: `disk/${id}`,
     kind: "disk",
-    level: "urgent",
+    level: Math.max(space, inodes) < URGENT_DISK_PERCENT ? "warning" : "urgent",
     text: `The disk of ${name} is almost full`,
     detail:
       inodes > space

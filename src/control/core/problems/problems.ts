@@ -2,7 +2,8 @@ import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { backupProblems } from "./backups.ts";
+import { usersOf } from "../../../model/volumes/users.ts";
+import { backupProblems, withRestore } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerStanding } from "./hosts.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
@@ -25,10 +26,14 @@ const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 
 /** All that needs attention in the cluster, the most urgent first (docs/notifications.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
-  const { nowMs, managers, sites, backups, certificates } = facts;
-  const ofServices = serviceProblems(view, nowMs);
+  const { nowMs, sites, backups, certificates } = facts;
+  const ofServices = serviceProblems(view, nowMs).map(problem => {
+    const isOwn = (volume: string): boolean =>
+      usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
+    return problem.cause === "down" ? withRestore(problem, backups, isOwn) : problem;
+  });
   return [
-    ...hostProblems(view, managers, ofServices),
+    ...hostProblems(view, facts, ofServices),
     ...oldCopyProblems(view),
     ...ofServices,
     ...releaseProblems(view, nowMs),
