@@ -90,7 +90,7 @@ export interface Executor {
   /** Returns when the process has ended, by its stop signal or by SIGKILL after the grace period. */
   stop(containerId: string, graceMs: number, signal: AbortSignal): Promise<void>;
   kill(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Removes a container with its anonymous volumes, and the task's files. */
+  /** Removes the task's files, and a container by force. Anonymous volumes stay only if it is damaged. */
   remove(containerId: string, taskId: string, signal: AbortSignal): Promise<void>;
   /** Removes secrets and configs of unwanted tasks. Their containers stay. */
   removeFiles(isWanted: (taskId: string) => boolean): Promise<void>;

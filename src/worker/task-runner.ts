@@ -10,6 +10,7 @@ import { readService } from "../model/service/read-service.ts";
 import { taskName } from "../model/service/task-context.ts";
 import { byFamily } from "../model/state/overlay.ts";
 import { isTerminal } from "../model/state/task-state.ts";
+import { ContainerDamage } from "./container-damage.ts";
 import { decideCompanion } from "./core/companion-machine.ts";
 import {
   ABSENT_CONTAINER,
@@ -73,6 +74,9 @@ export class TaskRunner implements Partner {
   readonly #deps: RunnerDeps;
   readonly #backoff: Backoff;
   readonly #checks: TaskChecks;
+  readonly #damages: ContainerDamage;
+  /** The Engine's error while the container is damaged. */
+  #damage: string | undefined;
   #record: TaskRecord;
   #container: ContainerView | null;
   #failure: StepFailure | null = null;
@@ -104,6 +108,7 @@ export class TaskRunner implements Partner {
     this.#container = container;
     this.#deps = deps;
     this.#backoff = new Backoff(STEP_BACKOFF, deps.rng);
+    this.#damages = new ContainerDamage(deps);
     const { executor, clock, rng } = deps;
     this.#checks = new TaskChecks(readService(record.assigned.spec).checks, {
       clock,
@@ -281,7 +286,7 @@ export class TaskRunner implements Partner {
       this.report();
       if (isTerminal(stamped.state)) await this.#removeFiles();
     }
-    if (stopReason !== null && this.#record.stopReason === null) {
+    if (stopReason !== null && stopReason !== this.#record.stopReason) {
       await this.#keep({ ...this.#record, stopReason });
     }
     if (step.kind === "forget") return true;
@@ -347,6 +352,7 @@ export class TaskRunner implements Partner {
       interrupted: container !== null && this.#deps.wasInterrupted(container),
       engineLost: this.#engineLost,
       isStranded: this.#isStranded,
+      damage: this.#damage,
     };
   }
 
@@ -450,7 +456,7 @@ export class TaskRunner implements Partner {
 
   async #inspect(signal: AbortSignal): Promise<void> {
     const news = this.#news;
-    const view = await this.#deps.executor.inspect(this.#ref(), signal);
+    const view = await this.#look(signal);
     const { assigned, status, goal } = this.#record;
     // Started by this process, by an earlier one that was killed then, or by somebody else.
     const isNew = view.phase === "running" && view.pid !== status.pid;
@@ -459,6 +465,25 @@ export class TaskRunner implements Partner {
     // A container that was stopped for its restart is still cut off.
     if (view.phase !== "exited") this.#isCutOff = await this.#hasLostMain(view, signal);
     this.#container = news === this.#news ? view : null;
+  }
+
+  /** Of a damaged container, only its id and phase are known. */
+  async #look(signal: AbortSignal): Promise<ContainerView> {
+    const ref = this.#ref();
+    try {
+      const view = await this.#deps.executor.inspect(ref, signal);
+      this.#damages.reset();
+      if (view.phase !== "absent") this.#damage = undefined;
+      return view;
+    } catch (error) {
+      const { goal, status, stopReason } = this.#record;
+      const mustStop = isEnding(goal) || isTerminal(status.state) || stopReason !== null;
+      const found = await this.#damages.find(error, { ...ref, mustStop }, signal);
+      if (found === undefined) throw error;
+      this.#damage = errorMessage(error);
+      this.#deps.logger.warn("a container is damaged", { error: this.#damage });
+      return { ...ABSENT_CONTAINER, id: found.id, phase: found.phase, pid: status.pid };
+    }
   }
 
   async #hasLostMain({ phase, pid }: ContainerView, signal: AbortSignal): Promise<boolean> {

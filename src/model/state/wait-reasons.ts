@@ -169,6 +169,11 @@ const WAIT_REASONS = {
     meaning: "The node cannot start or watch containers.",
     remedy: "`journalctl -u docker` on that node shows why.",
   },
+  unknown: {
+    text: "the state of its container is unknown: {error}",
+    meaning: "The Docker Engine fails to inspect the container.",
+    remedy: "None if the container is damaged: it is replaced. Else see `journalctl -u docker`.",
+  },
   notReady: {
     text: "not ready: {why}",
     meaning: "The container runs, and the check of `swarmd.ready` fails.",

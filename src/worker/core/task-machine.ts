@@ -9,7 +9,7 @@ import {
   type TaskState,
   UNHEALTHY_TEXT,
 } from "../../model/state/task-state.ts";
-import { waitReason } from "../../model/state/wait-reasons.ts";
+import { isWaitReason, waitReason } from "../../model/state/wait-reasons.ts";
 import type { Standing } from "./check-tally.ts";
 import type { ContainerView } from "./container-view.ts";
 
@@ -68,7 +68,7 @@ export interface StepFailure {
 }
 
 /** Why swarmd stops the container. It is saved before the stop. */
-export type StopReason = "shutdown" | "unhealthy" | "disconnected";
+export type StopReason = "shutdown" | "unhealthy" | "disconnected" | "damaged";
 
 export interface MachineInput {
   readonly goal: Goal;
@@ -101,6 +101,8 @@ export interface MachineInput {
   readonly engineLost: boolean;
   /** The Engine is lost, and the task certainly has no process. */
   readonly isStranded?: boolean;
+  /** The Engine's error, if it can only list the container (container-damage.ts). */
+  readonly damage?: string | undefined;
 }
 
 /** The fields of a TaskStatus that a decision sets. The runner adds the time. */
@@ -116,6 +118,7 @@ export interface Decision {
 
 export const ENGINE_LOST_TEXT = waitReason("engineLost", {});
 const LOST_TEXT = "the task's container is gone: it was removed without swarmd";
+const DAMAGED_TEXT = "the task's container was damaged";
 export const DISCONNECTED_TEXT = "the task's container was disconnected from one of its networks";
 
 /** Returns the next step of a task, for every combination of inputs. */
@@ -130,6 +133,14 @@ export function decide(given: MachineInput): Decision {
   if (outage !== null) return report(input, outage);
   if (isTerminal(input.status.state)) return { ...NOTHING, step: cleanUp(input) };
   if (input.isStranded) return giveUp(input);
+  const { container, status } = input;
+  if (container !== null && (input.damage !== undefined || input.stopReason === "damaged")) {
+    return { ...discard(input, container), stopReason: "damaged" };
+  }
+  const isKnown = container !== null && container.phase !== "removing";
+  if (isKnown && isWaitReason("unknown", status.err)) {
+    return report(input, { err: status.state === "running" ? input.note : "" });
+  }
   if (isEnding(input.goal)) return end(input);
   const handler = ADVANCE[input.status.state];
   return handler === undefined ? reportState(input, "accepted", "accepted") : handler(input);
@@ -139,17 +150,13 @@ const NOTHING: Pick<Decision, "status" | "stopReason"> = { status: null, stopRea
 
 function step(kind: StepKind, input: MachineInput): Decision {
   const failed = input.failure !== null && input.failure.step === kind;
-  // A task that was prepared must not keep the reason after a late answer.
-  const isTold = kind !== "inspect" || input.status.state === "preparing";
-  if (failed && isTold && isNewTrouble(input)) {
-    return report(input, { err: input.trouble });
-  }
+  const err = kind === "inspect" ? waitReason("unknown", { error: input.trouble }) : input.trouble;
+  if (failed && mayShowTrouble(input) && err !== input.status.err) return report(input, { err });
   return { ...NOTHING, step: { kind, afterBackoff: failed } };
 }
 
-function isNewTrouble({ trouble, status, goal, engineLost }: MachineInput): boolean {
-  if (isTerminal(status.state) || goal === "gone" || engineLost) return false;
-  return trouble !== "" && trouble !== status.err;
+function mayShowTrouble({ trouble, status, goal, engineLost }: MachineInput): boolean {
+  return trouble !== "" && !isTerminal(status.state) && goal !== "gone" && !engineLost;
 }
 
 const SHUT_DOWN = { state: "shutdown", message: "shutdown", err: "", pid: 0 } as const;
@@ -189,6 +196,24 @@ function giveUp(input: MachineInput): Decision {
     : report(input, { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0 });
 }
 
+/**
+ * Stops a damaged container and removes it by force. The task ends only after that, so its successor never
+ * runs beside it.
+ */
+function discard(input: MachineInput, { phase }: ContainerView): Decision {
+  const { failure, damage } = input;
+  const hasStopFailed = failure?.step === "stop" && failure.kind !== "temporary";
+  if (phase === "running") {
+    return step(hasStopFailed || failure?.step === "remove" ? "remove" : "stop", input);
+  }
+  if (damage !== undefined && phase !== "absent") return step("remove", input);
+  const err = damage === undefined ? DAMAGED_TEXT : `${DAMAGED_TEXT}: ${damage}`;
+  return report(
+    input,
+    isEnding(input.goal) ? { ...SHUT_DOWN, err } : { state: "failed", err, pid: 0 },
+  );
+}
+
 type Handler = (input: MachineInput) => Decision;
 
 /** Handlers for tasks that should be alive, by state. */
@@ -204,7 +229,7 @@ const ADVANCE: Readonly<Partial<Record<TaskState, Handler>>> = {
 function prepare(input: MachineInput): Decision {
   const { container, failure } = input;
   if (container === null) return step("inspect", input);
-  if (container.phase === "removing") return step("inspect", recheck(input));
+  if (container.phase === "removing") return awaitRemoval(input);
   if (container.phase === "exited") return finish(input, container);
   if (container.phase !== "absent") {
     const message = withImageNote("prepared", input);
@@ -216,8 +241,13 @@ function prepare(input: MachineInput): Decision {
 }
 
 /** This phase ends by itself: inspect the container again after a pause. */
-function recheck(input: MachineInput): MachineInput {
-  return { ...input, failure: { step: "inspect", kind: "temporary", message: "" } };
+function recheck(input: MachineInput, trouble = ""): Decision {
+  const failure = { step: "inspect", kind: "temporary", message: trouble } as const;
+  return step("inspect", { ...input, failure, trouble });
+}
+
+function awaitRemoval(input: MachineInput): Decision {
+  return recheck(input, "the Docker Engine is removing it");
 }
 
 /** Adds a note if the image may be older than the registry's. */
@@ -258,7 +288,7 @@ function start(input: MachineInput): Decision {
 
 /** The end of a pause has an event. The checks that fail afterwards have none. */
 function awaitHealth(input: MachineInput, container: ContainerView): Decision {
-  return container.isPaused ? WAIT : step("inspect", recheck(input));
+  return container.isPaused ? WAIT : recheck(input);
 }
 
 /** Says what the task waits for, as long as it does. */
@@ -340,7 +370,7 @@ function stop(input: MachineInput, reason: StopReason): Decision {
 /** The container of a started task has ended. */
 function ended(input: MachineInput, container: ContainerView): Decision {
   if (container.phase === "exited") return input.mayRestart ? WAIT : finish(input, container);
-  if (container.phase === "removing") return step("inspect", recheck(input));
+  if (container.phase === "removing") return awaitRemoval(input);
   if (container.phase === "created") {
     return reportError(input, container.error || "the task's container is no longer running");
   }
@@ -395,6 +425,6 @@ function cleanUp(input: MachineInput): Step {
   if (container.phase === "running") return stop(input, "shutdown").step;
   if (!removing) return { kind: "wait" };
   if (container.phase === "absent") return { kind: goal === "gone" ? "forget" : "wait" };
-  if (container.phase === "removing") return step("inspect", recheck(input)).step;
+  if (container.phase === "removing") return awaitRemoval(input).step;
   return step("remove", input).step;
 }

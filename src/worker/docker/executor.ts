@@ -15,6 +15,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { taskName } from "../../model/service/task-context.ts";
 import { DEFAULT_LOG_LIMIT_BYTES } from "../../model/state/disk.ts";
 import type { NodeDescription, Task } from "../../model/state/rows.ts";
+import { isEngineFault } from "../container-damage.ts";
 import {
   CLUSTER_LABEL,
   type ContainerCreateBody,
@@ -423,13 +424,17 @@ export class DockerExecutor implements Executor {
     await this.#projectFiles?.finish(taskId);
     this.#complete.delete(containerId);
     if (containerId === "") return;
-    await this.#keepLog(containerId, taskId, signal);
-    await this.#remove(containerId, signal);
+    const isSound = await this.#keepLog(containerId, taskId, signal).then(
+      () => true,
+      (error: unknown) => (isEngineFault(error) ? false : Promise.reject(error)),
+    );
+    // A damaged container goes before its time, so somebody may still want its data.
+    await this.#remove(containerId, signal, isSound);
   }
 
   async #keepLog(containerId: string, taskId: string, signal: AbortSignal): Promise<void> {
-    const answer = this.#keptLogs && (await this.#inspect(containerId, signal));
-    if (!answer || answer.State.Status === "created") return;
+    const answer = await this.#inspect(containerId, signal);
+    if (answer === null || answer.State.Status === "created") return;
     const source = { containerId, tty: answer.Config.Tty };
     const all = { stdout: true, stderr: true, follow: false, sinceMs: 0 };
     const read: ReadTail = (tail, inner) =>
@@ -441,9 +446,9 @@ export class DockerExecutor implements Executor {
     return this.#files.retain(isWanted);
   }
 
-  async #remove(containerId: string, signal: AbortSignal): Promise<void> {
+  async #remove(containerId: string, signal: AbortSignal, withVolumes = true): Promise<void> {
     const container = this.#container(containerId, signal, REMOVE_TIMEOUT_MS);
-    await orNull(container.remove({ v: true, force: true }));
+    await orNull(container.remove({ v: withVolumes, force: true }));
   }
 
   async *watch(signal: AbortSignal): AsyncGenerator<ExecutorEvent, void> {

@@ -92,6 +92,21 @@ async function anExecutor(
   return { engine, executor, clock };
 }
 
+t.test(
+  "a container that cannot be inspected is removed, and its anonymous volumes stay",
+  async t => {
+    const { engine, executor } = await anExecutor(t);
+    engine.json("GET /containers/c1/json", { message: "readlink l: invalid argument" }, 500);
+    let url = "";
+    engine.on("DELETE /containers/c1", (request, response) => {
+      url = request.url ?? "";
+      response.writeHead(204).end();
+    });
+    await executor.remove("c1", "t1", new AbortController().signal);
+    t.match(url, /\?v=false&force=true$/);
+  },
+);
+
 t.test("a task mentions that somebody removed its volume", async t => {
   const { engine, executor } = await anExecutor(t);
   engine.json("POST /containers/create", { Id: "c1" }, 201);

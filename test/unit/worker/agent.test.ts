@@ -5,6 +5,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSubscription } from "../../../src/model/node/assignment.ts";
 import type { Secret, TaskStatus } from "../../../src/model/state/rows.ts";
 import { ENGINE_STOPPED_TEXT, taskStateOrder } from "../../../src/model/state/task-state.ts";
+import { DAMAGE_LIMIT_MS } from "../../../src/worker/container-damage.ts";
 import { DISCONNECTED_TEXT, ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { EngineOutage } from "../../../src/worker/engine-outage.ts";
 import { ENGINE_LOST_REPORT_MS, STILL_LOST_EVERY_MS } from "../../../src/worker/engine-watch.ts";
@@ -833,10 +834,71 @@ t.test("a new task says that its Engine hangs", async t => {
   const hang = () => sleep(node.clock, 20_000).then(() => Promise.reject(late));
   Object.assign(node.executor, { create: hang, inspect: hang });
   await node.run("a");
-  await node.until(() => node.statuses.get("a")?.err === late.message, "a reason");
+  await node.until(() => node.statuses.get("a")?.err.endsWith(late.message) === true, "a reason");
   Object.assign(node.executor, { create, inspect });
   t.equal((await node.reaches("a", "running")).err, "");
   await node.stop();
+});
+
+const TORN = new SwarmError("internal", "readlink l: invalid argument", { status: 500 });
+
+/** Runs the tasks `a` and `b`. Then the inspection of some fails, until `heal` is called. */
+async function failingNode(taskIds: readonly string[], error = TORN) {
+  const node = await startedNode();
+  for (const id of ["a", "b"]) {
+    await node.run(id);
+    await node.reaches(id, "running");
+  }
+  const inspect = node.executor.inspect.bind(node.executor);
+  node.executor.inspect = async (ref, signal) => {
+    const view = await inspect(ref, signal);
+    return taskIds.includes(ref.taskId) && view.phase !== "absent" ? Promise.reject(error) : view;
+  };
+  await node.stop();
+  await node.start();
+  return { node, heal: () => Object.assign(node.executor, { inspect }) };
+}
+
+t.test("a damaged container shows the error, and its task fails once it is gone", async t => {
+  const { node } = await failingNode(["a"]);
+  const { remove } = node.executor;
+  const refuse = () => Promise.reject(new SwarmError("internal", "busy", { status: 500 }));
+  Object.assign(node.executor, { stop: refuse, remove: refuse });
+  await elapse(node.clock, DAMAGE_LIMIT_MS - 1_000);
+  t.match(node.statuses.get("a"), { state: "running", err: /is unknown: readlink l/ });
+  await elapse(node.clock, DAMAGE_LIMIT_MS);
+  t.match(node.statuses.get("a"), { state: "running", err: "busy" });
+  node.executor.remove = remove;
+  t.match(await node.reaches("a", "failed"), { err: /was damaged: readlink l/, pid: 0 });
+  t.same(node.running(), ["b"]);
+  await node.stop();
+});
+
+t.test("a damaged container of a task that must end is stopped and removed at once", async t => {
+  const { node } = await failingNode(["a", "b"]);
+  await node.want({ id: "a", task: { desiredState: "shutdown" } });
+  await node.apply([unassign("b")]);
+  await elapse(node.clock, 1_000);
+  t.match(node.agent.tasks(), [{ status: { state: "shutdown", err: /was damaged/ } }]);
+  t.same([node.agent.tasks().length, node.calls("stop"), node.calls("remove")], [1, 2, 2]);
+  await node.stop();
+});
+
+t.test("an Engine that is away, slow or broken as a whole causes no removal", async t => {
+  for (const [taskIds, error] of [
+    [["a"], new SwarmError("unavailable", "shutting down", { status: 500 })],
+    [["a"], new SwarmError("deadline_exceeded", "not done in time")],
+    [["a"], new SwarmError("internal", "context deadline exceeded", { status: 500 })],
+    [["a", "b"], TORN],
+  ] as const) {
+    const { node, heal } = await failingNode(taskIds, error);
+    await elapse(node.clock, 2 * DAMAGE_LIMIT_MS);
+    t.match(node.statuses.get("a")?.err, error.message);
+    heal();
+    await node.until(() => node.statuses.get("a")?.err === "", "no reason");
+    t.same(node.running(), ["a", "b"]);
+    await node.stop();
+  }
 });
 
 t.test("a task continues if somebody restarts its container", async t => {

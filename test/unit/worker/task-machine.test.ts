@@ -33,6 +33,7 @@ const STATUS: TaskStatus = {
   ports: [],
 };
 
+const UNKNOWN = "the state of its container is unknown: ";
 const WAITS_TEXT = "waits for app.1 to run";
 
 const CREATED: ContainerView = { ...ABSENT_CONTAINER, phase: "created", id: "c1" };
@@ -133,7 +134,7 @@ t.test("each situation has a step", async t => {
         failure: failed("inspect", "temporary"),
         more: { trouble: "boom" },
       },
-      "inspect*",
+      `-> running:  | ${UNKNOWN}boom`,
     ],
     ["create timed out", { state: "preparing", failure: failed("create", "timeout") }, "create*"],
     [
@@ -225,7 +226,11 @@ t.test("each situation has a step", async t => {
       `-> failed:  | ${DEAD.why}`,
     ],
     ["adopted while it ran", { state: "preparing", container: RUNNING }, "-> ready: prepared"],
-    ["old container being removed", { state: "preparing", container: REMOVING }, "inspect*"],
+    [
+      "old container being removed",
+      { state: "preparing", container: REMOVING },
+      `-> preparing:  | ${UNKNOWN}the Docker Engine is removing it`,
+    ],
     ["held", { state: "ready", goal: "ready", container: CREATED }, "wait"],
     [
       "held, unknown after a restart",
@@ -495,7 +500,7 @@ const anyInput: fc.Arbitrary<MachineInput> = fc.record({
   status: fc.record({
     ...Object.fromEntries(Object.entries(STATUS).map(([key, value]) => [key, fc.constant(value)])),
     state: fc.constantFrom(...TASK_STATES),
-    err: fc.constantFrom("", ENGINE_LOST_TEXT, WAITS_TEXT),
+    err: fc.constantFrom("", ENGINE_LOST_TEXT, WAITS_TEXT, `${UNKNOWN}boom`),
   }) as fc.Arbitrary<TaskStatus>,
   container: fc.option(view),
   addresses: fc.subarray(["10.0.0.5"]),
@@ -505,6 +510,7 @@ const anyInput: fc.Arbitrary<MachineInput> = fc.record({
     "shutdown" as const,
     "unhealthy" as const,
     "disconnected" as const,
+    "damaged" as const,
   ),
   failure: fc.option(
     fc.record({
@@ -528,6 +534,7 @@ const anyInput: fc.Arbitrary<MachineInput> = fc.record({
   interrupted: fc.boolean(),
   mayRestart: fc.boolean(),
   engineLost: fc.boolean(),
+  damage: fc.constantFrom(undefined, undefined, "torn"),
 });
 
 /** Null: the task is no companion. */
@@ -545,7 +552,7 @@ t.test("a task comes to rest when nothing changes any more", async t => {
           main === null ? decide(now) : decideCompanion(now, main, isCutOff);
         if (step.kind !== "again") return;
         const next = status === null ? now.status : { ...status, timestampMs: 1 };
-        now = { ...now, status: next, stopReason: now.stopReason ?? stopReason };
+        now = { ...now, status: next, stopReason: stopReason ?? now.stopReason };
       }
       assert.fail("it reports again and again");
     }),
@@ -579,7 +586,10 @@ t.test("a decision never moves the state back, and starts only permitted contain
       }
       if (step.kind === "stop" || step.kind === "kill")
         assert.equal(input.container?.phase, "running");
-      if (step.kind === "remove")
+      const isDamaged = input.damage !== undefined || input.stopReason === "damaged";
+      if (isDamaged && status !== null && isTerminal(status.state))
+        assert.notEqual(input.container?.phase, "running", "a damaged container ends first");
+      if (step.kind === "remove" && !isDamaged)
         assert.ok(["created", "exited"].includes(input.container?.phase ?? ""));
       if (step.kind === "forget") assert.equal(input.container?.phase, "absent");
     }),

@@ -1,0 +1,66 @@
+import type { Clock } from "../base/clock.ts";
+import { isSwarmError } from "../base/errors.ts";
+import { MS_PER_MINUTE } from "../base/units.ts";
+import type { FoundContainer } from "./core/container-view.ts";
+import type { Executor } from "./executor.ts";
+
+/** The container of a task that is to run counts as damaged after failing for this long. */
+export const DAMAGE_LIMIT_MS = 2 * MS_PER_MINUTE;
+/** So many other containers are inspected at most, to find one that works. */
+const WITNESSES_MAX = 8;
+const SLOWNESS = /deadline exceeded|timeout|timed out/i;
+
+/** Whether the Engine has answered with an error of its own. One that is away or slow has not. */
+export function isEngineFault(error: unknown): boolean {
+  return (
+    isSwarmError(error, "internal") &&
+    error.details["status"] === 500 &&
+    !SLOWNESS.test(error.message)
+  );
+}
+
+/** Tells a container that the Engine cannot inspect from an Engine that fails as a whole. */
+export class ContainerDamage {
+  readonly #executor: Pick<Executor, "list" | "inspect">;
+  readonly #clock: Clock;
+  #sinceMs: number | null = null;
+
+  constructor(deps: {
+    readonly executor: Pick<Executor, "list" | "inspect">;
+    readonly clock: Clock;
+  }) {
+    this.#executor = deps.executor;
+    this.#clock = deps.clock;
+  }
+
+  /** The limit begins again. */
+  reset(): void {
+    this.#sinceMs = null;
+  }
+
+  /**
+   * Returns the task's container as the Engine lists it, if this error of an inspection proves its damage.
+   * One that must stop anyway needs no patience.
+   */
+  async find(
+    error: unknown,
+    { taskId, mustStop }: { readonly taskId: string; readonly mustStop: boolean },
+    signal: AbortSignal,
+  ): Promise<FoundContainer | undefined> {
+    const nowMs = this.#clock.monoMs();
+    this.#sinceMs = isEngineFault(error) ? (this.#sinceMs ?? nowMs) : null;
+    if (this.#sinceMs === null || (!mustStop && nowMs - this.#sinceMs < DAMAGE_LIMIT_MS))
+      return undefined;
+    const all = await this.#executor.list(signal);
+    const own = all.find(one => one.taskId === taskId);
+    // Nothing is lost with a container that has never run.
+    if (own === undefined || own.phase === "created" || mustStop) return own;
+    const others = all.filter(one => one !== own).slice(0, WITNESSES_MAX);
+    const looks = await Promise.allSettled(
+      others.map(one => this.#executor.inspect({ ...one, containerId: one.id }, signal)),
+    );
+    return looks.length === 0 || looks.some(({ status }) => status === "fulfilled")
+      ? own
+      : undefined;
+  }
+}
