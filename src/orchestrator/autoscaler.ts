@@ -61,7 +61,7 @@ export async function measureLoads(
   const used = [...usage.answers].flatMap(([nodeId, answer]) => ownOf(nodeId, answer.tasks));
   const served = [...metrics.answers].flatMap(([nodeId, answer]) => ownOf(nodeId, answer.values));
   return {
-    usage: new Map(used.map(task => [task.taskId, task])),
+    usage: new Map(used.filter(task => !task.isStarting).map(task => [task.taskId, task])),
     metrics: new Map(served.map(({ taskId, value }) => [taskId, value])),
   };
 }

@@ -7,7 +7,10 @@ import type { TaskStatus } from "../model/state/rows.ts";
 import { Semaphore } from "./semaphore.ts";
 
 /** The container of a running task, and its first process. */
-export type RunningContainer = Pick<TaskStatus, "containerId" | "pid">;
+export interface RunningContainer extends Pick<TaskStatus, "containerId" | "pid"> {
+  /** It is starting until it listens on one of these (core/start-up.ts). */
+  readonly awaitedPorts?: readonly string[];
+}
 
 /** Processor time since the start, in nanoseconds, and memory at one moment. */
 export interface Reading {
@@ -25,12 +28,17 @@ export interface UsageMeterDeps {
     signal: AbortSignal,
   ) => Promise<Reading | null>;
   readonly readHost: () => Promise<Reading>;
+  readonly listensOn: (pid: number, ports: readonly string[]) => Promise<boolean>;
+}
+
+interface TaskReading extends Reading {
+  readonly isStarting: boolean;
 }
 
 interface Sample {
   readonly atMs: number;
   readonly host: Reading;
-  readonly tasks: ReadonlyMap<string, Reading>;
+  readonly tasks: ReadonlyMap<string, TaskReading>;
 }
 
 /** Several askers within this time get the same answer. */
@@ -84,6 +92,8 @@ export class UsageMeter {
       tasks: [...now.tasks].map(([taskId, reading]) => ({
         taskId,
         ...load(before.tasks.get(taskId), reading, spanNs),
+        // The load is that of the whole time since the first reading.
+        ...((before.tasks.get(taskId) ?? reading).isStarting && { isStarting: true as const }),
       })),
     };
   }
@@ -92,12 +102,12 @@ export class UsageMeter {
     const { clock, containers, readHost } = this.#deps;
     const atMs = clock.monoMs();
     const host = await readHost();
-    const tasks = new Map<string, Reading>();
+    const tasks = new Map<string, TaskReading>();
     const what = "reading what containers use";
     await withDeadline(clock, what, SAMPLE_LIMIT_MS, signal, inTime =>
       Promise.all(
         [...containers()].map(async ([taskId, container]) => {
-          const reading = await this.#readContainer(container, inTime);
+          const reading = await this.#readContainer(taskId, container, inTime);
           if (reading !== null) tasks.set(taskId, reading);
         }),
       ),
@@ -106,9 +116,20 @@ export class UsageMeter {
   }
 
   /** The load of the host matters most when its Engine fails, so an error hides one task only. */
-  async #readContainer(container: RunningContainer, signal: AbortSignal): Promise<Reading | null> {
+  async #readContainer(
+    taskId: string,
+    container: RunningContainer,
+    signal: AbortSignal,
+  ): Promise<TaskReading | null> {
+    const { readContainer, listensOn } = this.#deps;
+    const { pid, awaitedPorts: ports = [] } = container;
+    const hasStarted = ports.length === 0 || this.#last?.tasks.get(taskId)?.isStarting === false;
     try {
-      return await this.#reads.use(signal, () => this.#deps.readContainer(container, signal));
+      return await this.#reads.use(signal, async () => {
+        const isStarting = !hasStarted && !(await listensOn(pid, ports));
+        const reading = await readContainer(container, signal);
+        return reading && { ...reading, isStarting };
+      });
     } catch {
       return null;
     }

@@ -31,12 +31,14 @@ import { maxOpenFiles } from "../../system/open-files.ts";
 import { TunnelDialer } from "../../tunnel/dialer.ts";
 import { HostVolumes, type HostVolumesDeps } from "../../volumes/host/host-volumes.ts";
 import { Agent } from "../../worker/agent.ts";
+import { awaitedPorts } from "../../worker/core/start-up.ts";
 import { ContainerReach } from "../../worker/docker/container-reach.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import { EngineNetworks } from "../../worker/docker/engine-networks.ts";
 import { DockerExecutor } from "../../worker/docker/executor.ts";
 import { ensureGatewayBridge } from "../../worker/docker/gateway-bridge.ts";
 import { MemoryFolder } from "../../worker/docker/memory-folder.ts";
+import { listensOn } from "../../worker/docker/processes.ts";
 import { TaskFileStore } from "../../worker/docker/task-files.ts";
 import { readTaskMetrics } from "../../worker/docker/task-metrics.ts";
 import { readContainerUsage, readHostUsage } from "../../worker/docker/usage-readings.ts";
@@ -150,11 +152,16 @@ export class WorkerSide {
       await this.#session.whenOpen(signal).catch(() => undefined);
       await ensureGatewayBridge(engine, deps, signal);
     };
-    const running = { clock, logger, containers: () => runningContainers(this.#agent) };
+    const running = {
+      clock,
+      logger,
+      containers: () => runningContainers(this.#agent, clock.nowMs()),
+    };
     const usage = new UsageMeter({
       ...running,
       readContainer: (container, signal) => readContainerUsage(engine, container, signal),
       readHost: readHostUsage,
+      listensOn,
     });
     const edgeFolder = memoryFolder(join(options.runDir, "edge"), commands);
     this.#edge = new EdgeProxy(
@@ -394,7 +401,12 @@ function isServiceError(error: unknown): error is ServiceError {
 }
 
 /** The containers of running tasks, by task. */
-function runningContainers(agent: Agent): ReadonlyMap<string, RunningContainer> {
+function runningContainers(agent: Agent, nowMs: number): ReadonlyMap<string, RunningContainer> {
   const running = agent.tasks().filter(({ status }) => status.state === "running");
-  return new Map(running.map(({ assigned, status }) => [assigned.task.id, status]));
+  return new Map(
+    running.map(({ assigned, status }) => [
+      assigned.task.id,
+      { ...status, awaitedPorts: awaitedPorts(assigned.spec, nowMs - status.timestampMs) },
+    ]),
+  );
 }

@@ -10,6 +10,8 @@ export interface Usage {
 
 export interface TaskUsage extends Usage {
   readonly taskId: string;
+  /** Its program did not listen yet. COMPAT(0.3): nodes of earlier releases do not tell. */
+  readonly isStarting?: true;
 }
 
 /** The answer of a node. `host` includes all other programs on the host. */
@@ -52,7 +54,8 @@ export function decodeNodeUsage(value: unknown): NodeUsage | null {
     host: usageOf(host),
     tasks: itemsOf(tasks, MAX_TASKS, item => {
       const taskId = textOf(fieldsOf(item)["taskId"]);
-      return taskId === "" ? null : { taskId, ...usageOf(item) };
+      const start = fieldsOf(item)["isStarting"] === true && { isStarting: true as const };
+      return taskId === "" ? null : { taskId, ...usageOf(item), ...start };
     }),
   };
 }

@@ -102,7 +102,7 @@ export function circleText(names: readonly string[]): string {
  * Whether the spec contains a health check. A check in the image does not count, because it is
  * unknown here.
  */
-function hasCheck({ container: { Healthcheck: health }, checks }: ServiceSettings): boolean {
+export function hasCheck({ container: { Healthcheck: health }, checks }: ServiceSettings): boolean {
   const isOff = health?.Test?.[0] === "NONE";
   return (health !== undefined && !isOff) || checks.ready !== undefined;
 }

@@ -4,18 +4,20 @@ import { capacityOf, type Scale, type ScaleGoal } from "../../model/service/opti
 import { readService } from "../../model/service/read-service.ts";
 import { replicasOf, withinRange } from "../../model/service/replicas.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { isServing } from "../../model/state/serving.ts";
+import { isFit } from "../../model/state/serving.ts";
+import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { ServiceDraft } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { FreePlaces } from "./free-places.ts";
+import { isUp } from "./nodes.ts";
 import { hasOpenUpdate } from "./relocation.ts";
 
 /** Decides how many replicas a load needs, by the rules of Kubernetes' autoscaler. */
 
 /** A load that is this close to its target changes nothing. */
 const TOLERANCE = 0.1;
-/** Programs work hard when they start, so their first load does not count. */
+/** A task runs once it is ready. Its first measurement may still cover the start-up. */
 const WARM_UP_MS = 30_000;
 /** Replicas go when none of the loads of this time has needed them. */
 export const QUIET_MS = 300_000;
@@ -23,7 +25,7 @@ export const QUIET_MS = 300_000;
 const STEP_MAX = 4;
 const NANO = 1e9;
 
-/** By task id. Tasks that could not be measured are missing. */
+/** By task id. Tasks that are starting, or could not be measured, are missing. */
 export interface Loads {
   readonly usage: ReadonlyMap<string, Usage>;
   readonly metrics: ReadonlyMap<string, number>;
@@ -36,11 +38,16 @@ export interface Advice {
   readonly text: string;
 }
 
-/** The tasks whose load counts: one of each slot. */
+/** The tasks whose load counts: one of each slot. An overloaded task may well fail its check. */
 export function measuredTasks(view: StateView, service: Service, nowMs: number): readonly Task[] {
   const settled = view
     .tasksOfService(service.id)
-    .filter(task => isServing(view, task) && elapsedMs(nowMs, task.runningSinceMs) >= WARM_UP_MS);
+    .filter(
+      task =>
+        isUp(view, task) &&
+        isWanted(task.desiredState) &&
+        elapsedMs(nowMs, task.runningSinceMs) >= WARM_UP_MS,
+    );
   return [...new Map(settled.map(task => [task.slot, task])).values()];
 }
 
@@ -56,7 +63,12 @@ export function advise(
     const values = tasks.flatMap(task => loadOf(view, task, goal, loads) ?? []);
     return { goal, values };
   });
-  const needed = Math.max(...readings.map(({ goal, values }) => neededFor(goal, values, present)));
+  // A task that is not ready gets no requests, so its load is no reason for fewer replicas.
+  const least = tasks.every(({ status }) => isFit(status)) ? 0 : present;
+  const needed = Math.max(
+    least,
+    ...readings.map(({ goal, values }) => neededFor(goal, values, present)),
+  );
   const wished = Math.min(withinRange(scale, needed), Math.max(2 * present, present + STEP_MAX));
   const parts = readings.map(({ goal, values }) => readingText(goal, values, present));
   let replicas = wished;

@@ -1,5 +1,7 @@
 import { readFile, readlink } from "node:fs/promises";
 import { errnoOf } from "../../base/errors.ts";
+import { listeningPorts, type Protocol } from "../core/start-up.ts";
+import { orMissing } from "../project-files/new-files.ts";
 
 /** What the kernel tells about the processes of containers, without the Engine. */
 
@@ -24,6 +26,18 @@ export async function sharesNetwork(pid: number, other: number): Promise<boolean
     // One of them has ended. The Engine reports that, and the containers are compared again.
     return true;
   }
+}
+
+/** Whether anything in the network namespace of a process listens on one of these ports. */
+export async function listensOn(pid: number, ports: readonly string[]): Promise<boolean> {
+  for (const protocol of ["tcp", "udp"] satisfies Protocol[]) {
+    for (const file of [protocol, `${protocol}6`]) {
+      // A kernel without IPv6 lacks its tables.
+      const table = (await orMissing(readFile(`/proc/${pid}/net/${file}`, "latin1"))) ?? "";
+      if (listeningPorts(protocol, table).some(port => ports.includes(port))) return true;
+    }
+  }
+  return false;
 }
 
 /** "net:[4026531840]" */

@@ -25,6 +25,7 @@ class Rig implements QuestionCarrier {
   readonly silent = new Set<string>();
   /** Busy processors, or the sum of the metric. */
   load = 0;
+  isStarting = false;
   questions = 0;
   #term = new AbortController();
 
@@ -53,7 +54,13 @@ class Rig implements QuestionCarrier {
     const value = this.load / all.length;
     const tasks = all
       .filter(task => task.nodeId === nodeId)
-      .map(({ id }) => ({ taskId: id, cpus: value, memoryBytes: 0, value }));
+      .map(({ id }) => ({
+        taskId: id,
+        cpus: value,
+        memoryBytes: 0,
+        value,
+        isStarting: this.isStarting,
+      }));
     return { host: {}, tasks, values: tasks };
   }
 
@@ -124,6 +131,25 @@ t.test("replicas come at once, and go after five quiet minutes", async t => {
   t.same(await rig.steps(QUIET_ROUNDS - 1), [8]);
   t.match(await rig.text(), /fewer after five quiet minutes$/);
   t.same(await rig.steps(1), [2]);
+});
+
+t.test("replicas that fail their check are scaled up, and never down", async t => {
+  const rig = new Rig(t, { ...WEB, replicas: 3 });
+  await rig.rounds(1);
+  for (const { id, status } of rig.pool.tasksOf("web")) {
+    rig.pool.sim.store.put({ op: "taskStatus", id, status: { ...status, health: "notReady" } });
+  }
+  t.same(await rig.steps(QUIET_ROUNDS + 2), [3]);
+  rig.load = 3;
+  t.same(await rig.steps(1), [6]);
+});
+
+t.test("a start-up is no load", async t => {
+  const rig = new Rig(t, WEB);
+  Object.assign(rig, { load: 2, isStarting: true });
+  t.same(await rig.steps(6), [2]);
+  rig.isStarting = false;
+  t.same(await rig.steps(1), [4]);
 });
 
 t.test("a new leader waits the five minutes again", async t => {

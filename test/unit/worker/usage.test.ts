@@ -1,10 +1,18 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { cpus } from "node:os";
 import t from "tap";
 import { withSignal } from "../../../src/base/async.ts";
 import { decodeNodeUsage, usageById } from "../../../src/model/node/usage.ts";
+import { awaitedPorts } from "../../../src/worker/core/start-up.ts";
 import { readCgroupUsage } from "../../../src/worker/docker/cgroup-usage.ts";
+import { listensOn } from "../../../src/worker/docker/processes.ts";
 import { busyNsOf, readHostUsage } from "../../../src/worker/docker/usage-readings.ts";
-import { type Reading, UsageMeter } from "../../../src/worker/usage-meter.ts";
+import {
+  type Reading,
+  type RunningContainer,
+  UsageMeter,
+} from "../../../src/worker/usage-meter.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { drive } from "../../support/virtual-run.ts";
 
@@ -15,7 +23,8 @@ const never = new AbortController().signal;
 /** A host on which each task keeps one processor busy. */
 function busyHost() {
   const clock = new VirtualClock();
-  const running = new Map([["t1", container("c1")]]);
+  const running = new Map<string, RunningContainer>([["t1", container("c1")]]);
+  const listening = new Set<string>();
   let reads = 0;
   const reading = (): Reading => ({ cpuNs: (clock.monoMs() / 1_000) * NS_PER_S, memoryBytes: 7 });
   const meter = new UsageMeter({
@@ -27,9 +36,10 @@ function busyHost() {
       return id === "ended" ? null : reading();
     },
     readHost: async () => reading(),
+    listensOn: async (_, ports) => ports.some(port => listening.has(port)),
   });
   const read = () => drive(clock, meter.read(never));
-  return { clock, running, read, meter, reads: () => reads };
+  return { clock, running, listening, read, meter, reads: () => reads };
 }
 
 t.test(
@@ -46,6 +56,35 @@ t.test(
     ]);
   },
 );
+
+t.test("a task is starting until a whole measurement follows its first open port", async t => {
+  const { clock, running, listening, read } = busyHost();
+  running.set("t1", { ...container("c1"), awaitedPorts: ["80/tcp"] });
+  const isStarting = async (): Promise<boolean> => {
+    clock.advance(15_000);
+    return decodeNodeUsage(await read())?.tasks[0]?.isStarting === true;
+  };
+  t.ok(await isStarting());
+  listening.add("80/tcp");
+  t.same([await isStarting(), await isStarting()], [true, false]);
+  listening.clear();
+  t.same([await isStarting(), await isStarting()], [false, false], "it starts once");
+});
+
+t.test("a task without a check is awaited on the ports of its service, for a while", async t => {
+  const EndpointSpec = { Ports: [{ TargetPort: 53, Protocol: "udp" } as const] };
+  const spec = { EndpointSpec, Labels: { "swarmd.host": "a.example.com:3000" } };
+  t.same(awaitedPorts(spec, 70_000), ["53/udp", "3000/tcp"]);
+  t.same(awaitedPorts(spec, 600_000), []);
+  t.same(awaitedPorts({ ...spec, Labels: { "swarmd.ready": "tcp://:80" } }, 0), []);
+
+  const server = createServer().listen(0, "127.0.0.1");
+  t.teardown(() => server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  t.ok(await listensOn(process.pid, ["0/tcp", `${port}/tcp`]));
+  t.notOk(await listensOn(process.pid, ["0/tcp", `${port}/sctp`]));
+});
 
 t.test("several readers share a measurement", async t => {
   const { meter, clock, reads } = busyHost();
