@@ -79,6 +79,8 @@ export class ProjectCluster extends SimCluster {
   readonly strangers = new Map<string, string[]>();
   /** Running tasks of these images neither complete nor stop. */
   readonly busy = new Set<string>();
+  /** Tasks of these images are rejected. */
+  readonly missing = new Set<string>();
   readonly #ids: RngIdSource;
   readonly #seen = new Set<string>();
 
@@ -178,7 +180,8 @@ export class ProjectCluster extends SimCluster {
           : "running";
       const goal =
         desiredState === "ready" ? "ready" : status.state === "running" ? end : "running";
-      const state = isWanted(desiredState) ? goal : "shutdown";
+      const isRejected = status.state === "assigned" && this.missing.has(image);
+      const state = isWanted(desiredState) ? (isRejected ? "rejected" : goal) : "shutdown";
       if (state === status.state) continue;
       if (state === "running" && !this.#seen.has(id)) this.started.push(image);
       if (state === "running") this.#seen.add(id);

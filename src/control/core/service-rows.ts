@@ -1,5 +1,6 @@
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import type { PortConfig, ServiceSpec } from "../../model/api/service-spec.ts";
+import { withNewestAuth } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { scaledAfter } from "../../model/service/replicas.ts";
 import { isScheduled, nextScheduleState } from "../../model/service/schedule-state.ts";
@@ -112,7 +113,7 @@ export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
     throw rpcError("failed_precondition", `service ${service.id} does not have a previous spec`);
   }
   return {
-    spec: service.previousSpec,
+    spec: withNewestAuth(service.previousSpec, [service.spec]),
     updateStatus: {
       state: "rollback_started",
       startedAtMs: nowMs,

@@ -2,8 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
-import { withRegistryAuth } from "../../model/service/edit-spec.ts";
-import { readService } from "../../model/service/read-service.ts";
+import { authOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { replicasWarnings } from "../../model/service/replicas.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
 import { servicesAfter } from "../../model/service/start-order.ts";
@@ -186,10 +185,6 @@ async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<
   const update = { spec: rehearsed, updateStatus: null };
   const plan = await rehearse(ctx, service.id, updateServiceChanges(service, update, ctx));
   return { ...plan, ...nextRunOf(ctx, spec, service) };
-}
-
-export function authOf(spec: ServiceSpec): string {
-  return readService(spec).container.PullOptions?.RegistryAuth ?? "";
 }
 
 /** Credentials to keep if the update has none (Docker's `registryAuthFrom`). */

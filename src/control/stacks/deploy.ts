@@ -5,6 +5,7 @@ import type { DeployOutcome, ServiceStep, StackOutcome } from "../../model/answe
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
 import {
+  authOf,
   restarted,
   withForceUpdateOf,
   withoutAuth,
@@ -32,7 +33,7 @@ import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { standingOf } from "../core/releases/standing.ts";
 import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
 import { lookForRequirements } from "../ops/host-requirements.ts";
-import { authOf, SERVICE_OPERATIONS } from "../ops/services.ts";
+import { SERVICE_OPERATIONS } from "../ops/services.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { againIfStale, concerning, idsFrom, trialOf } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";

@@ -13,7 +13,7 @@ import {
   servicesOfStack,
 } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
-import { linesOf, stepsBackTo } from "../core/releases/steps.ts";
+import { linesOf, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
 import { againIfStale, idsFrom } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 
@@ -28,10 +28,15 @@ export interface RollbackArgs {
   readonly interruptsJobs?: boolean;
 }
 
-function targetOf({ view }: OperationContext, { name, to }: RollbackArgs): Release {
+function targetOf({ view, nowMs }: OperationContext, { name, to }: RollbackArgs): Release {
   const releases = releasesOf(view, name);
-  const current = currentOf(releases)?.number ?? 0;
-  const newest = outsideChanges(view, name) === null ? current - 1 : current;
+  const current = currentOf(releases);
+  // A new version of an external secret is a change from outside, but none that a rollback undoes.
+  const isChanged =
+    current !== undefined &&
+    outsideChanges(view, name) !== null &&
+    stepsBackTo(view, current, nowMs).length > 0;
+  const newest = (current?.number ?? 0) - (isChanged ? 0 : 1);
   const target = releases.findLast(({ number, state }) =>
     to === 0 ? number <= newest && state === "deployed" : number === to,
   );
@@ -76,5 +81,5 @@ export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promis
     await ctx.submit([...writes, ...history.changes]);
     return { release: history.number, returnsTo, changes };
   };
-  return withLocks(ctx, stack, target.services, () => againIfStale(attempt));
+  return withLocks(ctx, stack, specsToRestore(view, target), () => againIfStale(attempt));
 }

@@ -5,6 +5,8 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from "../api/service-spec.ts";
+import { registryOf } from "../text/reference.ts";
+import { imagesOf } from "./images.ts";
 import { givenName, isClusterImage } from "./options/cluster-image.ts";
 import { ALLOW_LABEL, USERS_LABEL } from "./options/host-guard.ts";
 import { HOST_LABEL, REDIRECT_LABEL } from "./options/host-names.ts";
@@ -168,6 +170,25 @@ export function withRegistryAuth(spec: ServiceSpec, registryAuth: string): Servi
   const { PullOptions: _, ...container } = spec.TaskTemplate?.ContainerSpec ?? {};
   const options = registryAuth === "" ? {} : { PullOptions: { RegistryAuth: registryAuth } };
   return withTask(spec, { ContainerSpec: { ...container, ...options } });
+}
+
+export function authOf(spec: ServiceSpec): string {
+  return readService(spec).container.PullOptions?.RegistryAuth ?? "";
+}
+
+/** Tokens expire, so an earlier spec gets that of a present one. No other registry may get it. */
+export function withNewestAuth(earlier: ServiceSpec, present: readonly ServiceSpec[]): ServiceSpec {
+  const registriesOf = (spec: ServiceSpec): readonly string[] =>
+    imagesOf(readService(spec))
+      .filter(image => !isClusterImage(image))
+      .map(registryOf);
+  const needed = registriesOf(earlier);
+  const source = present.find(
+    one => authOf(one) !== "" && needed.every(name => registriesOf(one).includes(name)),
+  );
+  return source === undefined || needed.length === 0
+    ? earlier
+    : withRegistryAuth(earlier, authOf(source));
 }
 
 /** Removes the credentials, and leaves a mark that there were some. */

@@ -85,6 +85,10 @@ export function isImageReference(text: string): boolean {
   }
 }
 
+export function registryOf(image: string): string {
+  return splitDomain(image).domain;
+}
+
 /** The first component is a host if it has a dot, a port or a capital letter, or is "localhost". */
 function splitDomain(text: string): { domain: string; remainder: string } {
   const slash = text.indexOf("/");

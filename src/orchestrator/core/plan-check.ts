@@ -7,13 +7,15 @@ import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-
 import type { StateView } from "../../model/state/view.ts";
 import { sharedIdentities, type TaskPart } from "./identity-check.ts";
 import { mayComeBack, nodeOf } from "./nodes.ts";
+import { preparesFirst } from "./policy.ts";
 import { withRunningSpec } from "./start-order-planner.ts";
 
 /** Live tasks of a slot before and after the plan. */
 interface Count {
   before: number;
   after: number;
-  isRelocating: boolean;
+  /** A task is being relocated, or is only prepared beside its predecessor. */
+  hasPair: boolean;
 }
 
 /**
@@ -55,9 +57,8 @@ function serviceAfter(
   const service = view.table("services").get(serviceId);
   for (const change of changes) {
     if (change.op !== "patch" || change.table !== "services" || change.id !== serviceId) continue;
-    const { spec } = change.fields;
-    if (service !== undefined && spec !== undefined)
-      return withRunningSpec(view, { ...service, spec });
+    if (service !== undefined && change.fields.spec !== undefined)
+      return withRunningSpec(view, { ...service, ...change.fields });
   }
   return service && withRunningSpec(view, service);
 }
@@ -154,9 +155,7 @@ function checkService(
     if (isLeaving) continue;
     before += Math.min(1, count.before);
     total += Math.min(1, count.after);
-    if (
-      count.after > Math.max(stateful || startsFirst || count.isRelocating ? 2 : 1, count.before)
-    ) {
+    if (count.after > Math.max(stateful || startsFirst || count.hasPair ? 2 : 1, count.before)) {
       faults.push(`slot ${slot} of service ${serviceId} gets ${count.after} live tasks`);
     }
   }
@@ -184,21 +183,25 @@ function countSlots(
   const countOf = (task: TaskPart): Count => {
     const ofService = isGlobal ? task.nodeId : String(task.slot);
     const key = main !== null ? (task.mainTaskId ?? "") : ofService;
-    const found = slots.get(key) ?? { before: 0, after: 0, isRelocating: false };
+    const found = slots.get(key) ?? { before: 0, after: 0, hasPair: false };
     slots.set(key, found);
     return found;
   };
+  const addPlanned = (task: TaskPart): void => {
+    countOf(task).after += 1;
+    if (task.desiredState === "ready" && preparesFirst(service)) countOf(task).hasPair = true;
+  };
   for (const task of view.tasksOfService(service.id)) {
     if (isLive(task)) countOf(task).before += 1;
-    if (isLive(task) && task.relocation) countOf(task).isRelocating = true;
+    if (isLive(task) && task.relocation) countOf(task).hasPair = true;
     const next = after.get(task.id);
     const planned = next === undefined ? task : next;
-    if (planned !== null && isLive(planned)) countOf(planned).after += 1;
+    if (planned !== null && isLive(planned)) addPlanned(planned);
   }
   for (const task of after.values()) {
     if (task === null || task.serviceId !== service.id) continue;
     const isNew = view.table("tasks").get(task.id) === undefined;
-    if (isNew && isLive(task)) countOf(task).after += 1;
+    if (isNew && isLive(task)) addPlanned(task);
   }
   return slots;
 }

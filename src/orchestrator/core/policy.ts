@@ -3,9 +3,17 @@ import type { Service } from "../../model/state/rows.ts";
 
 /** The settings that apply now: those for rollbacks while one runs. */
 export function updatePolicyOf(service: Pick<Service, "spec" | "updateStatus">): UpdatePolicy {
-  const { update, rollback } = readService(service.spec);
+  const { update, rollback, fixedAddresses } = readService(service.spec);
   const state = service.updateStatus?.state;
-  return state === "rollback_started" || state === "rollback_paused" ? rollback : update;
+  if (state !== "rollback_started" && state !== "rollback_paused") return update;
+  // The earlier image may be gone. But no container can be prepared while another one has its address.
+  const mayPrepare = rollback.order === "stop-first" && fixedAddresses.length === 0;
+  return mayPrepare ? { ...rollback, order: "prepare-first" } : rollback;
+}
+
+/** Whether a slot may have a prepared task beside the one that runs. */
+export function preparesFirst(service: Pick<Service, "spec" | "updateStatus">): boolean {
+  return updatePolicyOf(service).order === "prepare-first";
 }
 
 /**

@@ -141,7 +141,15 @@ function isVacant(draft: ServiceDraft, key: string): boolean {
   const isInTheWay = (task: Task): boolean =>
     isAway(draft.view, task) ||
     (Boolean(task.relocation) && task.desiredState !== "ready" && !mayOverlap(draft.service.spec));
-  const mayRun = draft.isStateful ? isStarted : isInTheWay;
+  // It stays until its successor is prepared (update.ts).
+  const isPredecessor = (task: Task): boolean =>
+    task.specVersion !== draft.service.specVersion &&
+    isStarted(task) &&
+    !task.relocation &&
+    updatePolicyOf(draft.service).order !== "start-first";
+  const mayRun = draft.isStateful
+    ? isStarted
+    : (task: Task) => isInTheWay(task) || isPredecessor(task);
   return !draft.isEnding(key) && !wantedOf(draft.slot(key)).some(mayRun) && isTurnOf(draft, key);
 }
 

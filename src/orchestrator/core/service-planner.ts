@@ -20,6 +20,7 @@ import { heirsOf } from "./handover.ts";
 import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
 import { explainOrder, planMembers, removableNow } from "./members.ts";
 import { mayRun } from "./nodes.ts";
+import { preparesFirst } from "./policy.ts";
 import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { planReplicas } from "./replicated.ts";
 import { outdatedNewTasks, withRunningSpec } from "./start-order-planner.ts";
@@ -161,10 +162,12 @@ const STATEFUL_MILESTONES: readonly TaskState[] = ["assigned", "ready", "running
 function isMilestone(task: Task, view: StateView): boolean {
   const { status, desiredState, serviceId, stateful, requiredVolumes } = task;
   if (stateful === true && STATEFUL_MILESTONES.includes(status.state)) return true;
-  // A prepared task can show that it waits for the former writer of its volume.
-  if (status.state === "ready" && desiredState === "ready") return requiredVolumes !== undefined;
-  if (status.state !== "running") return isTerminal(status.state);
   const service = view.table("services").get(serviceId);
+  // A prepared task ends its predecessor, or shows that it waits for the former writer of its volume.
+  if (status.state === "ready" && desiredState === "ready") {
+    return requiredVolumes !== undefined || (service !== undefined && preparesFirst(service));
+  }
+  if (status.state !== "running") return isTerminal(status.state);
   return service !== undefined && waitsForRunning(service);
 }
 

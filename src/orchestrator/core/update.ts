@@ -1,8 +1,10 @@
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
+import { withNewestAuth } from "../../model/service/edit-spec.ts";
+import { imagesOf } from "../../model/service/images.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
-import { compareTaskStates } from "../../model/state/task-state.ts";
+import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import {
   completedText,
   pausedText,
@@ -11,6 +13,7 @@ import {
 } from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { formatDuration } from "../../model/text/quantities.ts";
+import { dependsOnData } from "../../scheduler/core/data-need.ts";
 import { trialStep } from "./canary.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
@@ -111,8 +114,8 @@ interface UpdateMeans {
 }
 
 /**
- * Leaves one live task in the slot, or two during a start-first update or a relocation. When the new
- * task runs, the others end.
+ * Leaves one live task in the slot, or two during a start-first update, a rollback or a relocation. When
+ * the new task runs, the others end.
  */
 function settleSlot(draft: ServiceDraft, check: DirtyCheck, means: UpdateMeans, key: string): void {
   // A task whose node is down keeps the slot together with its stand-in (restart.ts).
@@ -148,7 +151,8 @@ function mayStayBeside(
   old: Task,
 ): boolean {
   if (policy.order === "stop-first" || isRunning(task)) return false;
-  if (policy.order === "prepare-first" && isPrepared(task)) return false;
+  const isOfUse = draft.isStateful || isRunning(old);
+  if (policy.order === "prepare-first" && (isPrepared(task) || !isOfUse)) return false;
   if (!free.limited || !isUnplaced(task)) return true;
   const sinceMs = elapsedMs(draft.nowMs, task.createdAtMs);
   const home = task.nodeId || keptHomeOf(draft, task.slot);
@@ -162,7 +166,7 @@ function isRunning(task: Task): boolean {
 }
 
 function isPrepared(task: Task): boolean {
-  return compareTaskStates(task.status.state, "ready") >= 0;
+  return compareTaskStates(task.status.state, "ready") >= 0 && !isTerminal(task.status.state);
 }
 
 /** The task to keep beside a new one: a running one, else the oldest. */
@@ -230,7 +234,7 @@ function rollBack(draft: ServiceDraft, reason: string): void {
     return;
   }
   const message = rolledBackText(reason);
-  draft.setSpec(previousSpec, {
+  draft.setSpec(withNewestAuth(previousSpec, [spec]), {
     previousSpec: null,
     previousSpecVersion: 0,
     allocated: draft.service.allocated && sameAddresses(spec, previousSpec),
@@ -308,10 +312,24 @@ function mayRunBeside({ view, isStateful }: ServiceDraft, task: Task): boolean {
   return task.desiredState !== "ready" && !isAway(view, task);
 }
 
+/** Whether the task runs, and its successor needs an image that may be missing. */
+function awaitsImage(draft: ServiceDraft, task: Task): boolean {
+  const had = imagesOf(readService(draft.specOf(task.specVersion)));
+  return (
+    isRunning(task) && imagesOf(readService(draft.service.spec)).some(one => !had.includes(one))
+  );
+}
+
 function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: Slot): void {
   const wanted = wantedOf(slot);
-  const old = bestOf(wanted.filter(task => mayRunBeside(draft, task)));
-  const home = slot.nodeId || homeOf(draft, slot.slot) || keptHomeOf(draft, slot.slot);
+  // A rollback that is to stop first only makes sure of its image. The successor still follows the data.
+  const isCheck = policy.order === "prepare-first" && !draft.isStateful;
+  const old = bestOf(
+    wanted.filter(task => mayRunBeside(draft, task) && (!isCheck || awaitsImage(draft, task))),
+  );
+  const tie = slot.nodeId || homeOf(draft, slot.slot) || keptHomeOf(draft, slot.slot);
+  const home =
+    tie || (isCheck && old && dependsOnData(draft.view, draft.service.spec) ? old.nodeId : "");
   const isInTheWay = free.limited && old !== undefined && !free.take(home);
   const first = policy.order !== "stop-first" && !(isInTheWay && free.fitsInPlaceOf(old));
   const keep = first ? old : undefined;

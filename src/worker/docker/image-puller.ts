@@ -5,7 +5,8 @@ import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { pullImage } from "../../engine/pull-image.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
-import { isPinned, pullQuery, registryOf } from "./image-ref.ts";
+import { registryOf } from "../../model/text/reference.ts";
+import { isPinned, pullQuery } from "./image-ref.ts";
 import type { PulledImages } from "./pulled-images.ts";
 
 /** If the image is on this node, wait this long for the registry. */

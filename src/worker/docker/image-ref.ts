@@ -1,5 +1,3 @@
-import { parseImageReference } from "../../model/text/reference.ts";
-
 /** The parameters of `POST /images/create` for an image: without a tag it would pull all of them. */
 export function pullQuery(image: string): Readonly<Record<string, string>> {
   if (image.includes("@")) return { fromImage: image };
@@ -13,8 +11,4 @@ export function pullQuery(image: string): Readonly<Record<string, string>> {
 /** Whether the image is named by its digest, so that it cannot change. */
 export function isPinned(image: string): boolean {
   return image.includes("@");
-}
-
-export function registryOf(image: string): string {
-  return parseImageReference(image).domain;
 }

@@ -2,6 +2,7 @@ import t from "tap";
 import { serviceProblems } from "../../../src/control/core/problems/services.ts";
 import { mayUseImage } from "../../../src/model/access/projects.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { authOf } from "../../../src/model/service/edit-spec.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { FILES_LABEL, filesOf } from "../../../src/model/service/options/project-files.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -51,6 +52,71 @@ t.test("a renamed service starts after the old one has ended, also in a rollback
   t.same(cluster.pass(10).runs(), ["postgres db:2"]);
   cluster.busy.clear();
   t.same(cluster.pass(10).runs(), ["db db:1"]);
+});
+
+t.test("a rollback brings back code, and neither external secrets nor tokens", async t => {
+  const cluster = new ProjectCluster();
+  const rotate = async (content: string): Promise<string> => {
+    const spec = { Name: "token", Data: btoa(content) };
+    const args = { id: cluster.newId(), table: "secrets", spec, rolls: true } as const;
+    return (await cluster.call("object.revise", args)).id;
+  };
+  const up = (image: string, auth: string) =>
+    cluster.up({ web: { image, secret: "token" } }, { RegistryAuth: { shop_web: auth } });
+  const present = (): readonly unknown[] => {
+    const { spec = {} } = cluster.pass(40).store.view.serviceByName("shop_web") ?? {};
+    return [readService(spec).image, readService(spec).secrets[0]?.SecretID, authOf(spec)];
+  };
+  await rotate("leaked");
+  await up("a.test/web:1", "first");
+  cluster.pass(15);
+  await up("a.test/web:2", "second");
+  cluster.pass(15);
+  const fresh = await rotate("fresh");
+  await cluster.pass(15).rollBack();
+  t.same(present(), ["a.test/web:1", fresh, "second"]);
+
+  cluster.busy.add("a.test/web:bad");
+  await up("a.test/web:bad", "third");
+  const newest = await rotate("newest");
+  cluster.busy.clear();
+  await cluster.pass(15).rollBack(1);
+  t.same(present(), ["a.test/web:1", newest, "third"]);
+  await up("a.test/web:bad", "fourth");
+  t.same(present(), ["a.test/web:1", newest, "fourth"], "nor does an automatic one");
+  await up("b.test/web:bad", "other");
+  t.same(present(), ["a.test/web:1", newest, "third"], "no registry gets the token of another");
+});
+
+t.test("the rollback of one service keeps the newest token too", async t => {
+  const cluster = new ProjectCluster();
+  for (const version of ["1", "2"]) {
+    await cluster.up({ web: { image: `web:${version}` } }, { RegistryAuth: { shop_web: version } });
+    cluster.pass(15);
+  }
+  const web = () => cluster.store.view.serviceByName("shop_web");
+  const { id: ref = "", version = 0, spec = {} } = web() ?? {};
+  const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "previous" };
+  await cluster.call("service.update", { ref, version, spec, ...rest });
+  t.same([readService(web()?.spec).image, authOf(web()?.spec ?? {})], ["web:1", "2"]);
+});
+
+t.test("a rollback stops a task only when it has the image, and never runs two", async t => {
+  const cluster = await deployed({ db: writer("db:1"), web: { image: "web:1" } });
+  await cluster.up({ db: writer("db:2"), web: { image: "web:2" } });
+  cluster.pass(15).missing.add("db:1").add("web:1");
+  await cluster.rollBack();
+  const seen = new Set<string>();
+  const look = (): void => void seen.add(cluster.runs().join());
+  cluster.pass(40, look);
+  t.same([...seen], ["db db:2,web web:2"]);
+  t.equal(cluster.store.view.serviceByName("shop_db")?.updateStatus?.state, "rollback_paused");
+  cluster.missing.clear();
+  cluster.busy.add("db:2").add("web:2");
+  cluster.pass(70, look);
+  t.same([...seen], ["db db:2,web web:2"], "the old tasks take long to stop");
+  cluster.busy.clear();
+  t.same(cluster.pass(5).runs(), ["db db:1", "web web:1"]);
 });
 
 t.test("a volume passes between services that stay, and back", async t => {

@@ -3,6 +3,7 @@ import { releaseProblems } from "../../../src/control/core/problems/releases.ts"
 import { serviceProblems } from "../../../src/control/core/problems/services.ts";
 import { neededImages } from "../../../src/images/core/rights.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { refused } from "../../support/control-calls.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 import { aNetwork } from "../../support/rows.ts";
@@ -302,7 +303,7 @@ t.test(
 t.test("a changed secret gets a new version, and the old one returns with a rollback", async t => {
   const cluster = new ProjectCluster();
   const up = async (content: string) => {
-    const Secrets = [{ Name: "shop_key", Data: btoa(content) }];
+    const Secrets = [{ Name: "shop_key", Labels: { [STACK_LABEL]: "shop" }, Data: btoa(content) }];
     const outcome = await cluster.up({ web: { secret: "shop_key" }, db: {} }, { Secrets });
     cluster.pass(15);
     return outcome;

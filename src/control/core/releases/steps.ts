@@ -1,15 +1,18 @@
 import type { IdSource } from "../../../base/ids.ts";
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
+import { withNewestAuth, withObjectIds } from "../../../model/service/edit-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
 import { createServiceChanges, type Moment, updateServiceChanges } from "../service-rows.ts";
+import { objectNamed } from "../versions.ts";
 import { isStep, nameOf, servicesOfStack } from "./history.ts";
 
 /** What happens to one service. Without `before` it is new, and without `after` it is removed. */
@@ -61,6 +64,25 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
 }
 
 /**
+ * The services of a release with today's credentials. A secret or config from outside the stack may have
+ * been replaced because it has leaked, so it stays at its newest version.
+ */
+export function specsToRestore(
+  view: StateView,
+  { stack, services }: Release,
+): readonly ServiceSpec[] {
+  const present = servicesOfStack(view, stack).map(({ spec }) => spec);
+  return services.map(spec => {
+    const newest = withObjectIds(spec, (table, { id, name }) => {
+      const row = objectNamed(view, table, name);
+      return row === undefined || stackOf(row.spec.Labels) === stack ? id : row.id;
+    });
+    const own = present.filter(one => one.Name === spec.Name);
+    return withNewestAuth(newest, own.length > 0 ? own : present);
+  });
+}
+
+/**
  * The steps that give a stack the services of a release again. No job runs again: one that has completed
  * stays as it is, and any other gets nothing to do.
  */
@@ -68,7 +90,7 @@ export function stepsBackTo(view: StateView, target: Release, nowMs: number): re
   const present = new Map(servicesOfStack(view, target.stack).map(one => [nameOf(one.spec), one]));
   const wanted = new Set(target.services.map(nameOf));
   const removals = [...present].flatMap(([name, before]) => (wanted.has(name) ? [] : { before }));
-  const returns = target.services.flatMap((spec): Step | [] => {
+  const returns = specsToRestore(view, target).flatMap((spec): Step | [] => {
     const before = present.get(nameOf(spec));
     const { mode, isJob, schedule } = readService(spec);
     const isSameMode = before !== undefined && isUpdate({ before, after: spec });
