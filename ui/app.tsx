@@ -7,6 +7,8 @@ import { bytes, plural, rounded } from "./core/text.ts";
 import type { ClusterFeed } from "./feed.ts";
 import { useSites } from "./sites.ts";
 import { UsageContext, useUsage } from "./usage.ts";
+import { useOwnAnswer } from "./use-answer.ts";
+import { useRounds } from "./use-rounds.ts";
 import { EventsPage } from "./views/events-page.tsx";
 import { HostMap } from "./views/host-map.tsx";
 import { HostPage } from "./views/host-page.tsx";
@@ -19,6 +21,8 @@ import { ServicePage } from "./views/service-page.tsx";
 import { ServicesPage, StackPage } from "./views/services-page.tsx";
 import { StoragePage } from "./views/storage-page.tsx";
 import { TaskPage } from "./views/task-page.tsx";
+
+const VERDICTS_MS = 3_000;
 
 const PAGES = [
   ["#/", "Hosts"],
@@ -38,7 +42,8 @@ interface AppProps {
 export function App({ feed, route }: AppProps) {
   const [filter, setFilter] = useState("");
   const { picture, trouble, changes } = feed;
-  const view = useMemo(() => clusterView(picture), [picture, changes]);
+  const verdicts = useOwnAnswer("GET /swarmd/v1/verdicts", {}, useRounds(VERDICTS_MS)).value;
+  const view = useMemo(() => clusterView(picture, verdicts ?? []), [picture, changes, verdicts]);
   const usage = useUsage();
   const sites = useSites();
   const main = useRef<HTMLElement>(null);
@@ -229,7 +234,7 @@ function Summary({ view }: { readonly view: ClusterView }) {
       <Fact name="Hosts ready" isBad={ready.length < hosts.length}>
         {ready.length} <small>of {hosts.length}</small>
       </Fact>
-      <Fact name="Tasks running" isBad={running < wanted}>
+      <Fact name="Tasks running" isBad={counts.some(({ isShort }) => isShort)}>
         {running.toLocaleString("en")} <small>of {wanted.toLocaleString("en")}</small>
       </Fact>
       <Fact name="Leader" isBad={leader === "none"}>

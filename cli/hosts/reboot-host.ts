@@ -7,6 +7,7 @@ import { follow, Pending } from "../follow.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
+import { verdictsOf } from "../service/verdicts.ts";
 import type { ApiInfo, ApiNode, ApiService } from "../types.ts";
 import { type Turn, turnOf, turnText } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
@@ -146,8 +147,13 @@ async function whyNotBack(context: CliContext, node: ApiNode, turn: Turn): Promi
 
 /** The names of the services that lack tasks, without jobs. */
 async function shortServices(context: CliContext): Promise<readonly string[]> {
+  const client = context.client();
+  const verdicts = await patiently(context, () => verdictsOf(client));
+  if (verdicts !== null)
+    return verdicts.flatMap(one => (one.missing > 0 || one.state === "looping" ? one.name : []));
+  // COMPAT(0.3): it counts a service that has done its work, too.
   const services = await patiently(context, () =>
-    context.client().get<ApiService[]>("/services", { status: true }),
+    client.get<ApiService[]>("/services", { status: true }),
   );
   return services
     .filter(

@@ -1,3 +1,4 @@
+import { lifetimeOf } from "../../src/model/service/lifetime.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import {
   type DesiredState,
@@ -54,10 +55,8 @@ export function progressOf(snapshot: Snapshot): Progress {
 
 /** Whether the task does what it should: it serves, or it has completed and needs no successor. */
 function isDone({ Spec }: ApiService, { Status: { State, Health = "" } }: ApiTask): boolean {
-  const { isJob, restart } = readService(Spec);
-  if (isJob) return State === "complete";
-  const isDone = State === "complete" && restart.condition !== "any";
-  return isDone || (State === "running" && Health === "");
+  if (State === "complete") return lifetimeOf(Spec) === "once";
+  return State === "running" && Health === "" && !readService(Spec).isJob;
 }
 
 const NAMES_SHOWN = 3;

@@ -1,4 +1,5 @@
 import { MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
+import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
 import { isTerminal, saysNoImage } from "../../src/model/state/task-state.ts";
 import {
   laterFailureOf,
@@ -11,6 +12,7 @@ import type { CliContext } from "../context.ts";
 import { cronJobOf, cronText } from "../cron-jobs.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { type Progress, progressLines, progressOf, type Snapshot } from "./progress-lines.ts";
+import { verdictsOf } from "./verdicts.ts";
 
 const DEFAULT_MONITOR_NS = 5e9;
 
@@ -28,6 +30,8 @@ export class ServiceWatch {
   readonly #context: CliContext;
   readonly #id: string;
   readonly #wantsRollback: boolean;
+  /** Null after a refusal, which is not repeated: each would be a line of the audit log. */
+  #verdicts: readonly NamedVerdict[] | null = [];
   #convergedSinceMs: number | null = null;
 
   /** `wantsRollback`: the user requested a rollback, so a completed one is no failure. */
@@ -45,6 +49,9 @@ export class ServiceWatch {
   async look(): Promise<void> {
     if (this.isOver) return;
     const client = this.#context.client();
+    // Asked first, so that the tasks are at least as far as the verdict.
+    this.#verdicts &&= await verdictsOf(client, this.#id);
+    const [{ state = "", reason = "" } = {}] = this.#verdicts ?? [];
     const snapshot = await read(client, this.#id);
     if (snapshot === null) {
       this.failure = `service ${this.name} was removed`;
@@ -58,13 +65,16 @@ export class ServiceWatch {
       return;
     }
     const progress = progressOf(snapshot);
-    this.problems = progress.problems;
+    // Like Docker's client, it outwaits a crash loop: what the service needs may still come.
+    const isLooping = state === "looping";
+    this.problems = isLooping ? [...progress.problems, reason] : progress.problems;
     this.failure = failureOf(service, progress, this.#wantsRollback);
     if (this.failure !== "") return;
-    this.#judge(service, progress);
+    const isConverged = !isLooping && (progress.isConverged || state === "done");
+    this.#verify(service, { ...progress, isConverged });
   }
 
-  #judge({ Spec }: ApiService, progress: Progress): void {
+  #verify({ Spec }: ApiService, progress: Progress): void {
     this.lines = progressLines(progress);
     if (!progress.isConverged) {
       this.#convergedSinceMs = null;

@@ -3,6 +3,7 @@ import { fnvHash } from "../../src/base/hash.ts";
 import type { FeedNode, FeedService, FeedTask } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { type ServiceCounts, serviceCounts } from "../../src/feed/core/service-counts.ts";
+import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import {
   type DesiredState,
@@ -30,6 +31,8 @@ export interface ServiceView extends ServiceCounts {
   readonly shortName: string;
   /** Its newest task; absent without any. */
   readonly newest: FeedTask | undefined;
+  /** Whether it lacks tasks or keeps failing. */
+  readonly isShort: boolean;
 }
 
 export interface ClusterView {
@@ -108,7 +111,8 @@ export function serviceColours(names: readonly string[]): ReadonlyMap<string, nu
   return colours;
 }
 
-export function clusterView(picture: Picture): ClusterView {
+export function clusterView(picture: Picture, verdicts: readonly NamedVerdict[] = []): ClusterView {
+  const states = new Map(verdicts.map(({ id, state }) => [id, state]));
   const { tables, leader } = picture;
   const onHost = new Map<string, FeedTask[]>([...tables.node.keys()].map(id => [id, []]));
   const waiting: FeedTask[] = [];
@@ -141,10 +145,11 @@ export function clusterView(picture: Picture): ClusterView {
         const count = counts.get(id) ?? { running: 0, notReady: 0, wanted: 0 };
         const short = nameInStack(service);
         const shortName = shortNames.get(short)?.length === 1 ? short : name;
-        return [
-          id,
-          { service, colour: colours.get(name) ?? 0, shortName, newest: newest.get(id), ...count },
-        ];
+        // The counts are live, and the verdict is a few seconds old.
+        const state = states.get(id);
+        const isShort = state === "looping" || (count.running < count.wanted && state !== "done");
+        const colour = colours.get(name) ?? 0;
+        return [id, { service, colour, shortName, newest: newest.get(id), isShort, ...count }];
       }),
     ),
   };

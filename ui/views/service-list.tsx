@@ -55,10 +55,10 @@ interface EntryProps {
 }
 
 function Entry({ view, isChosen }: EntryProps) {
-  const { service, colour, running, wanted } = view;
+  const { service, colour, isShort } = view;
   const isUpdating = service.update?.state === "updating";
   return (
-    <li class={running < wanted ? "short" : ""}>
+    <li class={isShort ? "short" : ""}>
       <a
         href={`#/services/${service.id}`}
         aria-current={isChosen ? "page" : undefined}

@@ -50,7 +50,7 @@ function Scaling({ id, nowMs }: { readonly id: string; readonly nowMs: number })
 }
 
 export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: Props) {
-  const { service, colour, running, notReady, wanted } = found;
+  const { service, colour, running, notReady, wanted, isShort } = found;
   const path = `/services/${service.id}`;
   const { value: full, error } = useAnswer<ApiService>(path, `${service.updatedAtMs}`);
   const rollout = full === null ? null : rolloutOf(service, full.Spec, tasks);
@@ -63,7 +63,7 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
         <i class={`swatch c${colour}`} /> {service.name}
       </h1>
       <dl class="summary">
-        <Fact name="Running" isBad={running < wanted}>
+        <Fact name="Running" isBad={isShort}>
           {running} {!isJob(service) && <small>of {wanted}</small>}
           {notReady > 0 && <small> ({notReady} not ready)</small>}
         </Fact>

@@ -70,7 +70,7 @@ function ServiceTable({ services }: { readonly services: readonly ServiceView[] 
       </thead>
       <tbody>
         {services.map(view => {
-          const { service, colour, running, wanted } = view;
+          const { service, colour, isShort } = view;
           return (
             <tr key={service.id}>
               <td class="first">
@@ -78,7 +78,7 @@ function ServiceTable({ services }: { readonly services: readonly ServiceView[] 
                   {nameInStack(service)}
                 </a>
               </td>
-              <td class={running < wanted ? "number bad" : "number"}>{countText(view)}</td>
+              <td class={isShort ? "number bad" : "number"}>{countText(view)}</td>
               <td class="long">{imageName(service.image)}</td>
               <td>
                 <SiteLinks sites={service.sites ?? []} /> {service.ports.map(portText).join(", ")}

@@ -6,7 +6,13 @@ import { optional } from "../dto/common.ts";
 import { serviceDto } from "../dto/service.ts";
 import type { Exchange } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
-import { badVersion, filtersParam, strictBoolParam, versionParam } from "../http/query.ts";
+import {
+  badVersion,
+  filtersParam,
+  strictBoolParam,
+  textParam,
+  versionParam,
+} from "../http/query.ts";
 import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 import { readServiceSpec, writeService } from "../service-write.ts";
 
@@ -81,6 +87,15 @@ export const SERVICE_ROUTES = [
     access: "operations",
     answer: async ({ params }, exchange) => authorOf(await exchange.run("service.get", params)),
     help: "Returns who set the current spec of the service, and when. `null` if that is not known.",
+  }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/verdicts",
+    page: "read",
+    operation: "service.verdicts",
+    query: { service: textParam() },
+    args: ({ query }) => ({ ref: query.service }),
+    help: "Returns whether each service works, with the reason. `?service=ID` selects one.",
   }),
   operationRoute({
     method: "POST",

@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
+import type { NamedVerdict } from "../../model/answers/verdict.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
 import { authOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
@@ -18,7 +19,7 @@ import {
   checkServiceUpdate,
   checkVersion,
 } from "../access/services.ts";
-import { sees, shownPlan, shownService } from "../access/sight.ts";
+import { sees, shownPlan, shownService, shownText } from "../access/sight.ts";
 import { ofAnyProject, ofService } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkCompanions } from "../core/companions.ts";
@@ -35,6 +36,7 @@ import {
   updateServiceChanges,
 } from "../core/service-rows.ts";
 import { serviceStatus } from "../core/status.ts";
+import { verdictOf } from "../core/verdict.ts";
 import { operation } from "../operation.ts";
 import { readSpec } from "../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../views.ts";
@@ -60,6 +62,13 @@ function getService(ctx: OperationContext, args: Ref): Service {
   const service = findService(ctx.view, args.ref);
   const update = hopelessStatus(ctx.view, service, ctx.nowMs);
   return update === null ? service : { ...service, startWait: null, updateStatus: update };
+}
+
+function listVerdicts({ view, nowMs }: OperationContext, { ref }: Ref): readonly NamedVerdict[] {
+  return [...(ref === "" ? visibleServices(view) : [findService(view, ref)])].map(service => {
+    const { state, reason, missing } = verdictOf(view, service, nowMs);
+    return { id: service.id, name: service.spec.Name ?? "", state, reason, missing };
+  });
 }
 
 /** Refuses an update that the cluster, or the service as it is, does not allow. */
@@ -238,6 +247,18 @@ export const SERVICE_OPERATIONS = {
     kind: "read",
     access: { role: "view", on: ofService, show: shownService },
     run: getService,
+  }),
+  "service.verdicts": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: (asked, args) => (args.ref === "" ? [] : ofService(asked, args)),
+      show: (asked, verdicts) =>
+        verdicts
+          .filter(({ name }) => sees(asked, name))
+          .map(one => ({ ...one, reason: shownText(asked, one.reason) })),
+    },
+    run: listVerdicts,
   }),
   "service.create": operation({
     kind: "write",

@@ -13,3 +13,5 @@ export interface ServiceVerdict {
   /** The replicas that neither serve nor have done their work. 0 for jobs. */
   readonly missing: number;
 }
+
+export type NamedVerdict = ServiceVerdict & { readonly id: string; readonly name: string };

@@ -65,7 +65,11 @@ function aWebTask(slot: number, State: string, more: object = {}): object {
 /** Runs `service update` of `web` with these answers of the daemon. */
 async function updateWeb(
   t: Test,
-  answers: { readonly service: object; readonly tasks: readonly object[] },
+  answers: {
+    readonly service: object;
+    readonly tasks: readonly object[];
+    readonly verdict?: object;
+  },
   ...flags: string[]
 ): Promise<Ran> {
   const Spec = { Name: "web", Mode: { Replicated: { Replicas: 2 } } };
@@ -75,6 +79,7 @@ async function updateWeb(
     "GET /services/id1": service,
     "POST /services/id1/update": { Warnings: null },
     "GET /tasks": answers.tasks,
+    "GET /swarmd/v1/verdicts": answers.verdict && [answers.verdict],
     "GET /nodes": NODES,
   });
   return runProgram(daemon.socket, ["service", "update", ...flags, "web"], addCommands);
@@ -147,6 +152,25 @@ t.test("a task that is not ready has not converged", async t => {
   const ran = await updateWeb(t, { service: {}, tasks }, "--timeout", "30s");
   t.match(ran.out, `overall progress: 1 out of 2 tasks\nweb.2 on w1: ${Err}\n`);
   t.equal(exitCodeOf(ran), 1);
+});
+
+t.test("a service in a crash loop has not converged, although its tasks run just now", async t => {
+  const verdict = { state: "looping", reason: "web.2 on w1: exit, 3 times in a row" };
+  const tasks = [aWebTask(1, "running"), aWebTask(2, "running")];
+  const ran = await updateWeb(t, { service: {}, tasks, verdict }, "--timeout", "8s");
+  t.equal(exitCodeOf(ran), 1);
+  t.match(ran.error?.message, verdict.reason);
+});
+
+t.test("a service that runs at intervals converges between its runs", async t => {
+  const tasks = [aWebTask(1, "ready"), aWebTask(2, "ready")];
+  const ran = await updateWeb(
+    t,
+    { service: {}, tasks, verdict: { state: "done" } },
+    "--timeout",
+    "8s",
+  );
+  t.equal(ran.error, null);
 });
 
 t.test("tasks that have done their work are not waited for", async t => {

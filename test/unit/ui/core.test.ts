@@ -106,7 +106,9 @@ t.test("a global service that fails everywhere is short of tasks", async t => {
   const spec = { Name: "agent", Mode: { Global: {} } };
   const object = feedService({ ...aService({ id: "s", spec }), ...META } as Service);
   if (object !== null) made.apply({ kind: "put", type: "service", object });
-  t.match(clusterView(made).services.get("s"), { running: 0, wanted: 1 });
+  t.match(clusterView(made).services.get("s"), { running: 0, wanted: 1, isShort: true });
+  const done = { id: "s", name: "agent", state: "done", reason: "", missing: 0 } as const;
+  t.match(clusterView(made, [done]).services.get("s"), { isShort: false });
 });
 
 t.test("a service on a schedule is not short of tasks between its runs", async t => {
