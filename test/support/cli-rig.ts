@@ -39,7 +39,7 @@ export async function fakeDaemon(
     const auth = request.headers["x-registry-auth"]?.toString();
     seen.push({ method, url: path, body: text === "" ? undefined : JSON.parse(text), auth });
     const entry = answers[`${method} ${path.split("?")[0]}`];
-    const answer: unknown = typeof entry === "function" ? entry() : entry;
+    const answer: unknown = typeof entry === "function" ? await entry() : entry;
     response.statusCode = answer === undefined ? 404 : 200;
     if (answer instanceof ApiError) response.statusCode = answer.status;
     response.end(JSON.stringify(answer ?? { message: `no such thing: ${path}` }));
