@@ -63,8 +63,7 @@ export async function follow<T>(
   look: (progress: Progress) => Promise<T | Pending>,
 ): Promise<T> {
   const progress = new Progress(context, quiet);
-  let answeredMs = context.nowMs();
-  const untilMs = answeredMs + (parseDurationMs(timeout ?? "") ?? Number.POSITIVE_INFINITY);
+  const untilMs = context.nowMs() + (parseDurationMs(timeout ?? "") ?? Number.POSITIVE_INFINITY);
   let last = new Pending(NO_ANSWER);
   const checkEnd = (isLost: boolean, reason: string): void => {
     const end = (why: string): CliError => new CliError(`${why}\n${afterwards}`.trimEnd());
@@ -73,21 +72,21 @@ export async function follow<T>(
       throw end(last.late ?? `timed out after ${timeout}: ${last.reason}`);
     if (isLost) throw end(reason);
   };
-  const isSilentFor = (ms: number): boolean => context.nowMs() - answeredMs >= ms;
-  for (;;) {
+  for (let lostMs: number | null = null; ; ) {
     try {
-      const answer = await watched(look(progress), () =>
-        checkEnd(timeout === undefined && isSilentFor(SILENCE_MS), NO_ANSWER),
+      const answer = await watched(look(progress), waitedMs =>
+        checkEnd(timeout === undefined && waitedMs >= SILENCE_MS, NO_ANSWER),
       );
       if (!(answer instanceof Pending)) return answer;
-      [last, answeredMs] = [answer, context.nowMs()];
+      [last, lostMs] = [answer, null];
     } catch (error) {
       if (!isPassing(error)) throw error;
       last = new Pending(faultText(error));
+      lostMs ??= context.nowMs();
     }
     progress.remind(last.reason);
     await context.sleep(everyMs);
-    checkEnd(isSilentFor(PATIENCE_MS), last.reason);
+    checkEnd(lostMs !== null && context.nowMs() - lostMs >= PATIENCE_MS, last.reason);
   }
 }
 
@@ -97,11 +96,14 @@ function isPassing(error: unknown): boolean {
   return error instanceof NoDaemonError || isBrokenOff(error);
 }
 
-/** Waits for `work`, unless `check` throws meanwhile. */
-function watched<T>(work: Promise<T>, check: () => void): Promise<T> {
+/** Waits for `work`, unless `check` throws meanwhile. A suspension of the process adds no time. */
+function watched<T>(work: Promise<T>, check: (waitedMs: number) => void): Promise<T> {
   const over = new AbortController();
   const watch = async (): Promise<never> => {
-    for (; ; check()) await sleep(realClock, GRACE_MS, over.signal);
+    for (let waitedMs = GRACE_MS; ; waitedMs += GRACE_MS) {
+      await sleep(realClock, GRACE_MS, over.signal);
+      check(waitedMs);
+    }
   };
   return Promise.race([work, watch()]).finally(() => over.abort());
 }

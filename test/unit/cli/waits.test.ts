@@ -147,6 +147,8 @@ interface Events {
   readonly killLeader: () => void;
   /** The manager is back, and refuses everything until `finish`. */
   readonly restart: () => Promise<unknown>;
+  /** As by Ctrl-Z, for an hour. */
+  readonly suspend: () => void;
   readonly finish: () => void;
 }
 
@@ -172,13 +174,16 @@ async function run(
       for (const route of Object.keys(answers)) answers[route] = new ApiError(503, "no leader");
       return once(server.listen(socket), "listening");
     },
+    suspend: () => {
+      suspendedMs += 3_600_000;
+    },
     finish: () => void Object.assign(answers, ALWAYS, open, done),
   };
-  let sleeps = 0;
+  let [sleeps, suspendedMs] = [0, 0];
   const own: Partial<CliContext> = {
     interrupt: interrupt.signal,
     signal: AbortSignal.any([interrupt.signal, output.signal]),
-    nowMs: () => sleeps * SLEEP_MS,
+    nowMs: () => sleeps * SLEEP_MS + suspendedMs,
     sleep: async () => {
       const event = script[sleeps];
       sleeps += 1;
@@ -219,6 +224,11 @@ for (const [full, work] of COMMANDS) {
     t.match(failure(late), afterwards);
   });
 }
+
+t.test("a wait that was suspended does not take that for a lost manager", async t => {
+  const events = ["suspend", "killLeader", "restart", "finish"] as const;
+  t.match(await run(t, "compose -f FILE up", SAME_RELEASE, ...events), { error: null });
+});
 
 t.test("a command that finds a release open fails with it", async t => {
   const [open, , afterwards] = SAME_RELEASE;
