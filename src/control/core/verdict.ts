@@ -70,7 +70,11 @@ export function verdictOf(view: StateView, service: Service, nowMs: number): Ver
   const isShort = missing > 0 && nowMs - shortSinceMs(draft, lacking) >= SHORT_MS;
   const loops = isScheduled(service) ? [] : slots.flatMap(slot => loopOf(draft, slot) ?? []);
   const evidence = { running, wanted, done, lacking, isShort, loops };
-  const present = slots.map(({ tasks }) => tasks.filter(task => !check.isDirty(task)));
+  const present = slots.flatMap(slot => {
+    const own = slot.tasks.filter(task => !check.isDirty(task));
+    // No update reaches the task of a global service on a paused node.
+    return own.some(isLive) || needsTask(draft, slot) ? [own] : [];
+  });
   return { ...evidence, missing, ...judge(draft, present, evidence) };
 }
 
@@ -138,7 +142,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const unfit = live.find(({ status }) => status.health !== undefined);
   if (unfit) return { state: "short", reason: problemOf(view, unfit), isOverdue: true };
   const { isJob, isGlobal, update } = readService(service.spec);
-  const { wanted } = evidence;
+  const wanted = isGlobal ? replicas.length : evidence.wanted;
   // The tasks of a new global service may not exist yet.
   const emptyUntilMs = isGlobal && wanted === 0 ? service.updatedAtMs + update.monitorMs : 0;
   if (isJob) {

@@ -22,7 +22,7 @@ export interface Release extends RowMeta {
   /** As in `Transaction`. */
   readonly by: string;
   readonly services: readonly ServiceSpec[];
-  /** The names of the services whose result decides its state. */
+  /** The names of the services whose result decides its state. From outside: those that did not work. */
   readonly watched: readonly string[];
   /** What it has changed, for users: `web: image, variable PORT`. */
   readonly changes: readonly string[];

@@ -6,7 +6,7 @@ import { readService } from "../../../src/model/service/read-service.ts";
 import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { refused } from "../../support/control-calls.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
-import { aNetwork } from "../../support/rows.ts";
+import { aNetwork, aStatus } from "../../support/rows.ts";
 
 const shop = (version: string, web = version, migrate = version) => ({
   db: { image: "db:1" },
@@ -250,6 +250,34 @@ t.test("nothing returns to a change from outside that has not worked", async t =
     t.same(cluster.pass().runs(), FIRST);
     t.match(await cluster.history(), [/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]);
   }
+});
+
+t.test("a failed release leaves the changes from outside that it has not touched", async t => {
+  for (const [status, state] of [
+    [aStatus("failed"), "deployed"],
+    [aStatus("running", { health: "notReady" }), "failed"],
+  ] as const) {
+    const cluster = await deployed();
+    await changeOutside(cluster, "db", "db:2");
+    await changeOutside(cluster, "web", "web:hotfix");
+    const db = serviceOf(cluster.pass(15), "db");
+    for (const { id } of cluster.store.view.tasksOfService(db.id))
+      cluster.store.put({ op: "taskStatus", id, status });
+    await cluster.pass(1).up({ web: { ...shop("1", "bad").web, after: "" } });
+    t.same(cluster.pass().runs(), ["db db:2", "web web:hotfix", "worker worker:1"]);
+    t.match(await cluster.history(), [/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]);
+  }
+});
+
+t.test("a release does not wait for the task of a global service on a paused node", async t => {
+  const cluster = new ProjectCluster();
+  const up = (image: string) =>
+    cluster.up({}, { Services: [{ ...projectSpec("agent", { image }), Mode: { Global: {} } }] });
+  await up("agent:1");
+  cluster.pass(10).setNode("n1", "ready", "pause");
+  await up("agent:2");
+  t.match(await cluster.pass(20).history(), [/deployed/, /deployed/]);
+  t.same(cluster.runs(), ["agent agent:1", "agent agent:2", "agent agent:2"]);
 });
 
 t.test("a release neither fails for a service that others broke, nor adopts it", async t => {

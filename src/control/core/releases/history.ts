@@ -125,20 +125,42 @@ function foundRelease(moment: Moment, stack: string, doubted: readonly string[])
   const judged = services.filter(
     spec => doubted.includes(nameOf(spec)) || !before.some(old => sameService(old, spec)),
   );
-  const unproven = unprovenOf(moment, judged);
+  // A completed update has seen its tasks work, even if one restarts just now.
+  const unproven = unprovenOf(moment, judged).filter(
+    ({ name, standing }) =>
+      standing?.state === "failed" ||
+      moment.view.serviceByName(name)?.updateStatus?.state !== "completed",
+  );
   const { name: service = "", standing } =
     unproven.find(one => one.standing?.state === "failed") ?? {};
   const release: NewRelease = {
     origin: "outside",
     by: outside.by,
     services,
-    watched: judged.map(nameOf),
+    watched: unproven.map(({ name }) => name),
     changes: outside.changes,
     state: standing ? "failed" : unproven.length > 0 ? "replaced" : "deployed",
     ...(standing && { failure: { service, reason: standing.text, jobs: [] } }),
   };
   const proven = releases.findLast(({ state }) => state === "deployed")?.services ?? [];
   return { release, earlier: proven.filter(spec => unproven.some(one => one.name === spec.Name)) };
+}
+
+/**
+ * `target` with the changes from outside since then: a failed release is no reason to undo them. Only one
+ * that did not work, and that a release has replaced, does not come back.
+ */
+export function withOutsideChanges(releases: readonly Release[], target: Release): Release {
+  const found = releases.findLast(one => one.origin === "outside" && one.number > target.number);
+  if (found === undefined) return target;
+  const later = releases.filter(({ number }) => number > found.number);
+  const isReplaced = (name: string): boolean =>
+    later.some(one => one.watched.includes(name) || !byName(one.services).has(name));
+  const [dropped, proven] = [found.watched.filter(isReplaced), byName(target.services)];
+  const services = found.services.flatMap(spec =>
+    dropped.includes(nameOf(spec)) ? (proven.get(nameOf(spec)) ?? []) : spec,
+  );
+  return { ...target, services };
 }
 
 /** Appends a release, after one for changes from outside, and forgets old ones. */

@@ -15,7 +15,7 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { checkReferences } from "../references.ts";
-import { isStep, nameOf, releasesOf, servicesOfStack } from "./history.ts";
+import { isStep, nameOf, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { isJobRunning } from "./running-jobs.ts";
 import { type Standing, standingOf } from "./standing.ts";
 import { stepChanges, stepsBackTo } from "./steps.ts";
@@ -148,7 +148,7 @@ function planFailure(
   });
   if (target === undefined || last.origin !== "compose up") return stays(failure.reason);
   if (stepsOf(view, last).some(step => isJobRunning(view, step))) return EMPTY_PLAN;
-  const all = stepsBackTo(view, target, nowMs);
+  const all = stepsBackTo(view, withOutsideChanges(releases, target), nowMs);
   try {
     for (const { after } of all) if (after !== undefined) checkReferences(view, after);
   } catch (error) {
