@@ -187,7 +187,8 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     await must(manager, "service", "rm", "loop");
     const [stamp = ""] = (await must(manager, "logs", "-t", "loop")).split(" ");
     t.match(await must(manager, "logs", "--raw", "--until", stamp, "loop"), /^failure 1\n$/);
-    t.equal((await must(manager, "logs", "--raw", "--tail", "2", "chatty")).length, 2 * 10_001);
+    // The task may have been killed in the middle of its last line.
+    t.match(await must(manager, "logs", "--raw", "--tail", "2", "chatty"), /^ {9999}x\n +x?\n$/);
     t.match(await swarmd(manager, ["logs", "never"]), {
       code: 1,
       stderr: /no such task or service/,
