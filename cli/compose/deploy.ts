@@ -468,7 +468,7 @@ class Deployment {
     // A deployment does not force an update, so this counter stays the same.
     const forced = withRawTask(spec, { ForceUpdate: known.Spec.TaskTemplate?.ForceUpdate ?? 0 });
     const found = await withDigest(api, forced, same && !asks ? held : image, asks, auth);
-    // A registry that does not answer is no reason to restart the service's tasks.
+    // The service's tasks must not restart because a registry does not answer.
     if (found.warning === null || !same || !hasDigest(held)) return found;
     return { ready: withRawImage(forced, held), warning: keptImage(known.Spec.Name, image) };
   }

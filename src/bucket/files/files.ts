@@ -7,7 +7,7 @@ export interface BucketFiles {
   list(dir: string): Promise<readonly string[]>;
   /** Creates the files with the content `CONTENT`, and the directories that they are directly in. */
   put(paths: readonly string[]): Promise<void>;
-  /** A file that is gone already is no error. */
+  /** Succeeds if the file does not exist. */
   remove(paths: readonly string[]): Promise<void>;
 }
 

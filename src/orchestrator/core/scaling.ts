@@ -63,7 +63,7 @@ export function advise(
     const values = tasks.flatMap(task => loadOf(view, task, goal, loads) ?? []);
     return { goal, values };
   });
-  // A task that is not ready gets no requests, so its load is no reason for fewer replicas.
+  // A task that is not ready gets no requests, so its low load must not remove replicas.
   const least = tasks.every(({ status }) => isFit(status)) ? 0 : present;
   const needed = Math.max(
     least,

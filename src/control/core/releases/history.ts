@@ -147,7 +147,7 @@ function foundRelease(moment: Moment, stack: string, doubted: readonly string[])
 }
 
 /**
- * `target` with the changes from outside since then: a failed release is no reason to undo them. Only one
+ * `target` with the changes from outside since then: a failed release must not undo them. Only one
  * that did not work, and that a release has replaced, does not come back.
  */
 export function withOutsideChanges(releases: readonly Release[], target: Release): Release {
@@ -180,7 +180,7 @@ export function appendRelease(
   // `stack deploy` has made its changes already, so they cannot be told from those of others.
   const found = added.origin === "stack deploy" ? null : foundRelease(moment, stack, inherited);
   const watched = [...new Set([...added.watched, ...inherited])];
-  // A change from outside that does not work is no part of a release that leaves its service alone.
+  // A change from outside that does not work is not part of a release that leaves its service alone.
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(nameOf(spec))) ?? []);
   const services = added.services.map(spec => unadopted.get(nameOf(spec)) ?? spec);
   const release: NewRelease = { ...added, services, watched, state: "deploying" };
