@@ -2,6 +2,7 @@ import { aborted, type Deferred, newDeferred } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { newMessage } from "./core/message.ts";
+import { isOnlyVoter } from "./core/only-voter.ts";
 import type { ConfState, Message, RaftCoreApi, RaftId, RaftStatus, Ready } from "./core/types.ts";
 import { type AppliedBatch, Applier } from "./driver/applier.ts";
 import { unknownOutcome } from "./driver/errors.ts";
@@ -349,9 +350,7 @@ export class RaftDriver implements RaftNode {
   #campaignAlone(): void {
     if (this.#startedAlone || this.#applier.index < this.#initialCommit) return;
     this.#startedAlone = true;
-    const { voters, votersOutgoing } = this.#core.status().conf;
-    const alone = voters.length === 1 && votersOutgoing.length === 0 && voters[0] === this.raftId;
-    if (!alone) return;
+    if (!isOnlyVoter(this.#core.status())) return;
     this.#core.campaign();
     this.#wake();
   }
@@ -373,10 +372,11 @@ export class RaftDriver implements RaftNode {
    * If a leader's event loop stood still for an election timeout, the others may have elected a new
    * leader. If they have not, this one is too slow. It steps down and becomes a candidate like any
    * other. Members that were paused at the same time, and know no other leader, elect it again at
-   * once.
+   * once. Nobody can replace the only voter.
    */
   #onPause(pausedMs: number): void {
-    if (this.#core.status().role !== "leader") return;
+    const status = this.#core.status();
+    if (status.role !== "leader" || isOnlyVoter(status)) return;
     this.#deps.log.warn("this manager stalled and gives up leadership", {
       pausedMs: Math.round(pausedMs),
     });
@@ -399,6 +399,7 @@ export class RaftDriver implements RaftNode {
     if (this.#leadership.role !== "leader") return;
     const nowMs = this.#deps.clock.monoMs();
     if (this.#applier.stalledMs(nowMs) < electionMs(this.#options)) return;
+    if (isOnlyVoter(this.#core.status())) return;
     if (nowMs - this.#watchdogAtMs < WATCHDOG_EVERY_MS) return;
     this.#watchdogAtMs = nowMs;
     this.#deps.log.error("applying has stalled: handing leadership over", {});

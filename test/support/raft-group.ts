@@ -1,6 +1,6 @@
 import type { Clock } from "../../src/base/clock.ts";
 import { SwarmError } from "../../src/base/errors.ts";
-import { silentLogger } from "../../src/base/logger.ts";
+import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { RaftCore } from "../../src/raft/core/raft-core.ts";
 import type { LogLimits } from "../../src/raft/driver/options.ts";
@@ -32,6 +32,7 @@ export interface GroupMember {
 export interface MemberParts {
   readonly clock?: Clock;
   readonly machine?: ListMachine;
+  readonly log?: Logger;
   readonly nextTurn?: () => Promise<void>;
 }
 
@@ -76,7 +77,7 @@ export class RaftGroup {
       stateMachine: machine,
       clock: parts.clock ?? this.held.get(raftId) ?? this.clock,
       rng: new SeededRng(this.#seed * 1000 + this.#starts),
-      log: silentLogger,
+      log: parts.log ?? silentLogger,
       createCore: (config, deps) => new RaftCore(config, deps),
       nextTurn: parts.nextTurn ?? nextTurn,
       logLimits: () => this.logLimits,

@@ -1,5 +1,6 @@
 import { type Deferred, newDeferred } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { isOnlyVoter } from "../core/only-voter.ts";
 import type { ReadState } from "../core/types.ts";
 import { AbortWatch } from "./abort-watch.ts";
 import type { DriverContext } from "./options.ts";
@@ -110,6 +111,8 @@ export class Reads {
   tick(): void {
     const nowMs = this.#context.clock.monoMs();
     this.#askAgain(nowMs - READ_RETRY_MS);
+    // The only voter lacks no quorum: it is slow.
+    if (this.#count === 0 || isOnlyVoter(this.#context.core.status())) return;
     const late = (waiter: Waiter): boolean => waiter.deadlineMs <= nowMs;
     this.#expire(this.#waiting.filter(late));
     this.#waiting = this.#waiting.filter(waiter => !late(waiter));

@@ -1,6 +1,7 @@
 import t from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
 import { type Clock, sleep } from "../../../src/base/clock.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import { MAX_ENTRY_BYTES } from "../../../src/raft/driver/options.ts";
 import { nextTurn } from "../../../src/raft/driver/turns.ts";
@@ -104,6 +105,27 @@ t.test("a leader that was suspended for an election timeout steps down", async t
     await group.propose("after");
     await group.stopAll();
   }
+});
+
+t.test("a single member that stalls keeps leading, and answers what has waited", async t => {
+  const group = new RaftGroup();
+  const clock = new HeldClock(group.clock);
+  const warnings: string[] = [];
+  group.parts.set(1, { clock, log: { ...silentLogger, warn: text => warnings.push(text) } });
+  await group.startVoters(1);
+  const { driver, storage } = group.member(1);
+  const { term } = driver.status();
+  storage.beforeWrite = () => sleep(group.clock, 6_000, group.never);
+  const write = outcomeOf(driver.propose(Buffer.from("slow"), group.never));
+  await group.step();
+  const read = outcomeOf(driver.readBarrier(group.never));
+  clock.hold();
+  await group.pass(5_000);
+  clock.release();
+  t.same(await group.settle(Promise.all([write, read])), ["ok", "ok"]);
+  t.match(driver.status(), { role: "leader", term });
+  t.same(warnings, []);
+  await group.stopAll();
 });
 
 t.test("a leader that cannot apply entries steps down, although it sends heartbeats", async t => {
