@@ -3,11 +3,15 @@ import type { CliContext } from "./context.ts";
 import { CliError, EXIT_USAGE } from "./errors.ts";
 
 /** Asks a question at the terminal. Throws unless the answer is yes. */
-export async function confirm(context: CliContext, question: string): Promise<void> {
+export async function confirm(
+  context: CliContext,
+  question: string,
+  ifNot = "nothing was changed",
+): Promise<void> {
   if (context.streams.stdin.isTTY !== true) {
     throw new CliError("there is no terminal to ask at: add --yes", EXIT_USAGE);
   }
-  if (!(await agrees(context, question))) throw new CliError("nothing was changed");
+  if (!(await agrees(context, question))) throw new CliError(ifNot);
 }
 
 /** Asks a question at the terminal. Without one, the answer is no. */

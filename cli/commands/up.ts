@@ -65,6 +65,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
     contextName: flags.context,
     labels: parseLabels(flags.label),
     restore: flags.restore === undefined ? null : readRecoveryFile(flags.restore),
+    opensFirewall: flags.openFirewall === true,
     isDryRun: flags.dryRun === true,
     isSure: flags.yes === true,
   };
@@ -102,6 +103,7 @@ export function addUpCommand(program: Command, context: CliContext): void {
       "number of managers, also for later runs (default: 3, and 5 with 7 or more hosts)",
     )
     .option("--network <cidr>", "network between the hosts (default: a private one that works)")
+    .option("--open-firewall", "open the cluster's ports in ufw or firewalld, for its hosts only")
     .option("--package <path>", "swarmd package to install, or a directory with packages")
     .option(
       "--restore <file>",

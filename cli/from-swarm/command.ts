@@ -22,6 +22,7 @@ export interface FromSwarmFlags {
   readonly allowEmpty?: readonly string[];
   readonly secret?: readonly string[];
   readonly context: string;
+  readonly openFirewall?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
@@ -85,6 +86,7 @@ export function readFromSwarm(
       await switchToSwarmd(takeover, {
         packages,
         contextName: flags.context,
+        opensFirewall: flags.openFirewall === true,
         choices,
         givenSecrets,
       });

@@ -8,6 +8,7 @@ import { isMember, type SeenHost } from "../hosts/core/facts.ts";
 import { hostFault } from "../hosts/core/faults.ts";
 import type { ClusterPlan, HostPlan } from "../hosts/core/plan.ts";
 import { planRows } from "../hosts/core/words.ts";
+import { clusterPorts, type FirewallOutcome, openFirewalls } from "../hosts/firewall.ts";
 import { joinAll } from "../hosts/joining.ts";
 import { nameOf, seeCluster } from "../hosts/membership.ts";
 import type { PackageSource } from "../hosts/packages.ts";
@@ -26,6 +27,7 @@ import { type Progress, requireAll, type SwarmHost, type Takeover } from "./take
 export interface FormOptions {
   readonly packages: PackageSource;
   readonly contextName: string;
+  readonly opensFirewall: boolean;
 }
 
 /** The Engines are expected to be in swarm mode. */
@@ -90,6 +92,23 @@ export function findingsOfNodes(
       return isListed ? [] : obstacle(`${name} is not listed`, "Add its host to the command");
     }),
   ];
+}
+
+export function passFirewalls(
+  { context, hosts, isDryRun, isSure }: Takeover,
+  old: OldSwarm,
+  { opensFirewall }: FormOptions,
+): Promise<FirewallOutcome> {
+  const peers = hosts
+    .filter(({ swarm }) => old.nodes.some(({ ID }) => ID === swarm.NodeID))
+    .map(({ remote, facts, swarm }) => ({
+      name: remote.name,
+      addresses: [swarm.NodeAddr],
+      isNew: !isMember(facts),
+      run: (script: string) => remote.run(script),
+    }));
+  const ports = clusterPorts([BESIDE_PORT], old.swarm.DataPathPort);
+  return openFirewalls(context, peers, ports, { opensFirewall, isDryRun, isSure });
 }
 
 /** Also tries the cluster port of each manager, before anything is installed. */

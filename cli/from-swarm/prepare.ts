@@ -1,12 +1,13 @@
 import { specsById } from "../../src/model/state/old-swarm.ts";
 import { fingerprint } from "../../src/system/fingerprint.ts";
 import type { ApiClient } from "../client.ts";
-import { agrees, confirm } from "../confirm.ts";
+import { agrees } from "../confirm.ts";
 import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { checkNetwork } from "../hosts/check.ts";
 import { isMember } from "../hosts/core/facts.ts";
 import { encryptIfPublic } from "../hosts/encryption.ts";
+import { confirmPlan } from "../hosts/firewall.ts";
 import {
   copyObjects,
   findingsOfReplaced,
@@ -23,6 +24,7 @@ import {
   findingsOfNodes,
   formCluster,
   hostTable,
+  passFirewalls,
 } from "./form.ts";
 import { findImages } from "./images.ts";
 import { readEngine, readSwarm } from "./read.ts";
@@ -63,6 +65,7 @@ export async function prepare(
   const progress = await readProgress(takeover);
   const { choices, givenSecrets } = options;
   const ofNodes = findingsOfNodes(takeover, old, progress);
+  const firewalls = await passFirewalls(takeover, old, options);
   const ofHosts = await findingsOfHosts(takeover, old, progress, options);
   const engines = await Promise.all(hosts.map(host => readEngine(host, "swarm", old.networks)));
   const services = movedServices(old, choices);
@@ -82,9 +85,10 @@ export async function prepare(
   context.out("\n");
   if (isDryRun) return null;
   if (!isSure && (replaced.length > 0 || !hosts.every(({ facts }) => isMember(facts)))) {
-    await confirm(
+    await confirmPlan(
       context,
       "Form the cluster beside the swarm, and copy its objects? Nothing stops.",
+      firewalls,
     );
   }
 

@@ -19,10 +19,12 @@ export class Fleet {
   readonly #hosts = new Map<string, RemoteHost>();
   readonly #startedMs: number;
   readonly #width: number;
+  readonly #askPassword: () => Promise<string | null>;
   #failures = 0;
 
   private constructor(context: CliContext, targets: readonly Target[]) {
     this.#context = context;
+    this.#askPassword = passwordOnce(context);
     this.#startedMs = context.nowMs();
     this.#width = Math.max(...targets.map(({ name }) => name.length));
   }
@@ -36,8 +38,7 @@ export class Fleet {
       if (result !== undefined) await fleet.#accept(target, result);
     }
     const connected = [...fleet.#hosts.keys()];
-    const askPassword = passwordOnce(context);
-    await fleet.each(connected, host => becomeRoot(host.connection, askPassword));
+    await fleet.each(connected, host => becomeRoot(host.connection, fleet.#askPassword));
     return fleet;
   }
 
@@ -70,6 +71,19 @@ export class Fleet {
       }),
     );
     return results.flat();
+  }
+
+  /** Runs a script on a host that is not listed. ssh asks nothing, so several can run at once. */
+  async visit(ssh: SshHost, script: string): Promise<string> {
+    const result = await connectQuietly(ssh);
+    if ("cause" in result) throw new CliError(result.cause);
+    const host = new RemoteHost(ssh.host, ssh, result.connection);
+    try {
+      await becomeRoot(host.connection, this.#askPassword);
+      return await host.run(script);
+    } finally {
+      host.close();
+    }
   }
 
   look(): Promise<SeenHost[]> {

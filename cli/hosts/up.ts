@@ -1,6 +1,5 @@
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { restoreAll } from "../bucket/restore.ts";
-import { confirm } from "../confirm.ts";
 import { type CliContext, withClient } from "../context.ts";
 import { findContext } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
@@ -15,11 +14,18 @@ import type { SeenCluster, SeenHost } from "./core/facts.ts";
 import { type ClusterPlan, planHosts, sortOut, upgradeOrder, type Wish } from "./core/plan.ts";
 import { apiText, isIdle, planRows } from "./core/words.ts";
 import { encryptIfPublic } from "./encryption.ts";
+import {
+  confirmPlan,
+  type FirewallOptions,
+  type FirewallOutcome,
+  openFirewalls,
+} from "./firewall.ts";
 import { type Fleet, someHost } from "./fleet.ts";
 import { joinAll } from "./joining.ts";
 import { lockHosts } from "./lock.ts";
 import { allHostsContext } from "./managers-context.ts";
 import type { PackageSource } from "./packages.ts";
+import { listedPeers, portsOf, unlistedPeers } from "./peers.ts";
 import { installPrograms, installSwarmd } from "./programs.ts";
 import { recordRoutes } from "./record.ts";
 import type { RemoteHost } from "./remote-host.ts";
@@ -27,7 +33,7 @@ import { findRestored, foundFromBucket } from "./restore.ts";
 import { withHost } from "./routes.ts";
 import { chooseAddresses } from "./trials.ts";
 
-export interface UpOptions {
+export interface UpOptions extends FirewallOptions {
   readonly wish: Wish;
   readonly packages: PackageSource;
   /** The name of the Docker context for the cluster. */
@@ -36,10 +42,6 @@ export interface UpOptions {
   readonly labels: Readonly<Record<string, string>>;
   /** The bucket from which the cluster is restored. Null: a new cluster is empty. */
   readonly restore: BucketAccess | null;
-  /** Shows the plan only. */
-  readonly isDryRun: boolean;
-  /** Does not ask. */
-  readonly isSure: boolean;
 }
 
 /** Without `--address`, a key has the addresses that the managers advertise, which may be private. */
@@ -55,18 +57,26 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
   const find = restore === null ? findCluster : findRestored;
   const cluster = await find(fleet, seen, findContext(options.contextName));
   try {
-    const shown = await makePlan(fleet, seen, cluster?.seen ?? null, wish);
+    const known = cluster?.seen ?? null;
+    const { usable, faults } = sortOut(seen, known, wish);
+    for (const fault of faults) fleet.leaveOut(fault);
+    const firewalls = await passFirewalls(context, fleet, usable, cluster, options);
+    // A dry run cannot try addresses through the ports that it would open.
+    const shown =
+      firewalls === "closed" && options.opensFirewall
+        ? planHosts(usable, known, wish, new Map())
+        : await makePlan(fleet, usable, known, wish);
     context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(shown, seen)));
     someHost(fleet.names);
     if (cluster === null && wish.network === null) offerNetwork(context, fleet.stillIn(seen));
     if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);
     if (options.isDryRun) return;
-    if (!isIdle(shown) && !options.isSure) await confirm(context, "Continue?");
+    if (!isIdle(shown) && !options.isSure) await confirmPlan(context, "Continue?", firewalls);
     await installPrograms(fleet, shown, packages);
     const ready = fleet.stillIn(seen);
     // If hosts have failed, others become managers.
     const isComplete = ready.length === shown.hosts.length;
-    const plan = isComplete ? shown : await makePlan(fleet, ready, cluster?.seen ?? null, wish);
+    const plan = isComplete ? shown : await makePlan(fleet, ready, known, wish);
     const first = cluster ?? (restore && (await foundFromBucket(context, fleet, plan, restore)));
     const joined = await joinAll(context, fleet, plan, first, wish);
     await upgradeAll(context, fleet, joined, upgradeOrder(plan, ready, joined.seen), packages);
@@ -89,14 +99,28 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
   }
 }
 
+async function passFirewalls(
+  context: CliContext,
+  fleet: Fleet,
+  usable: readonly SeenHost[],
+  cluster: Cluster | null,
+  options: UpOptions,
+): Promise<FirewallOutcome> {
+  const peers = listedPeers(fleet, usable, options.wish.network);
+  // The other nodes of a restored cluster are its lost hosts, or those in production.
+  if (cluster !== null && options.restore === null) {
+    const areVisited = options.opensFirewall || peers.some(({ isNew }) => isNew);
+    peers.push(...(await unlistedPeers(fleet, usable, cluster, areVisited)));
+  }
+  return openFirewalls(context, peers, await portsOf(cluster), options);
+}
+
 async function makePlan(
   fleet: Fleet,
-  seen: readonly SeenHost[],
+  usable: readonly SeenHost[],
   cluster: SeenCluster | null,
   wish: Wish,
 ): Promise<ClusterPlan> {
-  const { usable, faults } = sortOut(seen, cluster, wish);
-  for (const fault of faults) fleet.leaveOut(fault);
   const addresses = await chooseAddresses(fleet, usable, cluster, wish.network);
   return planHosts(fleet.stillIn(usable), cluster, wish, addresses);
 }

@@ -7,7 +7,7 @@ const VIRTUAL = /^(docker|br-|veth|virbr|cni|flannel|cali|lxc|lxd|vx|swd)/;
 /** Ranges for private use, and the one of carriers that mesh VPNs use. */
 const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
 
-function isWithin(address: string, cidr: string): boolean {
+export function isWithin(address: string, cidr: string): boolean {
   const [network, ip] = [parseCidr(cidr), parseIp(address)];
   return network !== null && ip !== null && networkContains(network, ip);
 }
