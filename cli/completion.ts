@@ -61,7 +61,7 @@ async function stacks(client: ApiClient): Promise<readonly string[]> {
 async function tasks(client: ApiClient): Promise<readonly string[]> {
   const own = await read<readonly ApiTask[]>(client, "/tasks", ["desired-state=running"]);
   const all = await read<readonly ApiService[]>(client, "/services");
-  const names = new Map(all.map(({ ID, Spec }) => [ID, Spec.Name ?? ID]));
+  const names = new Map(all.map(({ ID, Spec }) => [ID, Spec.Name]));
   return own.map(task => taskName(names.get(task.ServiceID) ?? task.ServiceID, task));
 }
 

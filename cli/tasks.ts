@@ -35,7 +35,7 @@ export async function nameTasks(
   const nodes = new Map<string, string>();
   if (!noResolve && tasks.length > 0) {
     for (const service of await client.get<ApiService[]>("/services")) {
-      services.set(service.ID, service.Spec.Name ?? service.ID);
+      services.set(service.ID, service.Spec.Name);
     }
     for (const node of await client.get<ApiNode[]>("/nodes")) {
       nodes.set(node.ID, node.Description?.Hostname ?? node.ID);

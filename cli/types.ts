@@ -1,5 +1,5 @@
 import type { CronJob } from "../src/model/answers/cron-job.ts";
-import type { PortConfig, ServiceSpec, TaskSpec } from "../src/model/api/service-spec.ts";
+import type { NamedSpec, PortConfig, TaskSpec } from "../src/model/api/service-spec.ts";
 import type { NodeRole, SpecAuthor } from "../src/model/state/rows.ts";
 import type { TaskState } from "../src/model/state/task-state.ts";
 
@@ -52,8 +52,8 @@ export interface ApiService {
   readonly Version: Version;
   readonly CreatedAt: string;
   readonly UpdatedAt: string;
-  readonly Spec: ServiceSpec;
-  readonly PreviousSpec?: ServiceSpec;
+  readonly Spec: NamedSpec;
+  readonly PreviousSpec?: NamedSpec;
   readonly Endpoint?: {
     readonly Ports?: readonly PortConfig[] | null;
     readonly VirtualIPs?: readonly { readonly NetworkID: string; readonly Addr: string }[] | null;

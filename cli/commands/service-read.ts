@@ -24,7 +24,7 @@ async function list(context: CliContext, flags: ServiceListFlags): Promise<void>
     .client()
     .get<ApiService[]>("/services", { filters: filtersQuery(flags.filter), status: true });
   const byName = [...services].sort((a, b) =>
-    (a.Spec.Name ?? "").localeCompare(b.Spec.Name ?? "", "en", { numeric: true }),
+    a.Spec.Name.localeCompare(b.Spec.Name, "en", { numeric: true }),
   );
   printList(context, byName, SERVICE_COLUMNS, flags, service => service.ID.slice(0, 12));
 }

@@ -46,7 +46,7 @@ async function services(context: CliContext, stack: string, flags: FilterFlags):
   const query = { filters: ofStack(stack, flags.filter), status: true };
   const found = await context.client().get<ApiService[]>("/services", query);
   if (found.length === 0) throw new CliError(`Nothing found in stack: ${stack}`);
-  const byName = [...found].sort((a, b) => (a.Spec.Name ?? "").localeCompare(b.Spec.Name ?? ""));
+  const byName = [...found].sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   printList(context, byName, SERVICE_COLUMNS, flags, service => service.ID.slice(0, 12));
 }
 

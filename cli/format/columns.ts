@@ -58,7 +58,7 @@ export function formatReplicas(service: ApiService): string {
 
 export const SERVICE_COLUMNS: readonly Column<ApiService>[] = [
   { name: "ID", title: "ID", of: service => shortId(service.ID) },
-  { name: "Name", title: "NAME", of: service => service.Spec.Name ?? "" },
+  { name: "Name", title: "NAME", of: service => service.Spec.Name },
   { name: "Mode", title: "MODE", of: modeName },
   { name: "Replicas", title: "REPLICAS", of: formatReplicas },
   { name: "Image", title: "IMAGE", of: ({ Spec }) => withoutDigest(readService(Spec).image) },

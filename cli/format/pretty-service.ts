@@ -76,7 +76,7 @@ export function prettyService(service: ApiService, context: CliContext): string 
     "replicated-job": "Replicated Job",
     "global-job": "Global Job",
   };
-  const lines = ["", `ID:\t\t${service.ID}`, `Name:\t\t${Spec.Name ?? ""}`];
+  const lines = ["", `ID:\t\t${service.ID}`, `Name:\t\t${Spec.Name}`];
   if (service.author !== undefined) {
     const { by, atMs } = service.author;
     const since = ago(context.nowMs(), new Date(atMs).toISOString()).toLowerCase();

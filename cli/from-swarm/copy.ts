@@ -160,7 +160,7 @@ export async function rehearseServices({
   const taken = new Set((await manager.get<ApiObject[]>("/services")).map(({ Spec }) => Spec.Name));
   const findings: Finding[] = [];
   for (const service of movedServices(old, choices)) {
-    const name = service.Spec.Name ?? "";
+    const name = service.Spec.Name;
     if (taken.has(name)) {
       findings.push(
         obstacle(`swarmd has a service ${name} too`, `Remove it, or add --without ${name}`),

@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { restarted, withReplicas } from "../../src/model/service/edit-spec.ts";
 import { filtersQuery } from "../client.ts";
 import { CliError } from "../errors.ts";
@@ -188,7 +188,7 @@ function scale(takeover: Takeover, id: string, replicas: number): Promise<void> 
 function update(
   takeover: Takeover,
   id: string,
-  edit: (spec: ServiceSpec) => ServiceSpec,
+  edit: (spec: NamedSpec) => ServiceSpec,
 ): Promise<void> {
   const swarm = swarmManager(takeover);
   return until(takeover.context, async () => {

@@ -47,7 +47,7 @@ export async function readSwarm(manager: ApiClient): Promise<OldSwarm> {
     predefined,
     secrets: await manager.get("/secrets"),
     configs: await manager.get("/configs"),
-    plugins: plugins.map(({ Spec }) => Spec.Name ?? ""),
+    plugins: plugins.map(({ Spec }) => Spec.Name),
   };
 }
 

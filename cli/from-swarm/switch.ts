@@ -230,6 +230,6 @@ async function countReplicas(
     .filter(service => !settingsOf(service).isJob && settingsOf(service).schedule === null)
     .map(service => {
       const { length } = replicasOf(service, ofService.get(service.ID) ?? []).filter(counts);
-      return { id: service.ID, name: service.Spec.Name ?? "", running: length };
+      return { id: service.ID, name: service.Spec.Name, running: length };
     });
 }

@@ -160,7 +160,7 @@ async function shortServices(context: CliContext): Promise<readonly string[]> {
       ({ JobStatus, ServiceStatus: tasks }) =>
         !JobStatus && tasks && tasks.RunningTasks < tasks.DesiredTasks,
     )
-    .map(({ Spec, ID }) => Spec.Name ?? ID);
+    .map(({ Spec }) => Spec.Name);
 }
 
 /** Waits until `missing` returns nothing. */

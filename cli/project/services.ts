@@ -33,7 +33,7 @@ function shownImage({ Labels, TaskTemplate = {} }: ServiceSpec): string {
 
 const COLUMNS: readonly Column<Row>[] = [
   { name: "Service", title: "SERVICE", of: row => row.name },
-  { name: "Name", of: row => row.service.Spec.Name ?? "" },
+  { name: "Name", of: row => row.service.Spec.Name },
   { name: "Image", title: "IMAGE", of: row => shownImage(row.service.Spec) },
   { name: "Hosts", title: "HOSTS", of: row => row.hosts.join(",") },
   {
@@ -80,9 +80,7 @@ export async function ps(
     .filter(service => flags.status === undefined || flags.status === statusWord(service, tasks));
   const own = tasks.filter(({ ServiceID }) => services.some(({ ID }) => ID === ServiceID));
   if (flags.services === true) {
-    return context.out(
-      services.map(({ Spec }) => `${unscoped(stack, Spec.Name ?? "")}\n`).join(""),
-    );
+    return context.out(services.map(({ Spec }) => `${unscoped(stack, Spec.Name)}\n`).join(""));
   }
   if (flags.all === true) return printTasks(context, own, { ...flags, resolve: true, trunc: true });
   const running = await nameTasks(

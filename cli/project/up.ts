@@ -121,7 +121,7 @@ async function printAddresses(context: CliContext, stack: string): Promise<void>
       return `https://${host}${path}${note && ` (${note})`}`;
     });
     const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
-    return places.map(place => `  ${unscoped(stack, Spec.Name ?? "")}: ${place}\n`);
+    return places.map(place => `  ${unscoped(stack, Spec.Name)}: ${place}\n`);
   });
   context.out(`${stack} is running${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
 }

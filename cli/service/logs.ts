@@ -58,7 +58,7 @@ class Names {
       const task = await this.#client.get<ApiTask>(`/tasks/${taskId}`);
       const service = await this.#client.get<ApiService>(`/services/${task.ServiceID}`);
       const node = await this.#client.get<ApiNode>(`/nodes/${nodeId}`);
-      const name = taskName(service.Spec.Name ?? service.ID, task);
+      const name = taskName(service.Spec.Name, task);
       return `${name}${this.#flags.taskIds ? `.${id}` : ""}@${node.Description?.Hostname ?? nodeId}`;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;

@@ -58,7 +58,7 @@ export class ServiceWatch {
       return;
     }
     const { service } = snapshot;
-    this.name = service.Spec.Name ?? this.#id;
+    this.name = service.Spec.Name;
     const cronJob = await cronJobOf(client, service);
     if (cronJob !== null) {
       this.verdict = cronText(cronJob, this.#context.nowMs());

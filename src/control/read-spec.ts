@@ -1,5 +1,5 @@
 import { OFF } from "../bucket/core/policy.ts";
-import type { ServiceSpec } from "../model/api/service-spec.ts";
+import type { NamedSpec } from "../model/api/service-spec.ts";
 import { withStoredContent } from "../model/service/edit-spec.ts";
 import { readService } from "../model/service/read-service.ts";
 import { knownSchedule } from "../model/service/schedule.ts";
@@ -25,9 +25,9 @@ export function readSpec(
   view: StateView,
   { spec: input, fallbackName }: SentSpec,
   ref = "",
-): ServiceSpec {
+): NamedSpec {
   const given = normalizeServiceSpec(input);
-  const named = (given.Name ?? "") === "" ? { ...given, Name: fallbackName } : given;
+  const named = given.Name === "" ? { ...given, Name: fallbackName } : given;
   const sent = withMainService(view, resolveNetworks(view, named), input);
   const present = ref === "" ? undefined : findService(view, ref).spec;
   const spec = present === undefined ? sent : withStoredContent(sent, present);
@@ -39,7 +39,7 @@ export function readSpec(
 /**
  * Checks these labels even while the tool swarm-cronjob runs, because swarmd uses them afterwards.
  */
-function checkDueTimes(view: StateView, spec: ServiceSpec): void {
+function checkDueTimes(view: StateView, spec: NamedSpec): void {
   const schedule = knownSchedule(view, spec);
   if (schedule !== null) readDueTimes(schedule.expression, schedule.timezone);
   const backups = readService(spec).backup.schedule ?? OFF;

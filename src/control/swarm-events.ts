@@ -199,7 +199,7 @@ function runText({ schedule: before }: Service, { schedule: after }: Service): A
 
 const SERVICE: Described<Service> = {
   type: "service",
-  name: service => service.spec.Name ?? "",
+  name: service => service.spec.Name,
   gone: service => service.pendingDelete,
   changes: (before, after) => {
     const told = {

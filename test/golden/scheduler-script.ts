@@ -2,8 +2,8 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import type {
   GenericResourceSpec,
+  NamedSpec,
   PortConfig,
-  ServiceSpec,
 } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import type { Availability, Node, NodeRole, NodeState } from "../../src/model/state/rows.ts";
@@ -244,7 +244,7 @@ function portOf(text: string): PortConfig {
   return { TargetPort: 80, PublishedPort: Number(port), Protocol, PublishMode: "host" };
 }
 
-function serviceSpec(name: string, directive: Directive): ServiceSpec {
+function serviceSpec(name: string, directive: Directive): NamedSpec {
   const value = (key: string) => valuesOf(directive, key)[0];
   const strategy = value("strategy");
   const log = value("log");

@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import type { WebSocketRoute } from "playwright-core";
 import t from "tap";
 import { newBackup } from "../../src/bucket/core/standing.ts";
+import { NO_SPEC } from "../../src/model/api/service-spec.ts";
 import { nextScheduleState } from "../../src/model/service/schedule-state.ts";
 import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
 import { SELF_ID } from "../support/control-rig.ts";
@@ -135,7 +136,7 @@ t.test("a schedule runs and pauses on request", { skip: browserObstacle() }, asy
   const { store } = cluster.rig;
   const [web] = store.view.table("services").all();
   const id = web?.id ?? "";
-  const spec = { ...web?.spec, Labels: { "swarmd.cron": "0 3 * * *" } };
+  const spec = { ...NO_SPEC, ...web?.spec, Labels: { "swarmd.cron": "0 3 * * *" } };
   const schedule = nextScheduleState(store.view, null, spec, Date.now());
   store.put({ op: "patch", table: "services", id, fields: { spec, schedule } });
   await browser.go(`#/services/${id}`);
@@ -172,7 +173,7 @@ t.test("backups and replicas by load are shown", { skip: browserObstacle() }, as
   t.notMatch(await page.content(), access.password);
 
   const TaskTemplate = { ...web?.spec.TaskTemplate, Resources: { Limits: { NanoCPUs: 1e9 } } };
-  const spec = { ...web?.spec, TaskTemplate, Labels: { "swarmd.scale": "2..10" } };
+  const spec = { ...NO_SPEC, ...web?.spec, TaskTemplate, Labels: { "swarmd.scale": "2..10" } };
   store.put({ op: "patch", table: "services", id, fields: { spec } });
   await browser.go(`#/services/${id}`);
   await page.getByText(/^\d+ of 2\.\.10/).waitFor();

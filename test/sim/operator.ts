@@ -1,7 +1,7 @@
 import { errorMessage, isSwarmError } from "../../src/base/errors.ts";
 import { createIngress } from "../../src/control/core/network-plan.ts";
 import { createServiceChanges } from "../../src/control/core/service-rows.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import { STATE_FEATURES } from "../../src/model/validation/state-features.ts";
 import { aCluster, aNode } from "../support/rows.ts";
@@ -190,7 +190,7 @@ function nodeOf(host: ManagerHost): Change {
  * Makes a service on a schedule with frequent runs, also while clocks are wrong and leaders change.
  */
 function scheduled({ store, process }: SimManager): readonly Change[] {
-  const spec: ServiceSpec = {
+  const spec: NamedSpec = {
     Name: "scheduled",
     Labels: { "swarmd.cron": "*/20 * * * * *", "swarmd.cron.overlap": "replace" },
     TaskTemplate: { ContainerSpec: { Image: "app:1" }, RestartPolicy: { Condition: "none" } },

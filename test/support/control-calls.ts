@@ -1,6 +1,6 @@
 import { toHttpError } from "../../src/api/errors.ts";
 import type { ControlClient, OperationArgs, OperationName } from "../../src/control/operations.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { ControlRig } from "./control-rig.ts";
 
 export const never = new AbortController().signal;
@@ -13,7 +13,7 @@ export function anId(): string {
   return `${nextId}`.padStart(25, "a");
 }
 
-export function aSpec(name: string, fields: Partial<ServiceSpec> = {}): ServiceSpec {
+export function aSpec(name: string, fields: Partial<NamedSpec> = {}): NamedSpec {
   return { Name: name, TaskTemplate: { ContainerSpec: { Image: "app:1" } }, ...fields };
 }
 

@@ -1,4 +1,4 @@
-import type { Mount, ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { Mount, NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import { type Task, taskError } from "../../src/model/state/rows.ts";
 import { isTerminal, isWanted } from "../../src/model/state/task-state.ts";
@@ -28,7 +28,7 @@ export interface DataForm {
   readonly companionOf?: string;
 }
 
-export function dataSpec(Name: string, form: DataForm = {}): ServiceSpec {
+export function dataSpec(Name: string, form: DataForm = {}): NamedSpec {
   const { data, volumes = ["data"], replicas = 1, host, cpus = 0, image = "app:1" } = form;
   const Mounts = volumes.map((Source): Mount => ({ Type: "volume", Source, Target: `/${Source}` }));
   const job = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };

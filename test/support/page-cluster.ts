@@ -1,6 +1,6 @@
 import type { Clock } from "../../src/base/clock.ts";
 import { Feed } from "../../src/feed/feed.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import { specRowId } from "../../src/model/state/rows.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
@@ -294,7 +294,7 @@ function progressOf(id: number, match: number): ProgressStatus {
   };
 }
 
-function specOf(name: string, replicas: number, tag: string): ServiceSpec {
+function specOf(name: string, replicas: number, tag: string): NamedSpec {
   return {
     Name: name,
     Mode: { Replicated: { Replicas: replicas } },

@@ -1,6 +1,6 @@
 import { checkAffinity } from "../../src/control/core/affinity.ts";
 import { createServiceChanges, updateServiceChanges } from "../../src/control/core/service-rows.ts";
-import type { Labels, ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { Labels, NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { Service, Task } from "../../src/model/state/rows.ts";
 import { isWanted } from "../../src/model/state/task-state.ts";
 import { validateServiceSpec } from "../../src/model/validation/service.ts";
@@ -39,7 +39,7 @@ export class PoolCluster {
   put(name: string, sketch: ServiceSketch = {}): void {
     const { replicas = 1, labels = {}, image = "v1", order = "stop-first", volume, cpus } = sketch;
     const Mounts = volume ? [{ Type: "volume" as const, Source: volume, Target: "/data" }] : [];
-    const spec: ServiceSpec = {
+    const spec: NamedSpec = {
       Name: name,
       Labels: labels,
       Mode: { Replicated: { Replicas: replicas } },

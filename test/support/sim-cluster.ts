@@ -2,7 +2,8 @@ import { newAllocators } from "../../src/allocator/core/allocator.ts";
 import { RngIdSource } from "../../src/base/ids.ts";
 import { type Rng, randomInt, SeededRng } from "../../src/base/rng.ts";
 import { nodeRemoval } from "../../src/control/ops/nodes.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
+import { NO_SPEC } from "../../src/model/api/service-spec.ts";
 import type { FoundVolume } from "../../src/model/node/volume-work.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
@@ -135,13 +136,13 @@ export class SimCluster {
     }
   }
 
-  addService(id: string, spec: ServiceSpec): void {
+  addService(id: string, spec: NamedSpec): void {
     const startWait = nextStartWait(null, spec, { nowMs: this.clock.nowMs(), runsAsJob: false });
     this.store.put(...createService(aService({ id, spec, allocated: false, startWait })));
   }
 
   /** Updates a service like the control service. */
-  updateService(serviceId: string, spec: ServiceSpec): void {
+  updateService(serviceId: string, spec: NamedSpec): void {
     const old = this.store.view.table("services").get(serviceId);
     if (old === undefined) throw new Error(`no service ${serviceId}`);
     const specVersion = old.specVersion + 1;
@@ -298,7 +299,7 @@ export class SimCluster {
   }
 
   #writeData(task: Task, node: Node): void {
-    const spec = specOfTask(this.store.view, task)?.spec ?? {};
+    const spec = specOfTask(this.store.view, task)?.spec ?? NO_SPEC;
     const volumes = this.volumes.get(node.id) ?? new Map<string, number>();
     for (const name of volumesOn({ id: task.serviceId, spec }, task.slot, node)) {
       const isElsewhere = [...this.volumes.values()].some(others => others.has(name));
@@ -326,7 +327,7 @@ export class SimCluster {
 
   #place(task: Task): void {
     const own = this.#demandOf(task);
-    const spec = specOfTask(this.store.view, task)?.spec ?? {};
+    const spec = specOfTask(this.store.view, task)?.spec ?? NO_SPEC;
     const demand = new PairDemands().of(this.store.view, spec);
     const filters = filtersFor(demand);
     const free = [...this.store.view.table("nodes").all()]
@@ -343,7 +344,7 @@ export class SimCluster {
   }
 
   #demandOf(task: Task): Demand {
-    return demandOf(specOfTask(this.store.view, task)?.spec ?? {});
+    return demandOf(specOfTask(this.store.view, task)?.spec ?? NO_SPEC);
   }
 
   #infoOf(node: Node): NodeInfo {
@@ -416,7 +417,7 @@ export class SimCluster {
     if (node === undefined) return;
     const running = [...this.containers.values()].filter(({ nodeId }) => nodeId === id);
     const used = running.flatMap(task => {
-      const spec = specOfTask(view, task)?.spec ?? {};
+      const spec = specOfTask(view, task)?.spec ?? NO_SPEC;
       return volumesOn({ id: task.serviceId, spec }, task.slot, node);
     });
     const volumes = this.volumes.get(id);

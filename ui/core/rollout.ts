@@ -1,6 +1,6 @@
 import { groupBy } from "../../src/base/group-by.ts";
 import type { FeedService, FeedTask } from "../../src/feed/core/objects.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { UpdatePolicy } from "../../src/model/service/read-service.ts";
 import type { UpdateState } from "../../src/model/state/rows.ts";
 import {
@@ -36,7 +36,7 @@ export interface RolloutStep {
 /** Returns null if the service was never updated. */
 export function rolloutOf(
   service: FeedService,
-  spec: ServiceSpec,
+  spec: NamedSpec,
   tasks: readonly FeedTask[],
 ): Rollout | null {
   const { update } = service;

@@ -85,7 +85,7 @@ export function movedServices(
   old: Workload,
   { without }: Pick<Choices, "without">,
 ): readonly ApiService[] {
-  return old.services.filter(({ Spec }) => !without.includes(Spec.Name ?? ""));
+  return old.services.filter(({ Spec }) => !without.includes(Spec.Name));
 }
 
 export function containerName({ Names }: ListedContainer): string {

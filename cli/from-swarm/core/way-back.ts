@@ -21,8 +21,7 @@ export function findingsOfReturn(
   const added = present.services.filter(service => namesakeIn(old, service) === undefined);
   const changed = old.services.filter(service => {
     const copy = namesakeIn(present, service);
-    if (holdOf(service.Spec) !== null || choices.without.includes(service.Spec.Name ?? ""))
-      return false;
+    if (holdOf(service.Spec) !== null || choices.without.includes(service.Spec.Name)) return false;
     if (copy === undefined) return true;
     const own = serviceCopy(service, old, choices);
     const returned = settingsOf(service).isJob ? own : withDataLabels(own, copy.Spec);

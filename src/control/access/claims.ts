@@ -55,7 +55,7 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
       return mayUseImage(person, name);
     case "dependency": {
       const found = findDependency(one => view.serviceByName(one), spec, name);
-      if (found !== undefined) return ownsOne([found.spec.Name ?? ""]);
+      if (found !== undefined) return ownsOne([found.spec.Name]);
       // The services of a stack come in any order. The name is stored in full.
       return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
     }

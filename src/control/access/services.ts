@@ -117,7 +117,7 @@ export function checkVersion({ view }: Asked, args: { ref: string; version: numb
 }
 
 function roleOfService({ view, person }: Asked, { spec }: Service): Role | null {
-  return roleWith(powersIn(view, spec), roleOn(person, spec.Name ?? ""));
+  return roleWith(powersIn(view, spec), roleOn(person, spec.Name));
 }
 
 function needsMore({ view, person }: Asked, { spec }: Service): Error {

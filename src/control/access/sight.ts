@@ -2,7 +2,7 @@ import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/acce
 import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
 import type { EdgeView } from "../../model/answers/edge-view.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import type { ClusterUsage } from "../../model/node/usage.ts";
 import { withoutValues } from "../../model/service/hidden-values.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -41,7 +41,7 @@ export function shownText(
   );
 }
 
-export function shownSpec({ view, person }: Asked, spec: ServiceSpec): ServiceSpec {
+export function shownSpec({ view, person }: Asked, spec: NamedSpec): NamedSpec {
   const role = roleWith(powersIn(view, spec), roleOn(person, readService(spec).name));
   return isAtLeast(role, "deploy") ? spec : withoutValues(spec);
 }
@@ -104,7 +104,7 @@ export function seesNetwork(asked: Asked, network: Network): boolean {
   const { id, spec } = network;
   if (sees(asked, spec.Name) || isShared(network) || spec.Ingress === true) return true;
   return [...asked.view.table("services").all()]
-    .filter(service => sees(asked, service.spec.Name ?? ""))
+    .filter(service => sees(asked, service.spec.Name))
     .some(service => readService(service.spec).networks.some(({ Target }) => Target === id));
 }
 

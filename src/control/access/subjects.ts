@@ -51,7 +51,7 @@ export const LOOKERS = { role: "view", on: ofCluster } as const;
 
 export const ofService = ({ view }: Asked, { ref }: Ref): On => {
   const { spec } = findService(view, ref);
-  return [{ noun: "service", ref, name: spec.Name ?? "", powers: powersIn(view, spec) }];
+  return [{ noun: "service", ref, name: spec.Name, powers: powersIn(view, spec) }];
 };
 
 export const ofTask = ({ view }: Asked, { ref }: Ref): On => [

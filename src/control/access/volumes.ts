@@ -7,7 +7,7 @@ import type { Subject } from "./subjects.ts";
 /** A volume belongs to the services that mount it, or did so last. Without any, its name decides. */
 export function ofVolume({ view }: Asked, { name }: { readonly name: string }): readonly Subject[] {
   const users = usersOf(view, name).map(({ service: { spec } }) => {
-    return { noun: "volume", ref: name, name: spec.Name ?? "", powers: powersIn(view, spec) };
+    return { noun: "volume", ref: name, name: spec.Name, powers: powersIn(view, spec) };
   });
   if (users.length > 0) return users;
   const owners = view.volumesNamed(name).flatMap(({ serviceName }) => serviceName || []);

@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import {
   type Bond,
   bondsOf,
@@ -18,7 +18,7 @@ import { rpcError } from "./errors.ts";
  * Refuses rules that no placement can meet. The services that they name may still be missing, because the
  * docker command line creates those of a stack in any order.
  */
-export function checkAffinity(view: StateView, written: NamedService, present?: ServiceSpec): void {
+export function checkAffinity(view: StateView, written: NamedService, present?: NamedSpec): void {
   const rules = new Rules(view, written);
   if (rules.neededBy(written, null).has(written.id)) {
     const why = `service ${written.spec.Name} would wait for its own tasks: remove a rule, or add :soft`;

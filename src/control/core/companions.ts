@@ -1,4 +1,4 @@
-import type { ServiceMode, ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec, ServiceMode, ServiceSpec } from "../../model/api/service-spec.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { refusal } from "../../model/api/validate-errors.ts";
 import { withNetworks } from "../../model/service/edit-spec.ts";
@@ -15,7 +15,7 @@ import type { StateView } from "../../model/state/view.ts";
  *
  * @param given - the spec from the client. Only there, the number of replicas may be absent.
  */
-export function withMainService(view: StateView, spec: ServiceSpec, given: unknown): ServiceSpec {
+export function withMainService(view: StateView, spec: NamedSpec, given: unknown): NamedSpec {
   const { main: name, networks, labels } = readService(spec);
   if (name === null) return spec;
   const main = view.serviceByName(name);

@@ -1,5 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../model/api/service-spec.ts";
 import type { ConflictKind } from "../../model/service/conflicts.ts";
 import { conflictsOfOptions } from "../../model/service/options/all-options.ts";
 import { findPortConflict, portConflictMessage } from "../../model/service/published-ports.ts";
@@ -24,9 +24,9 @@ import { checkStartOrder } from "./start-order.ts";
 /** A spec that is about to be written. */
 interface Proposal {
   readonly id: string;
-  readonly spec: ServiceSpec;
+  readonly spec: NamedSpec;
   /** The spec before an update. */
-  readonly present?: ServiceSpec;
+  readonly present?: NamedSpec;
   readonly isRollback?: boolean;
 }
 
@@ -86,7 +86,7 @@ export function checkConflicts(view: StateView, proposal: Proposal): void {
 }
 
 /** Refuses ports that one of the other services publishes. */
-export function checkPortsFree(spec: ServiceSpec, others: readonly Service[]): void {
+export function checkPortsFree(spec: NamedSpec, others: readonly Service[]): void {
   const conflict = findPortConflict(readService(spec).ports, others);
   if (conflict !== null) throw rpcError("invalid_argument", portConflictMessage(conflict));
 }

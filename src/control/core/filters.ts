@@ -62,7 +62,7 @@ export function serviceTest(filters: Filters): Test<Service> {
   const modes = valuesOf(filters, "mode");
   const runtimes = valuesOf(filters, "runtime");
   return service =>
-    hasPrefix(service.spec.Name ?? "", names) &&
+    hasPrefix(service.spec.Name, names) &&
     hasPrefix(service.id, ids) &&
     hasLabels(service.spec.Labels, labels) &&
     (modes.length === 0 || modes.includes(readService(service.spec).mode)) &&

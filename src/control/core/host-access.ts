@@ -13,7 +13,7 @@ export function allowsPrivileged(view: StateView): boolean {
 export function privilegedServices(view: StateView): readonly PrivilegedService[] {
   return [...visibleServices(view)]
     .map(({ spec }) => ({
-      name: spec.Name ?? "",
+      name: spec.Name,
       options: hostAccess(readService(spec).hostOptions),
     }))
     .filter(({ options }) => options.length > 0)

@@ -15,7 +15,7 @@ interface Kind<Row> {
 const SERVICES: Kind<Service> = {
   noun: "service",
   table: view => view.table("services"),
-  name: service => service.spec.Name ?? "",
+  name: service => service.spec.Name,
   hidden: service => service.pendingDelete,
 };
 

@@ -22,7 +22,7 @@ export function servicesOn(view: StateView, network: Network): readonly ServiceS
     const ports = isIngress(network) ? portsOf(service) : [];
     if (own.length === 0 && vips.length === 0 && ports.length === 0) return [];
     const serving = own.filter(task => isServing(view, task)).length;
-    const name = service.spec.Name ?? "";
+    const name = service.spec.Name;
     const vip = vips.map(({ addr }) => addr).join(", ");
     return [{ id: service.id, name, vip, ports, serving }];
   });

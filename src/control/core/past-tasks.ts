@@ -1,5 +1,5 @@
 import { MS_PER_S } from "../../base/units.ts";
-import type { PortConfig, ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec, PortConfig } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
 import { newTask } from "../../model/state/new-task.ts";
@@ -32,7 +32,7 @@ export interface ServicePast {
  */
 export function createWithPast(
   id: string,
-  spec: ServiceSpec,
+  spec: NamedSpec,
   { ports, tasks }: ServicePast,
   moment: Moment,
 ): readonly Change[] {
@@ -45,7 +45,7 @@ export function createWithPast(
 
 function rowsOf(
   serviceId: string,
-  spec: ServiceSpec,
+  spec: NamedSpec,
   { id, slot, nodeId, state, nextId }: PastTask,
   { view, nowMs }: Moment,
 ): readonly Task[] {

@@ -1,5 +1,5 @@
 import { isSwarmError } from "../../base/errors.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../model/api/service-spec.ts";
 import { oddlyInternal } from "../../model/api/validate-errors.ts";
 import { withTargets } from "../../model/service/edit-spec.ts";
 import { usesIngressIn } from "../../model/service/host-routes.ts";
@@ -40,7 +40,7 @@ function refuseMissing(noun: string, names: readonly string[]): void {
 }
 
 /** Replaces names and id prefixes of networks by ids. Refuses networks that services cannot use. */
-export function resolveNetworks(view: StateView, spec: ServiceSpec): ServiceSpec {
+export function resolveNetworks(view: StateView, spec: NamedSpec): NamedSpec {
   return withTargets(spec, target => targetId(view, target));
 }
 
@@ -80,7 +80,7 @@ export function usersOf(view: StateView, uses: (spec: ServiceSpec) => boolean): 
 export function refuseInUse(noun: string, name: string, users: readonly Service[]): void {
   if (users.length === 0) return;
   const services = users.length === 1 ? "service" : "services";
-  const names = users.map(service => service.spec.Name ?? service.id).join(", ");
+  const names = users.map(service => service.spec.Name).join(", ");
   throw rpcError(
     "invalid_argument",
     `${noun} '${name}' is in use by the following ${services}: ${names}`,

@@ -8,7 +8,7 @@ import type {
   ServicePlan,
   TasksPlan,
 } from "../../model/answers/service-plan.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { withParallelism } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../model/service/schedule.ts";
@@ -56,12 +56,12 @@ export const REHEARSED_TASKS_MAX = 20_000;
 const UPDATE_STEPS_MAX = 100;
 
 /** The spec with fewer, larger update steps. They lead to the same nodes and take less time. */
-export function rehearsedSpec(spec: ServiceSpec, tasks: number): ServiceSpec {
+export function rehearsedSpec(spec: NamedSpec, tasks: number): NamedSpec {
   return withParallelism(spec, Math.ceil(tasks / UPDATE_STEPS_MAX));
 }
 
 /** Throws failed_precondition if the service has too many tasks for a rehearsal. */
-export function refuseLarge(spec: ServiceSpec): void {
+export function refuseLarge(spec: NamedSpec): void {
   const { replicas, concurrent, completions } = readService(spec);
   refuseMany(Math.max(replicas, concurrent, completions));
 }

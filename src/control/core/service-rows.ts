@@ -1,5 +1,5 @@
 import { SERVICE_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
-import type { PortConfig, ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec, PortConfig } from "../../model/api/service-spec.ts";
 import { withNewestAuth } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { scaledAfter } from "../../model/service/replicas.ts";
@@ -34,7 +34,7 @@ export interface Moment {
 /** A new service and the first version of its spec. `ports` are those that it has already. */
 export function createServiceChanges(
   id: string,
-  spec: ServiceSpec,
+  spec: NamedSpec,
   { view, nowMs, by }: Moment,
   ports: readonly PortConfig[] = [],
 ): readonly Change[] {
@@ -62,25 +62,25 @@ export function createServiceChanges(
 const NO_ENDPOINT: Service["endpoint"] = { spec: {}, ports: [], virtualIps: [] };
 
 /** Whether the allocator must assign ports or addresses to the service. */
-function needsAllocation(spec: ServiceSpec): boolean {
+function needsAllocation(spec: NamedSpec): boolean {
   const { ports, networks, hostRoutes, traefikRoutes } = readService(spec);
   return ports.length + networks.length + hostRoutes.length + traefikRoutes.length > 0;
 }
 
 /** A service that needs nothing from the allocator is complete at once and keeps its version. */
-function firstEndpoint(spec: ServiceSpec): Pick<Service, "endpoint" | "allocated"> {
+function firstEndpoint(spec: NamedSpec): Pick<Service, "endpoint" | "allocated"> {
   if (needsAllocation(spec)) return { endpoint: NO_ENDPOINT, allocated: false };
   return { endpoint: NO_ENDPOINT, allocated: true };
 }
 
 /** The service keeps its ports and addresses until the allocator has examined the new spec. */
-function nextEndpoint(service: Service, spec: ServiceSpec): Partial<Service> {
+function nextEndpoint(service: Service, spec: NamedSpec): Partial<Service> {
   const { ports, virtualIps } = service.endpoint;
   const holds = !service.allocated || ports.length > 0 || virtualIps.length > 0;
   return holds || needsAllocation(spec) ? { allocated: false } : firstEndpoint(spec);
 }
 
-function specRow(serviceId: string, specVersion: number, spec: ServiceSpec): Change {
+function specRow(serviceId: string, specVersion: number, spec: NamedSpec): Change {
   const id = specRowId(serviceId, specVersion);
   return { op: "create", table: "serviceSpecs", row: { id, serviceId, specVersion, spec } };
 }
@@ -88,7 +88,7 @@ function specRow(serviceId: string, specVersion: number, spec: ServiceSpec): Cha
 /**
  * `Networks` outside the task template cannot be changed alone (SwarmKit controlapi UpdateService).
  */
-export function checkNetworksKept(current: ServiceSpec, next: ServiceSpec): void {
+export function checkNetworksKept(current: NamedSpec, next: NamedSpec): void {
   if (!changesOldNetworks(current, next)) return;
   throw rpcError("unimplemented", "changing network in service is not supported");
 }
@@ -101,7 +101,7 @@ function nextSpecVersion(view: StateView, service: Service): number {
 }
 
 export interface ServiceUpdate {
-  readonly spec: ServiceSpec;
+  readonly spec: NamedSpec;
   readonly updateStatus: UpdateStatus | null;
   /** The ports to have at once. Absent: the present ones, until the allocator has run. */
   readonly ports?: readonly PortConfig[];
@@ -127,7 +127,7 @@ export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
  * Whether an update executes a job again: its tasks or their number change, or it has failed. So a
  * stack that is deployed again does not repeat its one-off steps.
  */
-function repeatsJob(service: Service, spec: ServiceSpec, { view, nowMs }: Moment): boolean {
+function repeatsJob(service: Service, spec: NamedSpec, { view, nowMs }: Moment): boolean {
   if (!readService(spec).isJob) return false;
   const isSame =
     !isScheduled(service) &&
@@ -141,7 +141,7 @@ function repeatsJob(service: Service, spec: ServiceSpec, { view, nowMs }: Moment
  * update, which also resumes a paused one. A trial survives every change that keeps the tasks, and a
  * pause survives scaling.
  */
-export function statusAfter(service: Service, spec: ServiceSpec): UpdateStatus | null {
+export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | null {
   const { updateStatus: status, spec: present } = service;
   if (status === null || !sameTasks(present, spec) || !samePlacement(present, spec)) return null;
   const { replicas } = readService(spec);

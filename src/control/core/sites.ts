@@ -120,7 +120,7 @@ export class Sites {
       return {
         host,
         path,
-        service: service.spec.Name ?? "",
+        service: service.spec.Name,
         serviceId: service.id,
         target,
         running,

@@ -1,5 +1,6 @@
 import { replicaName } from "../../model/answers/slot-views.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
+import { NO_SPEC } from "../../model/api/service-spec.ts";
 import { hasSlotVolumes } from "../../model/service/local-volumes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -22,12 +23,12 @@ import { visibleServices } from "./lookup.ts";
  */
 const COMPARED_SLOTS_MAX = 100;
 
-function slotsOf(spec: ServiceSpec): readonly number[] {
+function slotsOf(spec: NamedSpec): readonly number[] {
   const count = Math.min(Math.max(1, readService(spec).replicas), COMPARED_SLOTS_MAX);
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
-function refuse(name: string, owner: string, { Name = "" }: ServiceSpec): never {
+function refuse(name: string, owner: string, { Name = "" }: NamedSpec): never {
   const text = `volume ${name} has the data of ${owner}: choose another name, such as ${Name}-${name}`;
   throw rpcError("invalid_argument", text);
 }
@@ -36,7 +37,7 @@ function refuse(name: string, owner: string, { Name = "" }: ServiceSpec): never 
  * Refuses a stateful service whose local volumes belong to another one, or whose slots would need
  * volumes of two nodes.
  */
-export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: string): void {
+export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: string): void {
   if (!readService(spec).stateful) return;
   const slots = slotsOf(spec);
   const wanted = new Set(slots.flatMap(slot => volumesOfSlot(spec, slot)));
@@ -45,7 +46,7 @@ export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: str
     if (id === selfId || !readService(other).stateful) continue;
     for (const slot of slotsOf(other)) {
       const shared = volumesOfSlot(other, slot).find(name => wanted.has(name));
-      if (shared !== undefined) refuse(shared, replicaName(other.Name ?? "", slot), spec);
+      if (shared !== undefined) refuse(shared, replicaName(other.Name, slot), spec);
     }
   }
   // Volumes of slots that were scaled down.
@@ -59,13 +60,13 @@ export function checkSlotVolumes(view: StateView, spec: ServiceSpec, selfId: str
   for (const slot of slots) checkOneNode(view, spec, selfId, slot);
 }
 
-function checkOneNode(view: StateView, spec: ServiceSpec, id: string, slot: number): void {
+function checkOneNode(view: StateView, spec: NamedSpec, id: string, slot: number): void {
   // Copies that the service had without the label are sorted out when its task has started.
   const ties = tiesOf(view, { id, spec }, slot).filter(tie => readVolume(tie).owner !== "plain");
   const [first, ...others] = ties;
   const other = others.find(({ nodeId, name }) => nodeId !== first?.nodeId && name !== first?.name);
   if (first === undefined || other === undefined) return;
-  const replica = replicaName(spec.Name ?? "", slot);
+  const replica = replicaName(spec.Name, slot);
   const text = `${replica} would need volumes ${first.name} and ${other.name}, which are on two nodes`;
   throw rpcError("failed_precondition", text);
 }
@@ -77,7 +78,7 @@ function checkOneNode(view: StateView, spec: ServiceSpec, id: string, slot: numb
 export function checkSharedVolumes(
   view: StateView,
   service: Mounting,
-  present: ServiceSpec = {},
+  present: NamedSpec = NO_SPEC,
 ): void {
   const { name, isGlobal, placement } = readService(service.spec);
   const slots = hasSlotVolumes(readService(service.spec)) ? slotsOf(service.spec) : [1];

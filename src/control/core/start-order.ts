@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { AFTER_LABEL } from "../../model/service/options/start-order.ts";
 import { readService } from "../../model/service/read-service.ts";
 import {
@@ -15,7 +15,7 @@ import { rpcError } from "./errors.ts";
  * services that it names may still be missing, because the docker command line creates those of a
  * stack in any order.
  */
-export function checkStartOrder(view: StateView, spec: ServiceSpec, id: string): void {
+export function checkStartOrder(view: StateView, spec: NamedSpec, id: string): void {
   const { startsAfter: dependencies, main } = readService(spec);
   if (dependencies.length === 0 && main === null) return;
   for (const { name, condition, optional } of dependencies) {

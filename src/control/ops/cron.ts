@@ -45,7 +45,7 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
   const waits = state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
   return {
     id: service.id,
-    name: service.spec.Name ?? "",
+    name: service.spec.Name,
     expression,
     timezone,
     suspended: state?.suspended ?? false,

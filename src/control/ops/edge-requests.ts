@@ -69,7 +69,7 @@ export const EDGE_REQUEST_OPERATIONS = {
       on: ofAnyProject,
       check: (asked, args) => {
         const services = servicesAt(asked.view, args.name);
-        const own = services.filter(({ spec }) => sees(asked, spec.Name ?? ""));
+        const own = services.filter(({ spec }) => sees(asked, spec.Name));
         if (own.length === services.length) return args;
         if (own.length === 0) throw noHostName(args.name);
         return { ...args, serviceIds: own.map(({ id }) => id) };

@@ -37,7 +37,7 @@ function servicesByImage(view: StateView): ReadonlyMap<string, readonly string[]
   const services = new Map<string, string[]>();
   for (const service of view.table("services").all()) {
     const names = new Set([...imagesNeededBy(view, service)].map(nameOnNode));
-    for (const name of names) addTo(services, name, service.spec.Name ?? "");
+    for (const name of names) addTo(services, name, service.spec.Name);
   }
   return services;
 }

@@ -55,7 +55,7 @@ function servicesOf(view: StateView, networkId: string): NetworkService[] {
     if (service === undefined) return [];
     const { ports, virtualIps } = service.endpoint;
     const vip = virtualIps.find(one => one.networkId === networkId);
-    const name = service.spec.Name ?? "";
+    const name = service.spec.Name;
     return [{ name, vip: withoutPrefix(vip?.addr ?? ""), ports, tasks: places(own) }];
   });
 }

@@ -26,12 +26,12 @@ function servicesOf(
 ): readonly Service[] {
   const mayOperate = ({ spec }: Service): boolean =>
     !isLimited(person) ||
-    (isAtLeast(roleOn(person, spec.Name ?? ""), "operate") && powersIn(view, spec).length === 0);
+    (isAtLeast(roleOn(person, spec.Name), "operate") && powersIn(view, spec).length === 0);
   const services =
     refs.length > 0
       ? [...new Set(refs.map(ref => findService(view, ref)))]
       : [...visibleServices(view)].filter(mayOperate);
-  return services.sort((a, b) => (a.spec.Name ?? "").localeCompare(b.spec.Name ?? "", "en"));
+  return services.sort((a, b) => a.spec.Name.localeCompare(b.spec.Name, "en"));
 }
 
 function moveView(view: StateView, { task, toNodeId }: TaskMove): MoveView {
@@ -56,7 +56,7 @@ async function rebalance(
   const earlier = services.flatMap(service => underway(view, service));
   const skipped = services.flatMap(service => {
     const reason = reasonToSkip(view, service);
-    return reason === null ? [] : { service: service.spec.Name ?? "", reason };
+    return reason === null ? [] : { service: service.spec.Name, reason };
   });
   // The nodes look fuller and emptier than they will be, so a plan would move too much.
   const moves = earlier.length > 0 ? [] : await planRebalance(view, services, ctx.pause);

@@ -18,7 +18,7 @@ async function listScaling(ctx: OperationContext, { ref }: Ref): Promise<readonl
     if (scale === null) return [];
     return {
       serviceId: service.id,
-      service: service.spec.Name ?? "",
+      service: service.spec.Name,
       replicas: replicasOf(service),
       min: scale.min,
       max: scale.max,

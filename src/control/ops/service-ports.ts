@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { withHostNamesOf, withPortsOf } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { publishedKey } from "../../model/service/service-port.ts";
@@ -18,7 +18,7 @@ import type { None, Versioned } from "../views.ts";
 
 interface Changed {
   readonly service: Service;
-  readonly spec: ServiceSpec;
+  readonly spec: NamedSpec;
 }
 
 /** The new ports with a number, and the numbers that the cluster has chosen for others. */

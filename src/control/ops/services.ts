@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import type { NamedVerdict } from "../../model/answers/verdict.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
 import { authOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { replicasWarnings } from "../../model/service/replicas.ts";
@@ -67,12 +67,12 @@ function getService(ctx: OperationContext, args: Ref): Service {
 function listVerdicts({ view, nowMs }: OperationContext, { ref }: Ref): readonly NamedVerdict[] {
   return [...(ref === "" ? visibleServices(view) : [findService(view, ref)])].map(service => {
     const { state, reason, missing } = verdictOf(view, service, nowMs);
-    return { id: service.id, name: service.spec.Name ?? "", state, reason, missing };
+    return { id: service.id, name: service.spec.Name, state, reason, missing };
   });
 }
 
 /** Refuses an update that the cluster, or the service as it is, does not allow. */
-function checkUpdate(view: StateView, service: Service, spec: ServiceSpec): void {
+function checkUpdate(view: StateView, service: Service, spec: NamedSpec): void {
   checkConflicts(view, { id: service.id, spec, present: service.spec });
   checkNetworksKept(service.spec, spec);
   checkCompanions(view, service, spec);
@@ -93,7 +93,7 @@ async function createService(
   args: CreateServiceArgs,
 ): Promise<Written & { readonly id: string }> {
   const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
-  const name = spec.Name ?? "";
+  const name = spec.Name;
   await lookForRequirements(ctx, spec);
   const { id, past } = args;
   if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
@@ -167,7 +167,7 @@ async function planService(ctx: OperationContext, args: PlanServiceArgs): Promis
 /** When the next run of the schedule would start; nothing for other services. */
 function nextRunOf(
   { view, nowMs }: OperationContext,
-  spec: ServiceSpec,
+  spec: NamedSpec,
   service: Service | null,
 ): Pick<ServicePlan, "nextRunMs"> {
   const schedule = scheduleIn(view, spec);
@@ -238,7 +238,7 @@ export const SERVICE_OPERATIONS = {
       on: ofAnyProject,
       show: (asked, views) =>
         views
-          .filter(view => sees(asked, view.service.spec.Name ?? ""))
+          .filter(view => sees(asked, view.service.spec.Name))
           .map(view => ({ ...view, service: shownService(asked, view.service) })),
     },
     run: listServices,

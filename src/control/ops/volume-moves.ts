@@ -49,7 +49,7 @@ export function offerOf(
   { kind, names, fromId, toId, bytes }: MoveFields,
 ): MoveOffer {
   const users = names.flatMap(name => usersOf(view, name));
-  const services = [...new Set(users.map(({ service }) => service.spec.Name ?? ""))].sort();
+  const services = [...new Set(users.map(({ service }) => service.spec.Name))].sort();
   return {
     kind,
     volumes: names,

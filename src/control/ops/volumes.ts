@@ -87,7 +87,7 @@ function findReplica(view: StateView, ref: string): Replica {
 function tieOfReplica(view: StateView, ref: string): SlotTie {
   const { service, slot } = findReplica(view, ref);
   const { nodeId, volumes, awaited, silent, running } = holdOf(view, service, slot);
-  const replica = replicaName(service.spec.Name ?? "", slot);
+  const replica = replicaName(service.spec.Name, slot);
   const hostname = volumes[0] === undefined ? hostOf(view, nodeId) : hostOfVolume(view, volumes[0]);
   if (nodeId === "" && awaited.length === 0)
     throw rpcError("failed_precondition", `${replica} is tied to no node`);

@@ -11,7 +11,6 @@ import type { OperationContext } from "../context.ts";
 import { checkCompanions } from "../core/companions.ts";
 import { checkConflicts, locksOf } from "../core/conflicts.ts";
 import type { Lock } from "../core/locks.ts";
-import { nameOf } from "../core/releases/history.ts";
 import { isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
 import { concerning, trialOf } from "../trial.ts";
 import { refuse } from "./data-places.ts";
@@ -40,11 +39,11 @@ export async function checkedChanges(
   const { view } = trial;
   for (const step of all) {
     const { before, after: spec } = step;
-    const service = spec && view.serviceByName(nameOf(spec));
+    const service = spec && view.serviceByName(spec.Name);
     if (spec === undefined || service === undefined) continue;
     const present = before !== undefined && isUpdate(step) && { present: before.spec };
     const isRollback = options.rollback !== undefined;
-    await concerning(`service ${nameOf(spec)}`, () => {
+    await concerning(`service ${spec.Name}`, () => {
       checkConflicts(view, { id: service.id, spec, isRollback, ...present });
       checkCompanions(view, service, spec);
       if (present && !isRollback) checkHandover(ctx.view, view, { before, service });
@@ -75,7 +74,7 @@ function checkHandover(
     const taker = view.servicesMounting(name).find(one => awaited.has(one) && isNew(one));
     if (taker === undefined) continue;
     refuse(
-      `it gives volume ${name} to ${nameOf(taker.spec)} and starts after it, so each would wait for ` +
+      `it gives volume ${name} to ${taker.spec.Name} and starts after it, so each would wait for ` +
         "the other. Deploy once without that dependency, and then add it",
     );
   }

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { isLimited, roleOn } from "../../model/access/projects.ts";
-import type { StackRequest } from "../../model/answers/stack-request.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedRequest } from "../../model/answers/stack-request.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
@@ -10,7 +10,7 @@ import type { OperationContext } from "../context.ts";
 import { hostOf } from "../core/lookup.ts";
 import { answered, readyNodes, reportsOf } from "../ops/volume-reports.ts";
 
-export function keptVolumesOf(spec: ServiceSpec): readonly string[] {
+export function keptVolumesOf(spec: NamedSpec): readonly string[] {
   return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
 }
 
@@ -31,7 +31,7 @@ interface FoundVolumes {
  */
 export async function findVolumes(
   ctx: OperationContext,
-  { Services = [], ExternalVolumes = [] }: StackRequest,
+  { Services, ExternalVolumes = [] }: NamedRequest,
 ): Promise<FoundVolumes> {
   const { view, person } = ctx;
   // Other volumes are refused later, or the services have them already.

@@ -1,8 +1,8 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
-import type { StackRequest } from "../../model/answers/stack-request.ts";
+import type { NamedRequest, StackRequest } from "../../model/answers/stack-request.ts";
 import type { DeployOutcome, ServiceStep, StackOutcome } from "../../model/answers/stack-views.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
 import {
   authOf,
@@ -28,7 +28,7 @@ import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { checkOperation } from "../access/rules.ts";
 import type { OperationContext } from "../context.ts";
 import { resolveNetworks } from "../core/references.ts";
-import { appendRelease, nameOf, releasesOf, servicesOfStack } from "../core/releases/history.ts";
+import { appendRelease, releasesOf, servicesOfStack } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { standingOf } from "../core/releases/standing.ts";
 import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
@@ -86,7 +86,7 @@ export async function deployProject(
   }
   const place = await chooseHost(ctx, sent, volumes);
   const Services = sent.Services.map(spec =>
-    sent.OnOneHost?.includes(nameOf(spec)) ? onHost(spec, place.host) : spec,
+    sent.OnOneHost?.includes(spec.Name) ? onHost(spec, place.host) : spec,
   );
   const request = { ...sent, Services };
   const ids = idsFrom(id);
@@ -135,7 +135,7 @@ export async function deployProject(
 
 interface Deployment {
   readonly stack: string;
-  readonly request: StackRequest;
+  readonly request: NamedRequest;
   readonly ids: IdSource;
   /** The request has only a one-off job. */
   readonly isRun: boolean;
@@ -159,7 +159,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const writes = await checkedChanges(ctx, steps, { ids });
   const changes = linesOf(stack, steps);
   if (isRun) return { outcome: { release: 0, changes }, steps, writes };
-  const watched = steps.flatMap(({ after }) => (after === undefined ? [] : nameOf(after)));
+  const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const history = appendRelease(live, stack, {
     origin: "compose up",
     by: ctx.by,
@@ -174,9 +174,9 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
 /** With the names of networks instead of their ids, as in a file. */
 function shownStep({ view }: OperationContext, { before, after }: Step): ServiceStep {
   const named = (id: string): string => view.table("networks").get(id)?.spec.Name ?? id;
-  const shown = (spec: ServiceSpec | undefined): ServiceSpec | null =>
+  const shown = (spec: NamedSpec | undefined): NamedSpec | null =>
     spec === undefined ? null : withTargets(withoutAuth(spec), named);
-  const name = nameOf(after ?? before?.spec ?? {});
+  const name = (after ?? before?.spec)?.Name ?? "";
   return { name, before: shown(before?.spec), after: shown(after) };
 }
 
@@ -184,7 +184,7 @@ function shownStep({ view }: OperationContext, { before, after }: Step): Service
 async function stepsOf(
   ctx: OperationContext,
   deployment: Deployment,
-): Promise<{ readonly steps: readonly Step[]; readonly services: readonly ServiceSpec[] }> {
+): Promise<{ readonly steps: readonly Step[]; readonly services: readonly NamedSpec[] }> {
   const { stack, request, ids } = deployment;
   // A companion is read with its main service as that will be.
   const trial = await trialOf(ctx);
@@ -198,11 +198,11 @@ async function stepsOf(
     await trial.submit(stepChanges(step, trial, { ids, all: [] }));
   };
   for (const before of servicesOfStack(ctx.view, stack)) {
-    if (request.Remove?.includes(nameOf(before.spec))) await take({ before });
+    if (request.Remove?.includes(before.spec.Name)) await take({ before });
   }
   const names = new Set<string>();
-  for (const spec of request.Services ?? []) {
-    const name = nameOf(spec);
+  for (const spec of request.Services) {
+    const name = spec.Name;
     await concerning(`service ${name}`, () => {
       if (names.has(name)) throw new SwarmError("invalid_argument", "it occurs twice");
       return take(stepFor(trial, spec, deployment));
@@ -211,19 +211,19 @@ async function stepsOf(
   }
   const leftOut = servicesOfStack(trial.view, stack)
     .map(({ spec }) => spec)
-    .filter(spec => !deployment.isRun && !names.has(nameOf(spec)));
+    .filter(spec => !deployment.isRun && !names.has(spec.Name));
   const changed = steps.flatMap(({ after }) => after ?? []);
   for (const spec of withSharedFiles(leftOut, changed)) {
-    await concerning(`service ${nameOf(spec)}`, () => take(stepFor(trial, spec, deployment)));
+    await concerning(`service ${spec.Name}`, () => take(stepFor(trial, spec, deployment)));
   }
   return { steps, services: servicesOfStack(trial.view, stack).map(({ spec }) => spec) };
 }
 
 /** Null if the service stays as it is. */
-function stepFor(trial: OperationContext, sent: ServiceSpec, deployment: Deployment): Step | null {
+function stepFor(trial: OperationContext, sent: NamedSpec, deployment: Deployment): Step | null {
   const { stack, request, live } = deployment;
   const { view } = trial;
-  const name = nameOf(sent);
+  const name = sent.Name;
   const before = view.serviceByName(name);
   if ([sent, before?.spec ?? sent].some(({ Labels }) => stackOf(Labels) !== stack)) {
     refuse(`a service of this name does not belong to stack ${stack}`);
@@ -232,7 +232,7 @@ function stepFor(trial: OperationContext, sent: ServiceSpec, deployment: Deploym
   const spec = withForceUpdateOf(named, before?.spec);
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withOpenCount(spec), fallbackName: name, registryAuth };
-  const read = (allowed: SentSpec, ref = ""): ServiceSpec => readSpec(view, allowed, ref);
+  const read = (allowed: SentSpec, ref = ""): NamedSpec => readSpec(view, allowed, ref);
   const isNew = before === undefined || !isUpdate({ before, after: withMode(view, spec) });
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];
@@ -255,13 +255,13 @@ function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
 }
 
 /** A companion gets the mode of its main service. */
-function withMode(view: StateView, spec: ServiceSpec): ServiceSpec {
+function withMode(view: StateView, spec: NamedSpec): NamedSpec {
   const { Mode } = view.serviceByName(readService(spec).main ?? "")?.spec ?? spec;
   return { ...spec, ...(Mode && { Mode }) };
 }
 
 /** And its number of tasks, whatever default the spec has been given. */
-function withOpenCount(spec: ServiceSpec): ServiceSpec {
+function withOpenCount(spec: NamedSpec): NamedSpec {
   const { main, mode } = readService(spec);
   return main === null || mode !== "replicated" ? spec : { ...spec, Mode: { Replicated: {} } };
 }

@@ -1,6 +1,6 @@
 import type { IdSource } from "../../base/ids.ts";
 import type { StackRequest } from "../../model/answers/stack-request.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { withObjectIds } from "../../model/service/edit-spec.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { checkOperation } from "../access/rules.ts";
@@ -70,7 +70,7 @@ export async function putObjects(
 }
 
 /** Fills in empty ids. An unknown name stands in for its id, until the check of references reports it. */
-export function withNewestObjects(view: StateView, spec: ServiceSpec): ServiceSpec {
+export function withNewestObjects(view: StateView, spec: NamedSpec): NamedSpec {
   return withObjectIds(
     spec,
     (table, { id, name }) => id || (objectNamed(view, table, name)?.id ?? name),

@@ -1,13 +1,12 @@
 import { isLimited } from "../../model/access/projects.ts";
-import type { StackRequest } from "../../model/answers/stack-request.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedRequest } from "../../model/answers/stack-request.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { askAll, askNode } from "../../model/node/ask.ts";
 import { withConstraint } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import { takesTasks } from "../../scheduler/core/filters.ts";
 import { askerOf, type OperationContext } from "../context.ts";
-import { nameOf } from "../core/releases/history.ts";
 import { keptVolumesOf, refuse } from "./data-places.ts";
 
 /*
@@ -23,11 +22,11 @@ export interface OneHost {
   readonly newPaths: readonly string[];
 }
 
-export function onHost(spec: ServiceSpec, host: string): ServiceSpec {
+export function onHost(spec: NamedSpec, host: string): NamedSpec {
   return withConstraint(spec, `${KEY}==${host}`);
 }
 
-function boundPaths(specs: readonly ServiceSpec[], isWritten = false): readonly string[] {
+function boundPaths(specs: readonly NamedSpec[], isWritten = false): readonly string[] {
   return specs
     .flatMap(spec => readService(spec).mounts)
     .filter(({ Type, ReadOnly }) => Type === "bind" && !(isWritten && ReadOnly))
@@ -37,13 +36,13 @@ function boundPaths(specs: readonly ServiceSpec[], isWritten = false): readonly 
 /** @param volumes - the result of `findVolumes`. */
 export async function chooseHost(
   ctx: OperationContext,
-  { Services = [], OnOneHost = [], HostPaths = [] }: StackRequest,
+  { Services, OnOneHost = [], HostPaths = [] }: NamedRequest,
   volumes: Readonly<Record<string, string>>,
 ): Promise<OneHost> {
   const { view } = ctx;
-  const specs = Services.filter(spec => OnOneHost.includes(nameOf(spec)));
+  const specs = Services.filter(spec => OnOneHost.includes(spec.Name));
   if (specs.length === 0) return { host: "", newPaths: [] };
-  const names = specs.map(nameOf).join(", ");
+  const names = specs.map(spec => spec.Name).join(", ");
   const present = OnOneHost.flatMap(name => view.serviceByName(name)?.spec ?? []);
   const fits = (node: Node): boolean =>
     specs.every(spec => readService(spec).placement.meets(node));
@@ -70,7 +69,7 @@ export async function chooseHost(
   return byPaths(ctx, choices, asked, boundPaths(specs, true));
 }
 
-function earlierHost(present: readonly ServiceSpec[]): string | undefined {
+function earlierHost(present: readonly NamedSpec[]): string | undefined {
   return present
     .flatMap(spec => readService(spec).placement.constraints ?? [])
     .findLast(({ key, operator }) => key === KEY && operator === "==")?.value;

@@ -16,7 +16,6 @@ import {
   appendRelease,
   changesBetween,
   currentOf,
-  nameOf,
   outsideChanges,
   releasesOf,
   servicesOfStack,
@@ -78,7 +77,7 @@ function statusOf(
     release: release === undefined ? null : viewOf(release),
     services: services.map(service => {
       const { state, text } = standingOf(view, service, nowMs);
-      return { name: nameOf(service.spec), state, text };
+      return { name: service.spec.Name, state, text };
     }),
     runningJobs: runningJobs(view, args.name),
     specs: args.withSpecs ? services.map(({ spec }) => withRegistryAuth(spec, "")) : [],
@@ -96,7 +95,7 @@ function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<S
     if (changes.length === 0 || !isPossible) return { release: 0, changes };
     const watched = services
       .filter(spec => !before.some(old => sameService(old, spec)))
-      .map(nameOf);
+      .map(spec => spec.Name);
     const history = appendRelease(ctx, stack, {
       origin: "stack deploy",
       by,
@@ -134,7 +133,7 @@ export const STACK_OPERATIONS = {
           .filter(({ name }) => sees(asked, name))
           .map(one => ({ ...one, text: shownText(asked, one.text) })),
         runningJobs: jobs.filter(name => sees(asked, name)),
-        specs: specs.filter(spec => sees(asked, nameOf(spec))).map(spec => shownSpec(asked, spec)),
+        specs: specs.filter(spec => sees(asked, spec.Name)).map(spec => shownSpec(asked, spec)),
       }),
     },
     run: statusOf,

@@ -7,7 +7,6 @@ import type { OperationContext } from "../context.ts";
 import {
   appendRelease,
   currentOf,
-  nameOf,
   outsideChanges,
   releasesOf,
   servicesOfStack,
@@ -69,7 +68,7 @@ export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promis
       steps.every(step => step.before !== one),
     );
     const services = [...kept.map(({ spec }) => spec), ...changed];
-    const watched = changed.map(nameOf);
+    const watched = changed.map(spec => spec.Name);
     const history = appendRelease(ctx, stack, {
       origin: "rollback",
       by,

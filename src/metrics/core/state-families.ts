@@ -85,7 +85,7 @@ function serviceFamilies(view: StateView, { byService }: ClusterCounts): Family[
 function scheduleFamily(view: StateView): Family {
   const samples = [...view.table("services").all()].flatMap(({ id, spec, schedule }) => {
     if (!schedule) return [];
-    const labels = { service: spec.Name ?? "", service_id: id };
+    const labels = { service: spec.Name, service_id: id };
     return [
       { labels: { ...labels, result: "complete" }, value: schedule.completed },
       { labels: { ...labels, result: "failed" }, value: schedule.failed },

@@ -4,6 +4,7 @@ import {
   SECRET_SPEC_SHAPE,
   SERVICE_SPEC_SHAPE,
 } from "../api/api-shapes.ts";
+import type { NamedSpec } from "../api/service-spec.ts";
 import { list, STRING_MAP, STRINGS, struct, type TypeOf } from "../api/shape.ts";
 
 /** A whole project, as `swarmd compose` sends it. */
@@ -28,3 +29,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
 });
 
 export type StackRequest = TypeOf<typeof STACK_REQUEST_SHAPE>;
+
+/** After the leader has normalized its specs. */
+export type NamedRequest = Omit<StackRequest, "Services"> & {
+  readonly Services: readonly NamedSpec[];
+};

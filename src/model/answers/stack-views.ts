@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../api/service-spec.ts";
+import type { NamedSpec } from "../api/service-spec.ts";
 import type { Release } from "../state/release-rows.ts";
 
 /** Stacks and their releases as users see them. */
@@ -33,7 +33,7 @@ export interface StackStatus {
   /** The jobs for which a deployment or rollback waits. COMPAT(0.3): absent. */
   readonly runningJobs?: readonly string[];
   /** If they were asked for. Images have their digests, also those that no registry has. */
-  readonly specs: readonly ServiceSpec[];
+  readonly specs: readonly NamedSpec[];
 }
 
 export interface StackOutcome {
@@ -47,9 +47,9 @@ export interface StackOutcome {
 export interface ServiceStep {
   readonly name: string;
   /** Null if the service is new. */
-  readonly before: ServiceSpec | null;
+  readonly before: NamedSpec | null;
   /** Null if the service is removed. */
-  readonly after: ServiceSpec | null;
+  readonly after: NamedSpec | null;
 }
 
 export interface DeployOutcome extends StackOutcome {

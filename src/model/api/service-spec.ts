@@ -14,6 +14,10 @@ import type { TypeOf } from "./shape.ts";
  * of the row.
  */
 export type ServiceSpec = TypeOf<typeof SERVICE_SPEC_SHAPE>;
+/** Every release refuses to store a spec without a name. */
+export type NamedSpec = ServiceSpec & { readonly Name: string };
+/** Stands in for a spec that does not exist. */
+export const NO_SPEC: NamedSpec = { Name: "" };
 export type TaskSpec = TypeOf<typeof TASK_SPEC>;
 export type { ContainerSpec };
 

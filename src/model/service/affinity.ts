@@ -44,10 +44,10 @@ export function ownBonds(
 
 /** The other services whose labels may name this one or one of its companions. */
 export function servicesNaming(view: StateView, { id, spec }: NamedService): readonly Service[] {
-  const name = spec.Name ?? "";
+  const name = spec.Name;
   const naming = new Set(view.neighboursOf(name));
   for (const companion of view.companionsOf(name)) {
-    for (const other of view.neighboursOf(companion.spec.Name ?? "")) naming.add(other);
+    for (const other of view.neighboursOf(companion.spec.Name)) naming.add(other);
   }
   return [...naming].filter(other => other.id !== id && !other.pendingDelete);
 }
@@ -56,8 +56,8 @@ export function servicesNaming(view: StateView, { id, spec }: NamedService): rea
 export function bondsOf(view: StateView, service: NamedService): readonly Bond[] {
   const bonds = [...ownBonds(view, service)];
   for (const other of servicesNaming(view, service)) {
-    const name = other.spec.Name ?? "";
-    if (!isSameProject(view, name, service.spec.Name ?? "")) continue;
+    const name = other.spec.Name;
+    if (!isSameProject(view, name, service.spec.Name)) continue;
     for (const bond of ownBonds(view, other)) {
       if (bond.other?.id === service.id) bonds.push({ ...bond, name, other, isReverse: true });
     }

@@ -1,6 +1,7 @@
 import type {
   ContainerSpec,
   Driver,
+  NamedSpec,
   NetworkAttachmentConfig,
   ServiceSpec,
   TaskSpec,
@@ -16,20 +17,20 @@ import { readService } from "./read-service.ts";
 
 /** Changes of a spec. Each function returns a new one, and keeps everything else as it was sent. */
 
-function withTask(spec: ServiceSpec, fields: TaskSpec): ServiceSpec {
+function withTask<S extends ServiceSpec>(spec: S, fields: TaskSpec): S {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } };
 }
 
-function withContainer(spec: ServiceSpec, fields: ContainerSpec): ServiceSpec {
+function withContainer<S extends ServiceSpec>(spec: S, fields: ContainerSpec): S {
   return withTask(spec, { ContainerSpec: { ...spec.TaskTemplate?.ContainerSpec, ...fields } });
 }
 
 /** For services of mode `replicated`. */
-export function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {
+export function withReplicas<S extends ServiceSpec>(spec: S, replicas: number): S {
   return { ...spec, Mode: { Replicated: { Replicas: replicas } } };
 }
 
-export function withImage(spec: ServiceSpec, image: string): ServiceSpec {
+export function withImage<S extends ServiceSpec>(spec: S, image: string): S {
   return withContainer(spec, { Image: image });
 }
 
@@ -52,7 +53,7 @@ export function withoutContent(task: TaskSpec): TaskSpec {
  * Restores what `withoutContent` has hidden. Clients read a service, change one field and send all of
  * it back.
  */
-export function withStoredContent(spec: ServiceSpec, present: ServiceSpec): ServiceSpec {
+export function withStoredContent<S extends ServiceSpec>(spec: S, present: ServiceSpec): S {
   const { ContainerSpec, Placement } = present.TaskTemplate ?? {};
   const image = ContainerSpec?.Image ?? "";
   if (!isClusterImage(image) || spec.TaskTemplate?.ContainerSpec?.Image !== givenName(image)) {
@@ -66,29 +67,29 @@ export function withStoredContent(spec: ServiceSpec, present: ServiceSpec): Serv
 }
 
 /** Makes an update replace all tasks without another change. */
-export function restarted(spec: ServiceSpec): ServiceSpec {
+export function restarted<S extends ServiceSpec>(spec: S): S {
   return withTask(spec, { ForceUpdate: (spec.TaskTemplate?.ForceUpdate ?? 0) + 1 });
 }
 
-export function withConstraint(spec: ServiceSpec, constraint: string): ServiceSpec {
+export function withConstraint<S extends ServiceSpec>(spec: S, constraint: string): S {
   const { Placement = {} } = spec.TaskTemplate ?? {};
   const Constraints = [...(Placement.Constraints ?? []), constraint];
   return withTask(spec, { Placement: { ...Placement, Constraints } });
 }
 
 /** Takes over the count of restarts, so that a spec from a file restarts nothing. */
-export function withForceUpdateOf(spec: ServiceSpec, present: ServiceSpec = {}): ServiceSpec {
+export function withForceUpdateOf<S extends ServiceSpec>(spec: S, present: ServiceSpec = {}): S {
   return withTask(spec, { ForceUpdate: present.TaskTemplate?.ForceUpdate ?? 0 });
 }
 
 /** Replaces the id in each reference to a secret or config. */
-export function withObjectIds(
-  spec: ServiceSpec,
+export function withObjectIds<S extends ServiceSpec>(
+  spec: S,
   idOf: (
     table: "secrets" | "configs",
     ref: { readonly id: string; readonly name: string },
   ) => string,
-): ServiceSpec {
+): S {
   const { Secrets, Configs } = spec.TaskTemplate?.ContainerSpec ?? {};
   const secrets = Secrets?.map(ref => {
     const { SecretID: id = "", SecretName: name = "" } = ref;
@@ -145,7 +146,10 @@ export function withLogDriver(spec: ServiceSpec, LogDriver: Driver): ServiceSpec
 }
 
 /** Replaces the name of each network. */
-export function withTargets(spec: ServiceSpec, resolve: (target: string) => string): ServiceSpec {
+export function withTargets<S extends ServiceSpec>(
+  spec: S,
+  resolve: (target: string) => string,
+): S {
   const resolved = (list: readonly NetworkAttachmentConfig[]): NetworkAttachmentConfig[] =>
     list.map(attachment => ({ ...attachment, Target: resolve(attachment.Target ?? "") }));
   const { Networks, TaskTemplate } = spec;
@@ -155,9 +159,9 @@ export function withTargets(spec: ServiceSpec, resolve: (target: string) => stri
 }
 
 export function withNetworks(
-  { Networks: _old, TaskTemplate, ...spec }: ServiceSpec,
+  { Networks: _old, TaskTemplate, ...spec }: NamedSpec,
   networks: readonly NetworkAttachmentConfig[],
-): ServiceSpec {
+): NamedSpec {
   const { Networks: _ofTasks, ...task } = TaskTemplate ?? {};
   return { ...spec, TaskTemplate: networks.length > 0 ? { ...task, Networks: networks } : task };
 }
@@ -166,7 +170,7 @@ export function withNetworks(
  * Credentials for the image (Docker's X-Registry-Auth header, base64). They are kept in
  * `ContainerSpec.PullOptions`, which no client may set or see. Empty: none.
  */
-export function withRegistryAuth(spec: ServiceSpec, registryAuth: string): ServiceSpec {
+export function withRegistryAuth<S extends ServiceSpec>(spec: S, registryAuth: string): S {
   const { PullOptions: _, ...container } = spec.TaskTemplate?.ContainerSpec ?? {};
   const options = registryAuth === "" ? {} : { PullOptions: { RegistryAuth: registryAuth } };
   return withTask(spec, { ContainerSpec: { ...container, ...options } });
@@ -177,7 +181,10 @@ export function authOf(spec: ServiceSpec): string {
 }
 
 /** Tokens expire, so an earlier spec gets that of a present one. No other registry may get it. */
-export function withNewestAuth(earlier: ServiceSpec, present: readonly ServiceSpec[]): ServiceSpec {
+export function withNewestAuth<S extends ServiceSpec>(
+  earlier: S,
+  present: readonly ServiceSpec[],
+): S {
   const registriesOf = (spec: ServiceSpec): readonly string[] =>
     imagesOf(readService(spec))
       .filter(image => !isClusterImage(image))
@@ -192,19 +199,19 @@ export function withNewestAuth(earlier: ServiceSpec, present: readonly ServiceSp
 }
 
 /** Removes the credentials, and leaves a mark that there were some. */
-export function withoutAuth(spec: ServiceSpec): ServiceSpec {
+export function withoutAuth<S extends ServiceSpec>(spec: S): S {
   return withContainer(spec, { PullOptions: {} });
 }
 
 /** Updates at least this many tasks at a time. */
-export function withParallelism(spec: ServiceSpec, least: number): ServiceSpec {
+export function withParallelism<S extends ServiceSpec>(spec: S, least: number): S {
   const { parallelism } = readService(spec).update;
   const Parallelism = Number.isFinite(parallelism) ? Math.max(parallelism, least) : 0;
   return { ...spec, UpdateConfig: { ...spec.UpdateConfig, Parallelism } };
 }
 
 /** Takes over the published ports of another spec, with their addresses. */
-export function withPortsOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec {
+export function withPortsOf<S extends ServiceSpec>(spec: S, other: ServiceSpec): S {
   return {
     ...withLabelOf(spec, other, PUBLISH_ADDRESS_LABEL),
     EndpointSpec: { ...spec.EndpointSpec, Ports: other.EndpointSpec?.Ports ?? [] },
@@ -212,12 +219,12 @@ export function withPortsOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec 
 }
 
 /** A name never arrives without its protection. */
-export function withHostNamesOf(spec: ServiceSpec, other: ServiceSpec): ServiceSpec {
+export function withHostNamesOf<S extends ServiceSpec>(spec: S, other: ServiceSpec): S {
   const keys = [HOST_LABEL, REDIRECT_LABEL, ALLOW_LABEL, USERS_LABEL];
   return keys.reduce((changed, key) => withLabelOf(changed, other, key), spec);
 }
 
-function withLabelOf(spec: ServiceSpec, other: ServiceSpec, key: string): ServiceSpec {
+function withLabelOf<S extends ServiceSpec>(spec: S, other: ServiceSpec, key: string): S {
   const { [key]: _old, ...labels } = spec.Labels ?? {};
   const value = other.Labels?.[key];
   return { ...spec, Labels: value === undefined ? labels : { ...labels, [key]: value } };

@@ -21,7 +21,7 @@ export function hideVariables(variables: readonly string[]): readonly string[] {
 }
 
 /** The spec with the names of its variables, but without their values. */
-export function withoutValues(spec: ServiceSpec): ServiceSpec {
+export function withoutValues<S extends ServiceSpec>(spec: S): S {
   const { TaskTemplate: task } = spec;
   const variables = task?.ContainerSpec?.Env;
   if (variables === undefined) return spec;

@@ -59,6 +59,6 @@ export function findPortConflict(
 /** Docker's error (SwarmKit controlapi/service.go checkPortConflicts). */
 export function portConflictMessage({ port, service }: PortConflict): string {
   const how = isHostPort(port) ? "a host-published port" : "an ingress port";
-  const holder = `'${service.spec.Name ?? ""}' (${service.id})`;
+  const holder = `'${service.spec.Name}' (${service.id})`;
   return `port '${port.PublishedPort}' is already in use by service ${holder} as ${how}`;
 }

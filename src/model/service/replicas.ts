@@ -50,7 +50,7 @@ export function followsLoadText(name: string): string {
 }
 
 /** The most slots that the spec can have: one for a global service, and for one without replicas. */
-export function mostSlotsOf(spec: Service["spec"]): number {
+export function mostSlotsOf(spec: ServiceSpec): number {
   const { mode, replicas, scale, completions, schedule } = readService(spec);
   const count =
     mode === "replicated" ? (schedule?.replicas ?? scale?.max ?? replicas) : completions;

@@ -1,4 +1,4 @@
-import type { Mount, ServiceSpec } from "../api/service-spec.ts";
+import type { Mount, NamedSpec } from "../api/service-spec.ts";
 import { filesOf } from "./options/project-files.ts";
 import { readService } from "./read-service.ts";
 
@@ -8,9 +8,9 @@ import { readService } from "./read-service.ts";
  * A job without a schedule is not among them: it gets no further task, unless its spec changes.
  */
 export function withSharedFiles(
-  leftOut: readonly ServiceSpec[],
-  changed: readonly ServiceSpec[],
-): readonly ServiceSpec[] {
+  leftOut: readonly NamedSpec[],
+  changed: readonly NamedSpec[],
+): readonly NamedSpec[] {
   const isFilled = (mount: Mount): boolean => mount.Type === "volume" && filesOf(mount) !== null;
   const filled = changed.flatMap(spec => readService(spec).mounts.filter(isFilled));
   const newest = new Map(filled.map(mount => [mount.Source, mount]));

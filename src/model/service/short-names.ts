@@ -18,11 +18,11 @@ const NAME = /(?=[\w.-])(?<=(?:^|,)\s*)[\w.-]+/g;
  *
  * @param isChosen - gets a name, and those that `present` has in the same label.
  */
-export function withFullNames(
-  spec: ServiceSpec,
+export function withFullNames<S extends ServiceSpec>(
+  spec: S,
   present: ServiceSpec,
   isChosen: (name: string, had: readonly string[]) => boolean,
-): ServiceSpec {
+): S {
   const stack = stackOf(spec.Labels);
   if (stack === "") return spec;
   const Labels = { ...spec.Labels };
@@ -35,7 +35,7 @@ export function withFullNames(
 }
 
 /** Names that the service has in full stay so. A file then means the same, whoever deploys it. */
-export function withFullNamesOf(spec: ServiceSpec, present: ServiceSpec = {}): ServiceSpec {
+export function withFullNamesOf<S extends ServiceSpec>(spec: S, present: ServiceSpec = {}): S {
   const stack = stackOf(spec.Labels);
   return withFullNames(
     spec,

@@ -69,10 +69,9 @@ export function circleThrough(
 
 /** The names on the way from the service back to itself. */
 function namesBetween(service: Named, foundFrom: ReadonlyMap<Named, Named>): readonly string[] {
-  const nameOf = ({ id, spec }: Named): string => spec.Name ?? id;
-  const names = [nameOf(service)];
+  const names = [service.spec.Name];
   for (let one = foundFrom.get(service); one !== undefined; one = foundFrom.get(one)) {
-    names.push(nameOf(one));
+    names.push(one.spec.Name);
     if (one === service) break;
   }
   return names.reverse();

@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../api/service-spec.ts";
+import type { NamedSpec } from "../api/service-spec.ts";
 import type { RowMeta } from "./row-meta.ts";
 
 /** An earlier release would neither finish a deployment nor keep the images of a stack's history. */
@@ -21,7 +21,7 @@ export interface Release extends RowMeta {
   readonly origin: "compose up" | "stack deploy" | "rollback" | "outside";
   /** As in `Transaction`. */
   readonly by: string;
-  readonly services: readonly ServiceSpec[];
+  readonly services: readonly NamedSpec[];
   /** The names of the services whose result decides its state. From outside: those that did not work. */
   readonly watched: readonly string[];
   /** What it has changed, for users: `web: image, variable PORT`. */

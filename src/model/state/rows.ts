@@ -8,8 +8,8 @@ import type {
   EndpointSpec,
   GenericResourceSpec,
   Labels,
+  NamedSpec,
   PortConfig,
-  ServiceSpec,
 } from "../api/service-spec.ts";
 import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
@@ -265,7 +265,7 @@ export interface SpecAuthor {
 }
 
 export interface Service extends RowMeta {
-  readonly spec: ServiceSpec;
+  readonly spec: NamedSpec;
   /**
    * The number of the present spec. It increases with each change, starting at 1. Tasks and
    * `serviceSpecs` rows refer to it.
@@ -273,7 +273,7 @@ export interface Service extends RowMeta {
   readonly specVersion: number;
   /** Read it with `authorOf`, because it may belong to an earlier version of the spec. */
   readonly author?: SpecAuthor;
-  readonly previousSpec: ServiceSpec | null;
+  readonly previousSpec: NamedSpec | null;
   readonly previousSpecVersion: number;
   readonly updateStatus: UpdateStatus | null;
   /** The ports and virtual addresses from the allocator. */
@@ -314,7 +314,7 @@ export interface ServiceSpecVersion extends RowMeta {
   /** `id` is specRowId(serviceId, specVersion). */
   readonly serviceId: string;
   readonly specVersion: number;
-  readonly spec: ServiceSpec;
+  readonly spec: NamedSpec;
 }
 
 export function specRowId(serviceId: string, specVersion: number): string {

@@ -16,6 +16,7 @@ import type {
   EndpointSpec,
   FileTarget,
   Mount,
+  NamedSpec,
   PortConfig,
   ServiceMode,
   ServiceSpec,
@@ -38,7 +39,7 @@ import { validateTemplates } from "./templates.ts";
  * unknown fields. Fills in the defaults of mode, mount type, port protocol and publish mode. Throws
  * invalid_argument.
  */
-export function normalizeServiceSpec(input: unknown): ServiceSpec {
+export function normalizeServiceSpec(input: unknown): NamedSpec {
   const spec = decodeJson(SERVICE_SPEC_SHAPE, input) ?? {};
   checkSwap(spec);
   checkRuntime(spec);
@@ -49,6 +50,7 @@ export function normalizeServiceSpec(input: unknown): ServiceSpec {
   const endpoint = spec.EndpointSpec;
   return {
     ...spec,
+    Name: spec.Name ?? "",
     TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: container },
     ...(endpoint === undefined ? {} : { EndpointSpec: normalizeEndpoint(endpoint) }),
     Mode: normalizeMode(spec),

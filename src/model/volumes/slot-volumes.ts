@@ -1,5 +1,6 @@
 import { isIn } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
+import { NO_SPEC } from "../api/service-spec.ts";
 import { localMounts, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
 import type { Node, Service, Task } from "../state/rows.ts";
@@ -38,7 +39,7 @@ export function volumesOn(
 
 /** The local volumes that the task's container mounts. */
 export function volumesOfTask(view: StateView, task: Task): readonly string[] {
-  const spec = specOfTask(view, task)?.spec ?? {};
+  const spec = specOfTask(view, task)?.spec ?? NO_SPEC;
   const node = view.table("nodes").get(task.nodeId);
   if (node === undefined) return volumesOfSlot(spec, task.slot, task.serviceId);
   return volumesOn({ id: task.serviceId, spec }, task.slot, node);

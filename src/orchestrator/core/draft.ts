@@ -1,6 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
 import { newTask } from "../../model/state/new-task.ts";
@@ -126,7 +126,7 @@ export class ServiceDraft {
     for (const task of tasks) {
       if (this.#hasLeft(task) || this.#isEarlier(task)) this.#depart(task);
     }
-    for (const namesake of view.departingServices(service.spec.Name ?? "")) {
+    for (const namesake of view.departingServices(service.spec.Name)) {
       if (namesake.id === service.id || slotKindOf(namesake) !== this.kind) continue;
       for (const task of view.tasksOfService(namesake.id)) this.#depart(task);
     }
@@ -137,7 +137,7 @@ export class ServiceDraft {
   }
 
   /** A stored version of the spec, or the present one. */
-  specOf(specVersion: number): ServiceSpec {
+  specOf(specVersion: number): NamedSpec {
     const { id, spec } = this.#service;
     return this.view.table("serviceSpecs").get(specRowId(id, specVersion))?.spec ?? spec;
   }
@@ -204,7 +204,7 @@ export class ServiceDraft {
     const first = newTask(this.nowMs, {
       id: this.#ctx.ids.newId(),
       serviceId,
-      serviceName: spec.Name ?? "",
+      serviceName: spec.Name,
       ...task,
       jobIteration,
       ...(this.isStateful && { stateful: true as const }),
@@ -219,7 +219,7 @@ export class ServiceDraft {
   }
 
   /** Stores a new version of the spec. */
-  setSpec(spec: ServiceSpec, fields: Partial<Service>): void {
+  setSpec(spec: NamedSpec, fields: Partial<Service>): void {
     const specVersion = this.#service.specVersion + 1;
     const serviceId = this.#service.id;
     this.setService({ ...fields, spec, specVersion });

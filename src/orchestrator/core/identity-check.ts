@@ -25,7 +25,7 @@ export function sharedIdentities(
   after: ReadonlyMap<string, TaskPart | null>,
 ): readonly string[] {
   if (!readService(service.spec).stateful) return [];
-  const namesakes = view.departingServices(service.spec.Name ?? "").map(({ id }) => id);
+  const namesakes = view.departingServices(service.spec.Name).map(({ id }) => id);
   const ids = new Set([service.id, ...namesakes]);
   const tasks = new Map<string, TaskPart>();
   for (const id of ids) for (const task of view.tasksOfService(id)) tasks.set(task.id, task);

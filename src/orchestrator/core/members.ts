@@ -39,7 +39,7 @@ export function explainOrder(draft: ServiceDraft): void {
   for (const slot of draft.slots()) {
     if (isTurnOf(draft, slot.key) || draft.isEnding(slot.key)) continue;
     const [task, ...others] = wantedOf(slot);
-    const before = replicaName(draft.service.spec.Name ?? "", slot.slot - 1);
+    const before = replicaName(draft.service.spec.Name, slot.slot - 1);
     const isPrepared = task?.desiredState === "ready" && task.status.state === "ready";
     if (isPrepared && others.length === 0)
       draft.explain(task, waitReason("previous", { replica: before }));

@@ -91,7 +91,7 @@ class Mover {
       ({ kind, isReverse, isSoft }) => kind === "near" && isReverse && !isSoft,
     );
     const companions = groupBy(
-      view.companionsOf(service.spec.Name ?? "").flatMap(other => wantedTasks(view, other)),
+      view.companionsOf(service.spec.Name).flatMap(other => wantedTasks(view, other)),
       ({ mainTaskId }) => mainTaskId,
     );
     const claimFor = (task: Task): Claim =>

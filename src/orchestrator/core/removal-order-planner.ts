@@ -47,7 +47,7 @@ export class RemovalOrderPlanner implements Planner {
     const service = view.table("services").get(key);
     if (service?.isNeeded !== true) return EMPTY_PLAN;
     // Others would reach both the new service of this name and the old one.
-    const isReplaced = view.serviceByName(service.spec.Name ?? "") !== undefined;
+    const isReplaced = view.serviceByName(service.spec.Name) !== undefined;
     if (!isReplaced && circleThrough(view, service) === null) {
       const after = servicesAfter(view, service);
       if (after.some(other => other.pendingDelete && isLeft(view, other))) return EMPTY_PLAN;

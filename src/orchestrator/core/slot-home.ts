@@ -1,5 +1,5 @@
 import { isIn } from "../../base/lookups.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
@@ -69,7 +69,7 @@ export function volumesOfNext(
   draft: ServiceDraft,
   slot: number,
   home: string,
-  spec: ServiceSpec,
+  spec: NamedSpec,
 ): Pick<NewTask, "knownVolumes" | "seeksVolumes"> {
   if (!draft.isStateful) return mustSeek(draft, slot, spec) ? { seeksVolumes: true } : {};
   const { view, service } = draft;
@@ -88,7 +88,7 @@ export function volumesOfNext(
 }
 
 /** Whether the slot of a service that is not stateful has volumes of which nothing shows the node. */
-function mustSeek(draft: ServiceDraft, slot: number, spec: ServiceSpec): boolean {
+function mustSeek(draft: ServiceDraft, slot: number, spec: NamedSpec): boolean {
   const { view, service } = draft;
   if (draft.kind !== "number" || !dependsOnData(view, spec)) return false;
   if (managerWithout(view, HOMES_FEATURE) !== null) return false;

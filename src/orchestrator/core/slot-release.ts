@@ -32,7 +32,7 @@ export function tasksOfSlot(
   { id, spec }: Pick<Service, "id" | "spec">,
   slot: number,
 ): readonly Task[] {
-  const namesakes = view.departingServices(spec.Name ?? "").map(service => service.id);
+  const namesakes = view.departingServices(spec.Name).map(service => service.id);
   const all = [...new Set([id, ...namesakes])].flatMap(one => view.tasksOfService(one));
   return all.filter(task => task.slot === slot).sort(compareByAge);
 }

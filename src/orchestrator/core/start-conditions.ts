@@ -53,7 +53,7 @@ function reasonToWait(
     // A client may be about to create it.
     return optional ? null : { text, isInVain: false };
   }
-  const shown = service.spec.Name ?? service.id;
+  const shown = service.spec.Name;
   const never = neverMeets(service.spec, condition);
   if (never !== null) {
     return optional ? null : { text: `service ${shown}, which ${never}`, isInVain: true };

@@ -186,7 +186,7 @@ function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | 
 /** Makes the task's node a home of the volume. */
 function record(view: StateView, service: Service, task: Task, name: string): readonly Change[] {
   const { nodeId, slot } = task;
-  const serviceName = service.spec.Name ?? "";
+  const serviceName = service.spec.Name;
   const kind = kindOf(service);
   const own = kind === "stateful" ? {} : { kind, serviceId: service.id };
   const row = { id: slotVolumeId(nodeId, name), name, nodeId, serviceName, slot, ...own };

@@ -1,6 +1,6 @@
 import { addTo, groupBy } from "../../base/group-by.ts";
 import { isIn } from "../../base/lookups.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -44,8 +44,8 @@ export interface DataNeed {
 }
 
 /** Whether tasks of this spec, or their companions, mount local volumes. */
-export function dependsOnData(view: StateView, spec: ServiceSpec): boolean {
-  const companions = view.companionsOf(spec.Name ?? "");
+export function dependsOnData(view: StateView, spec: NamedSpec): boolean {
+  const companions = view.companionsOf(spec.Name);
   return mayHaveLocalVolumes(spec) || companions.some(other => mayHaveLocalVolumes(other.spec));
 }
 
@@ -69,7 +69,7 @@ export class DataNeeds {
   }
 
   /** `spec` is that of the task. Labels count as they are now, because they replace no task. */
-  of(task: Task, spec: ServiceSpec): DataNeed {
+  of(task: Task, spec: NamedSpec): DataNeed {
     const view = this.#view;
     const present = view.table("services").get(task.serviceId) ?? { spec };
     const parts = withCompanions(view, { id: task.serviceId, spec });

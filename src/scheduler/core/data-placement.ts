@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { AVAILABILITY_LABEL } from "../../model/state/old-swarm.ts";
 import { isRebooting } from "../../model/state/reboot.ts";
 import type { Task } from "../../model/state/rows.ts";
@@ -46,7 +46,7 @@ export class DataPlacement {
   }
 
   /** The caller assigns the task if the decision has a node. */
-  decide(group: TaskGroup, task: Task, spec: ServiceSpec): DataDecision {
+  decide(group: TaskGroup, task: Task, spec: NamedSpec): DataDecision {
     const { view } = this.#deps;
     const move = holdOn(view, task);
     if (move !== undefined) return { wait: moveWait(view, move) };

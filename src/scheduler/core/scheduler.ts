@@ -1,5 +1,5 @@
 import type { SortedSet } from "../../base/sorted-set.ts";
-import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { fixedHostname } from "../../model/service/container-hostname.ts";
 import { localMounts } from "../../model/service/local-volumes.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -307,7 +307,7 @@ class Pass {
   }
 
   /** Each of these tasks may need another node, so they are placed one by one. */
-  #planByData(group: TaskGroup, spec: ServiceSpec, tasks: readonly Task[]): void {
+  #planByData(group: TaskGroup, spec: NamedSpec, tasks: readonly Task[]): void {
     const changesBefore = this.changes.length;
     const volumes = localMounts(readService(spec), []).length;
     for (const [examined, task] of tasks.entries()) {

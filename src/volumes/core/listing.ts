@@ -112,7 +112,7 @@ export function allVolumes(
       const isRecorded = recordOn(view, row.nodeId, row.name) !== undefined;
       const shown = viewOf(view, row);
       const state = mounted.has(row.id) ? "in use" : isRecorded ? shown.state : "left";
-      const names = users.map(({ spec }) => spec.Name ?? "").sort();
+      const names = users.map(({ spec }) => spec.Name).sort();
       return {
         ...shown,
         state,

@@ -32,7 +32,7 @@ function targetRecord(view: StateView, { fromId, toId }: VolumeMove, name: strin
   }
   const [user] = usersOf(view, name).toSorted((a, b) => rankOf(b.service) - rankOf(a.service));
   if (user === undefined) return { ...place, serviceName: "", slot: 1, kind: "plain" };
-  const serviceName = user.service.spec.Name ?? "";
+  const serviceName = user.service.spec.Name;
   return { ...place, serviceName, slot: user.slot ?? 1, ...ownedBy(kindOf(user.service)) };
 }
 

@@ -58,7 +58,7 @@ function nameOf(node: Node): string {
 function copyText(findings: Findings, node: Node, copies: readonly Copy[]): string | null {
   if (copies.length === 0) return null;
   const { spec } = findings.service;
-  const replica = replicaName(spec.Name ?? "", findings.task.slot);
+  const replica = replicaName(spec.Name, findings.task.slot);
   const why = copies.some(copy => isReleased(findings, copy))
     ? `, from which ${replica} was released`
     : readService(spec).placement.meets(node)
@@ -69,7 +69,7 @@ function copyText(findings: Findings, node: Node, copies: readonly Copy[]): stri
 
 /** Volumes of the slot that the service no longer mounts, for example because it names others. */
 function renamed({ view, task, service, namesOn }: Findings): readonly string[] {
-  return view.volumesOfSlot(service.spec.Name ?? "", task.slot).flatMap(({ nodeId, name }) => {
+  return view.volumesOfSlot(service.spec.Name, task.slot).flatMap(({ nodeId, name }) => {
     const node = view.table("nodes").get(nodeId);
     if (node === undefined || namesOn(node).has(name)) return [];
     return `node ${nameOf(node)} has ${name}, which the service no longer mounts`;

@@ -1,3 +1,4 @@
+import { NO_SPEC } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
@@ -34,7 +35,7 @@ export function answeringNodes(view: StateView): readonly Node[] {
 }
 
 function serviceOf(view: StateView, task: Task): Mounting {
-  return { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? {} };
+  return { id: task.serviceId, spec: specOfTask(view, task)?.spec ?? NO_SPEC };
 }
 
 function searchOf(view: StateView, task: Task, answering: readonly Node[]): VolumeSearch {

@@ -52,7 +52,7 @@ export function splitWarnings(
     isKept(view, name) && homesOf(view, name).some(({ nodeId }) => nodeId !== node.id);
   const others = groupOf(view, names, isElsewhere).names.filter(name => !names.includes(name));
   return others.map(name => {
-    const users = usersOf(view, name).map(({ service }) => service.spec.Name ?? "");
+    const users = usersOf(view, name).map(({ service }) => service.spec.Name);
     return (
       `${users.join(", ")} will wait until volume ${name} is on node ${host}, too: ` +
       `swarmd volume move ${name} ${host}, or swarmd volume import ${host}/${name}`

@@ -1,5 +1,10 @@
 import { NS_PER_MS } from "../../../src/base/units.ts";
-import type { Mount, ServiceSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
+import type {
+  Mount,
+  NamedSpec,
+  ServiceSpec,
+  UpdateConfig,
+} from "../../../src/model/api/service-spec.ts";
 import { WITH_LABEL } from "../../../src/model/service/options/companion.ts";
 import { parseDurationMs } from "../../../src/model/text/durations.ts";
 
@@ -106,7 +111,7 @@ function mountsOf(words: Words): readonly Mount[] {
 }
 
 /** Returns the service spec for the words of a script. */
-export function specOf(name: string, words: Words): ServiceSpec {
+export function specOf(name: string, words: Words): NamedSpec {
   const delay = ns(words, "restart-delay");
   const window = ns(words, "window");
   const condition = words.get("restart");

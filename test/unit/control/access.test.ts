@@ -1,7 +1,7 @@
 import t from "tap";
 import type { OperationArgs, OperationName } from "../../../src/control/operations.ts";
 import type { Right } from "../../../src/model/access/person.ts";
-import type { Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { Mount, NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { withNetworks } from "../../../src/model/service/edit-spec.ts";
 import { toolIn } from "../../../src/model/service/foreign-labels.ts";
@@ -38,7 +38,7 @@ const ask = <K extends OperationName>(
   args: OperationArgs<K>,
 ): Promise<string> => refused(rig.client.call(op, args, never));
 
-const withMount = (name: string, Source: string, Type: "bind" | "volume" = "bind"): ServiceSpec =>
+const withMount = (name: string, Source: string, Type: "bind" | "volume" = "bind"): NamedSpec =>
   aSpec(name, {
     TaskTemplate: {
       ContainerSpec: {
@@ -392,12 +392,12 @@ t.test("a tool's image takes nothing over without Docker's socket", async t => {
       never,
     );
   }
-  const on = (spec: ServiceSpec, ...names: readonly string[]): ServiceSpec =>
+  const on = (spec: NamedSpec, ...names: readonly string[]): NamedSpec =>
     withNetworks(
       spec,
       names.map(Target => ({ Target })),
     );
-  const running = (name: string, Image: string): ServiceSpec =>
+  const running = (name: string, Image: string): NamedSpec =>
     aSpec(name, { TaskTemplate: { ContainerSpec: { Image } } });
   const tool = (): string | undefined => toolIn(rig.store.view, "cronjob")?.spec.Name;
   await create(rig, on(withMount("proxy", "/var/run/docker.sock"), "edge", "sockets"));

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
@@ -13,15 +13,15 @@ function replicas(Replicas: number): Pick<ServiceSpec, "Mode"> {
   return { Mode: { Replicated: { Replicas } } };
 }
 
-function companion(fields: Partial<ServiceSpec> = {}): ServiceSpec {
+function companion(fields: Partial<ServiceSpec> = {}): NamedSpec {
   return aSpec("log", { Labels: WITH_APP, ...fields });
 }
 
-function withContainer(fields: object): ServiceSpec {
+function withContainer(fields: object): NamedSpec {
   return companion({ TaskTemplate: { ContainerSpec: { Image: "log:1", ...fields } } });
 }
 
-function withTask(fields: object): ServiceSpec {
+function withTask(fields: object): NamedSpec {
   return companion({ TaskTemplate: { ContainerSpec: { Image: "log:1" }, ...fields } });
 }
 
@@ -53,7 +53,7 @@ t.test("a companion has as many tasks as its main service", async t => {
 
 t.test("a companion cannot set what it shares with its main service", async t => {
   const rig = await rigWithApp();
-  const shares = async (spec: ServiceSpec, what: string): Promise<void> => {
+  const shares = async (spec: NamedSpec, what: string): Promise<void> => {
     const text = `shares its ${what}: set them on service app only`;
     t.match(await refused(create(rig, spec)), text);
   };
@@ -75,7 +75,7 @@ t.test("a companion cannot set what it shares with its main service", async t =>
 
 t.test("jobs and schedules cannot have companions", async t => {
   const rig = await rigWithApp();
-  const of = (main: string, name = "log"): ServiceSpec =>
+  const of = (main: string, name = "log"): NamedSpec =>
     aSpec(name, { Labels: { "swarmd.with": main } });
   t.match(await refused(create(rig, of("nothing"))), /^400 .*service nothing not found/);
   const odd = aSpec("log", { Labels: { ...STACK, "swarmd.with": "a b" } });
@@ -147,7 +147,7 @@ t.test("a plan places companions beside their main tasks", async t => {
 });
 
 t.test("managers of the first release cannot read companions", async t => {
-  const patch = (spec: ServiceSpec): Change => {
+  const patch = (spec: NamedSpec): Change => {
     return { op: "patch", table: "services", id: "s", fields: { spec } };
   };
   t.same(featuresIn([patch(companion())]), ["companions of services"]);

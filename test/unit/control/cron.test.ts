@@ -5,7 +5,7 @@ import { SwarmEventLog } from "../../../src/control/swarm-events.ts";
 import { exposition } from "../../../src/metrics/core/exposition.ts";
 import { stateFamilies } from "../../../src/metrics/core/state-families.ts";
 import type { CronJob } from "../../../src/model/answers/cron-job.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { endRun } from "../../../src/model/service/schedule-state.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
@@ -20,7 +20,7 @@ const TOOL = {
   "swarm.cronjob.schedule": "TZ=Asia/Tokyo 0 3 * * *",
 };
 
-function job(name: string, Labels: Record<string, string>): ServiceSpec {
+function job(name: string, Labels: Record<string, string>): NamedSpec {
   return aSpec(name, { Mode: { ReplicatedJob: {} }, Labels });
 }
 
@@ -203,7 +203,7 @@ t.test("labels of swarm-cronjob work if the cluster allows them", async t => {
 
 t.test("a schedule is refused until all managers can read it", async t => {
   const { view } = controlRig().store;
-  const features = (spec: ServiceSpec): readonly string[] =>
+  const features = (spec: NamedSpec): readonly string[] =>
     featuresIn(createServiceChanges("a", spec, { view, nowMs: 0 }));
   t.same(features(job("a", DAILY)), ["services on a schedule"]);
   t.same(features(job("a", TOOL)), []);

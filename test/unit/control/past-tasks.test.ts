@@ -1,6 +1,6 @@
 import t from "tap";
 import { createWithPast, type PastTask } from "../../../src/control/core/past-tasks.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { withConstraint } from "../../../src/model/service/edit-spec.ts";
 import { AVAILABILITY_LABEL, FORMER_ID_LABEL } from "../../../src/model/state/old-swarm.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
@@ -37,7 +37,7 @@ class Switch extends DataCluster {
     return this.rest();
   }
 
-  arrives(spec: ServiceSpec, tasks: readonly Omit<PastTask, "id">[]): this {
+  arrives(spec: NamedSpec, tasks: readonly Omit<PastTask, "id">[]): this {
     const past = {
       ports: [],
       tasks: tasks.map((task, i) => ({ id: `${spec.Name}${i}`, ...task })),

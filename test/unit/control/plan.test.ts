@@ -3,7 +3,7 @@ import { planText } from "../../../cli/commands/plan.ts";
 import { REHEARSED_TASKS_MAX, rehearse } from "../../../src/control/core/rehearsal.ts";
 import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
 import type { ServicePlan, TasksPlan } from "../../../src/model/answers/service-plan.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { anId, aSpec, create, never, refused } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
@@ -21,12 +21,12 @@ function rigWithWorkers(): ControlRig {
   return rig;
 }
 
-function plan(rig: ControlRig, spec: ServiceSpec, ref = ""): Promise<ServicePlan> {
+function plan(rig: ControlRig, spec: NamedSpec, ref = ""): Promise<ServicePlan> {
   const args = { id: anId(), ref, spec, fallbackName: "quiet_lark7" };
   return rig.client.call("service.plan", args, never);
 }
 
-function replicas(count: number, fields: Partial<ServiceSpec> = {}): ServiceSpec {
+function replicas(count: number, fields: Partial<ServiceSpec> = {}): NamedSpec {
   return aSpec("web", { Mode: { Replicated: { Replicas: count } }, ...fields });
 }
 
@@ -44,7 +44,7 @@ function counts(result: TasksPlan): readonly string[] {
 /** A service with running tasks on these nodes. */
 async function running(
   rig: ControlRig,
-  spec: ServiceSpec,
+  spec: NamedSpec,
   nodes: readonly string[],
 ): Promise<string> {
   const serviceId = await create(rig, spec);

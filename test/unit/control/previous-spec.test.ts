@@ -1,29 +1,29 @@
 import t from "tap";
 import { previousSpecAfter } from "../../../src/control/core/previous-spec.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Service, Task, UpdateState } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aService, aStatus, aTask, createService } from "../../support/rows.ts";
 
 const NOW_MS = 100_000;
 
-function spec(version: number, more: Partial<ServiceSpec> = {}): ServiceSpec {
+function spec(version: number, more: Partial<ServiceSpec> = {}): NamedSpec {
   return { Name: "web", TaskTemplate: { ContainerSpec: { Image: `web:${version}` } }, ...more };
 }
 
-const scaled = (version: number): ServiceSpec =>
+const scaled = (version: number): NamedSpec =>
   spec(version, { Mode: { Replicated: { Replicas: 5 } } });
 
 interface Case {
-  readonly previous?: ServiceSpec | null;
-  readonly present: ServiceSpec;
+  readonly previous?: NamedSpec | null;
+  readonly present: NamedSpec;
   readonly state?: UpdateState;
   readonly task?: Partial<Task>;
-  readonly next: ServiceSpec;
+  readonly next: NamedSpec;
 }
 
 /** Returns the spec to which a rollback returns after the update to `next`. */
-function kept({ previous = spec(1), present, state, task, next }: Case): ServiceSpec | null {
+function kept({ previous = spec(1), present, state, task, next }: Case): NamedSpec | null {
   const store = new MemoryStore();
   const status = { startedAtMs: 1, completedAtMs: 0, message: "" };
   const fields: Partial<Service> = {
@@ -113,7 +113,7 @@ t.test("a version that has not worked is never the one to go back to", async t =
 });
 
 t.test("a job that has failed is not the one to go back to", async t => {
-  const job = (version: number): ServiceSpec =>
+  const job = (version: number): NamedSpec =>
     spec(version, {
       Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
       TaskTemplate: {

@@ -2,6 +2,7 @@ import t from "tap";
 import { serviceProblems } from "../../../src/control/core/problems/services.ts";
 import { mayUseImage } from "../../../src/model/access/projects.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { NO_SPEC } from "../../../src/model/api/service-spec.ts";
 import { authOf } from "../../../src/model/service/edit-spec.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { FILES_LABEL, filesOf } from "../../../src/model/service/options/project-files.ts";
@@ -98,7 +99,7 @@ t.test("the rollback of one service keeps the newest token too", async t => {
   const { id: ref = "", version = 0, spec = {} } = web() ?? {};
   const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "previous" };
   await cluster.call("service.update", { ref, version, spec, ...rest });
-  t.same([readService(web()?.spec).image, authOf(web()?.spec ?? {})], ["web:1", "2"]);
+  t.same([readService(web()?.spec).image, authOf(web()?.spec ?? NO_SPEC)], ["web:1", "2"]);
 });
 
 t.test("a rollback stops a task only when it has the image, and never runs two", async t => {
@@ -223,7 +224,7 @@ t.test("a name that a project's key writes never means an object of others", asy
   t.match(await cluster.up(project), { release: 0 }, "an admin has the same result");
   await cluster.up({}, { Secrets: [{ Name: "blog_later", Data: "YQ==" }] });
   const { view } = cluster.store;
-  const stored = view.serviceByName("shop_web")?.spec ?? {};
+  const stored = view.serviceByName("shop_web")?.spec ?? NO_SPEC;
   t.ok(findUsersSecret(view, stored, "blog_later"), "the name as it was sent would find it");
   t.notOk(findUsersSecret(view, stored, stored.Labels?.["swarmd.host.users"] ?? "blog_later"));
 });

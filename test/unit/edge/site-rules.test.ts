@@ -143,7 +143,7 @@ t.test("ways around a rule are named", async t => {
 
 t.test("a name moves between services together with its protection", async t => {
   const Labels = { ...NAMED, "swarmd.host.users": "users", "swarmd.host.allow": "::1" };
-  t.same(withHostNamesOf({}, { Labels: { ...Labels, other: "" } }).Labels, Labels);
+  t.same(withHostNamesOf({ Labels: {} }, { Labels: { ...Labels, other: "" } }).Labels, Labels);
 });
 
 t.test("the settings for a proxy in front", async t => {

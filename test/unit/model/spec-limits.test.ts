@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { compileConstraints, parseConstraints } from "../../../src/model/service/constraint.ts";
 import { circleThrough } from "../../../src/model/service/start-order.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
@@ -15,7 +15,7 @@ function many<T>(count: number, make: (i: number) => T): readonly T[] {
   return Array.from({ length: count }, (_, i) => make(i));
 }
 
-function preferring(count: number): ServiceSpec {
+function preferring(count: number): NamedSpec {
   const Preferences = many(count, i => ({ Spread: { SpreadDescriptor: `node.labels.p${i}` } }));
   return aSpec("web", {
     TaskTemplate: { ContainerSpec: { Image: "app:1" }, Placement: { Preferences } },
@@ -75,7 +75,7 @@ t.test("a service of an older release keeps its long list until the list changes
 
 t.test("what all replicas have together is limited", async t => {
   const rig = controlRig();
-  const sized = (name: string, Replicas: number, container: object): ServiceSpec =>
+  const sized = (name: string, Replicas: number, container: object): NamedSpec =>
     aSpec(name, {
       Mode: { Replicated: { Replicas } },
       TaskTemplate: { ContainerSpec: { Image: "app:1", ...container } },

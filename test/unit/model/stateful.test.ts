@@ -1,6 +1,6 @@
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
-import type { Labels, Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { Labels, Mount, NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { withHostname } from "../../../src/model/service/edit-spec.ts";
 import { sameTasks } from "../../../src/model/service/spec-equality.ts";
@@ -16,7 +16,7 @@ function aVolume(Source: string, type = ""): Mount {
   return { Type: "volume", Source, Target: "/data", VolumeOptions };
 }
 
-function db(fields: ServiceSpec = {}, Mounts: readonly Mount[] = []): ServiceSpec {
+function db(fields: ServiceSpec = {}, Mounts: readonly Mount[] = []): NamedSpec {
   return {
     Name: "db",
     Labels: STATEFUL,

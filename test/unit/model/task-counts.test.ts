@@ -8,6 +8,7 @@ import { Picture } from "../../../src/feed/core/picture.ts";
 import { serviceCounts } from "../../../src/feed/core/service-counts.ts";
 import { exposition } from "../../../src/metrics/core/exposition.ts";
 import { stateFamilies } from "../../../src/metrics/core/state-families.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Service, Task, TaskStatus } from "../../../src/model/state/rows.ts";
 import { clusterView } from "../../../ui/core/cluster.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -17,7 +18,7 @@ type Given = readonly [fields: Partial<Task>, status?: Partial<TaskStatus>];
 
 /** A service with running tasks on two hosts, of which one is down. */
 function clusterWith(
-  spec: Service["spec"],
+  spec: ServiceSpec,
   tasks: readonly Given[],
 ): { readonly store: MemoryStore; readonly service: Service; readonly picture: Picture } {
   const store = new MemoryStore();
@@ -52,7 +53,7 @@ const NOT_READY = { health: "notReady", err: "not ready: http://:80/ answered 40
 t.test("tasks whose checks fail do not count as running, in any list", async t => {
   const replicas = (count: number) => ({ Mode: { Replicated: { Replicas: count } } });
   const stopping = { desiredState: "shutdown" } as const;
-  const cases: readonly (readonly [string, Service["spec"], readonly Given[], string])[] = [
+  const cases: readonly (readonly [string, ServiceSpec, readonly Given[], string])[] = [
     ["ready", replicas(2), [[{}], [{}]], "2/2"],
     [
       "not ready",

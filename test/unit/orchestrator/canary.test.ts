@@ -1,6 +1,6 @@
 import t from "tap";
 import { updateServiceChanges } from "../../../src/control/core/service-rows.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
@@ -9,7 +9,7 @@ import { SimCluster } from "../../support/sim-cluster.ts";
 
 const TRIAL_MS = 600_000;
 
-function web(Image: string, Replicas: number, container: object = {}): ServiceSpec {
+function web(Image: string, Replicas: number, container: object = {}): NamedSpec {
   return {
     Name: "web",
     Labels: { "swarmd.update.canary": "10m" },
@@ -25,7 +25,7 @@ function run(sim: SimCluster): void {
   }
 }
 
-function update(sim: SimCluster, spec: ServiceSpec): void {
+function update(sim: SimCluster, spec: NamedSpec): void {
   const { view } = sim.store;
   const service = view.serviceByName("web");
   if (service === undefined) throw new Error("web exists");
@@ -34,7 +34,7 @@ function update(sim: SimCluster, spec: ServiceSpec): void {
   run(sim);
 }
 
-function onTrial(first: ServiceSpec): SimCluster {
+function onTrial(first: NamedSpec): SimCluster {
   const sim = new SimCluster(1);
   sim.addNodes(1);
   sim.addService("web", first);

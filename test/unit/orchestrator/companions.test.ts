@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
 import { NS_PER_S } from "../../../src/base/units.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
@@ -21,7 +21,7 @@ interface Wish {
   readonly parallelism: number;
 }
 
-function specOf(Name: string, { image, mode, order, parallelism }: Wish): ServiceSpec {
+function specOf(Name: string, { image, mode, order, parallelism }: Wish): NamedSpec {
   const [Monitor, FailureAction] = [NS_PER_S, "continue"] as const;
   // An update that a failed task pauses would keep the old image.
   const update = { Order: order, Parallelism: parallelism, Monitor, FailureAction };
@@ -37,7 +37,7 @@ function specOf(Name: string, { image, mode, order, parallelism }: Wish): Servic
   };
 }
 
-function companionOf(main: string, wish: Wish): ServiceSpec {
+function companionOf(main: string, wish: Wish): NamedSpec {
   return { ...specOf("log", wish), Labels: { "swarmd.with": main } };
 }
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -52,12 +52,12 @@ t.test("a slot runs one task at a time, or two during an update with start-first
         const update = { Order, Parallelism: 2, FailureAction: "continue" as const };
         const [givenUp, most] = [new Set<string>(), Order === "start-first" ? 2 : 1];
         let [version, replicas, generation] = [1, 3, 1];
-        const specs = (): readonly (readonly [string, ServiceSpec])[] => {
+        const specs = (): readonly (readonly [string, NamedSpec])[] => {
           const template = {
             ContainerSpec: { Image: `v${version}` },
             Placement: { Constraints: ["node.labels.off!=1"] },
           };
-          const modes: Readonly<Record<string, ServiceSpec["Mode"]>> = {
+          const modes: Readonly<Record<string, NamedSpec["Mode"]>> = {
             web: { Replicated: { Replicas: replicas } },
             agent: { Global: {} },
             batch: { ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 4 } },

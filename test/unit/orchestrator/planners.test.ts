@@ -4,7 +4,7 @@ import t from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { NS_PER_S } from "../../../src/base/units.ts";
-import type { ServiceSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
@@ -26,7 +26,7 @@ import {
 import { SimCluster } from "../../support/sim-cluster.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
-function spec(image: string, replicas: number, update: UpdateConfig = {}): ServiceSpec {
+function spec(image: string, replicas: number, update: UpdateConfig = {}): NamedSpec {
   return {
     Name: "web",
     TaskTemplate: { ContainerSpec: { Image: image } },
@@ -36,7 +36,7 @@ function spec(image: string, replicas: number, update: UpdateConfig = {}): Servi
   };
 }
 
-function global(image: string, update: UpdateConfig = {}): ServiceSpec {
+function global(image: string, update: UpdateConfig = {}): NamedSpec {
   return {
     Name: "agent",
     TaskTemplate: { ContainerSpec: { Image: image } },
@@ -123,7 +123,7 @@ const LIMITS = {
 type Limit = keyof typeof LIMITS;
 
 /** Returns the spec with the limit. */
-function limited(plain: ServiceSpec, limit: Limit, perNode: number): ServiceSpec {
+function limited(plain: NamedSpec, limit: Limit, perNode: number): NamedSpec {
   if (limit === "port") return { ...plain, ...LIMITS.port() };
   return { ...plain, TaskTemplate: { ...plain.TaskTemplate, ...LIMITS[limit](perNode) } };
 }
@@ -288,7 +288,7 @@ t.test(
         (seed, update, RestartPolicy, isGlobal) => {
           const sim = new SimCluster(seed);
           sim.addNodes(2);
-          const of = (Image: string, label: string): ServiceSpec => ({
+          const of = (Image: string, label: string): NamedSpec => ({
             ...(isGlobal ? global(Image, update) : spec(Image, 2, update)),
             TaskTemplate: { ContainerSpec: { Image }, RestartPolicy },
             Labels: { label },
@@ -330,7 +330,7 @@ t.test("a rollback gives the service the virtual address that its label asks for
   const subnets = [{ subnet: "10.4.0.0/24", gateway: "10.4.0.1" }];
   const network = aNetwork({ id: "net", spec: { Name: "net", Driver: "overlay" }, subnets });
   sim.store.put({ op: "create", table: "networks", row: network });
-  const on = (image: string, vip: string): ServiceSpec => ({
+  const on = (image: string, vip: string): NamedSpec => ({
     ...spec(image, 1, { FailureAction: "rollback", Monitor: 60 * NS_PER_S }),
     TaskTemplate: { ContainerSpec: { Image: image }, Networks: [{ Target: "net" }] },
     Labels: { "swarmd.network.net.vip": vip },
@@ -395,7 +395,7 @@ t.test("scaling down removes a replica on a lost host before one that runs", t =
   for (const Condition of ["none", "on-failure", "any"] as const) {
     const sim = new SimCluster(1);
     sim.addNodes(2);
-    const web = (replicas: number): ServiceSpec => ({
+    const web = (replicas: number): NamedSpec => ({
       ...spec("a", replicas),
       TaskTemplate: { ContainerSpec: { Image: "a" }, RestartPolicy: { Condition } },
     });

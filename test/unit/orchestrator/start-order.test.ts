@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import {
   formatDependencies,
   parseDependencies,
@@ -35,7 +35,7 @@ t.test("the label names services and conditions", t => {
   t.end();
 });
 
-function named(name: string, after = "", stack = ""): ServiceSpec {
+function named(name: string, after = "", stack = ""): NamedSpec {
   return {
     Name: stack === "" ? name : `${stack}_${name}`,
     Labels: {
@@ -72,7 +72,7 @@ t.test("services that would wait for each other are refused", t => {
     ...createService(aService({ id: "b", spec: named("b", "c") })),
     ...createService(aService({ id: "log", spec: named("log") })),
   );
-  const circle = (spec: ServiceSpec) => circleThrough(store.view, { id: "new", spec });
+  const circle = (spec: NamedSpec) => circleThrough(store.view, { id: "new", spec });
   t.equal(circle(named("c", "log")), null);
   t.same(circle(named("c", "log,a")), ["c", "a", "b", "c"]);
   t.same(circle(named("c", "c")), ["c", "c"]);
@@ -82,7 +82,7 @@ t.test("services that would wait for each other are refused", t => {
 const NAMES = ["db", "migrate", "web"] as const;
 type Name = (typeof NAMES)[number];
 
-function specOf(name: Name, version: number, replicas: number): ServiceSpec {
+function specOf(name: Name, version: number, replicas: number): NamedSpec {
   const after = {
     db: "",
     migrate: "db:healthy",

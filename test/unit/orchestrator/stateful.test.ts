@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { addressOwner } from "../../../src/model/service/stateful.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
@@ -41,7 +41,7 @@ interface Form {
   readonly driverType: string;
 }
 
-function specOf({ version, replicas, start, driverType }: Form): ServiceSpec {
+function specOf({ version, replicas, start, driverType }: Form): NamedSpec {
   const DriverConfig = { Options: { type: driverType } };
   const mount = { Source: "data-{{.Task.Slot}}", Target: "/data", VolumeOptions: { DriverConfig } };
   return {
@@ -127,7 +127,7 @@ t.test("at most one task of a stateful slot runs, on the node of its volume", t 
         sim.addNodes(3);
         sim.store.put({ op: "create", table: "networks", row: aNetwork({ id: "back" }) });
         let [version, replicas, generation, joined] = [1, 3, 1, 0];
-        const spec = (): ServiceSpec => specOf({ version, replicas, start, driverType });
+        const spec = (): NamedSpec => specOf({ version, replicas, start, driverType });
         sim.addService("db1", spec());
         const homes = new Map<number, string>();
         const givenUp = new Set<string>();

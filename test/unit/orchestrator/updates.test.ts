@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
@@ -39,7 +39,7 @@ t.test("updates that follow each other stop no more tasks at once than one of th
         sim.store.put({ op: "create", table: "cluster", row });
         let [version, replicas, label] = [1, 3, 0];
         let Order: "stop-first" | "start-first" = "stop-first";
-        const spec = (): ServiceSpec => ({
+        const spec = (): NamedSpec => ({
           Name: "web",
           Labels: { label: `${label}` },
           Mode: isGlobal ? { Global: {} } : { Replicated: { Replicas: replicas } },

@@ -11,7 +11,7 @@ import {
   updateServiceChanges,
 } from "../../../src/control/core/service-rows.ts";
 import { checkStartOrder } from "../../../src/control/core/start-order.ts";
-import type { ServiceSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import type { Service } from "../../../src/model/state/rows.ts";
@@ -70,7 +70,7 @@ class World {
     return of[randomInt(this.sim.rng, of.length)] ?? of[0];
   }
 
-  #specOf(kind: Kind): ServiceSpec {
+  #specOf(kind: Kind): NamedSpec {
     this.#version += 1;
     const template: TaskSpec = {
       ContainerSpec: { Image: `v${this.#pick(0, this.#version)}` },

@@ -2,7 +2,7 @@ import t from "tap";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
-import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { type Planner, PlannerCaches } from "../../../src/model/state/planner.ts";
 import { companionPlanner } from "../../../src/orchestrator/core/companions.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
@@ -38,7 +38,7 @@ class World {
   }
 
   addService(name: string, replicas: number, memoryBytes: number, main?: string): void {
-    const spec: ServiceSpec = {
+    const spec: NamedSpec = {
       Name: name,
       ...(main !== undefined && { Labels: { "swarmd.with": main } }),
       TaskTemplate: {

@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { FoundVolume } from "../../../src/model/node/volume-work.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
@@ -16,8 +17,8 @@ const AWAY = "away";
 type Engines = Map<string, Answer>;
 type Answer = readonly FoundVolume[] | typeof HANGS | typeof AWAY;
 
-function db(Replicas: number, Name = "db"): object {
-  const mount = { Type: "volume", Source: `${Name}-{{.Task.Slot}}`, Target: "/data" };
+function db(Replicas: number, Name = "db"): NamedSpec {
+  const mount = { Type: "volume", Source: `${Name}-{{.Task.Slot}}`, Target: "/data" } as const;
   const TaskTemplate = { ContainerSpec: { Image: "i", Mounts: [mount] } };
   const Labels = { "swarmd.stateful": "true" };
   return { Name, Labels, TaskTemplate, Mode: { Replicated: { Replicas } } };

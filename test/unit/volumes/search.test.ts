@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Mount, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { Mount, NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { releaseChanges } from "../../../src/orchestrator/core/slot-release.ts";
 import { isSeeking, volumeChanges, volumeQuestions } from "../../../src/volumes/core/search.ts";
 import type { VolumeAnswer } from "../../../src/volumes/core/search-answers.ts";
@@ -14,7 +14,7 @@ interface Form {
   readonly replicas?: number;
 }
 
-function db({ volume = "data", type = "", on = "", replicas = 1 }: Form = {}): ServiceSpec {
+function db({ volume = "data", type = "", on = "", replicas = 1 }: Form = {}): NamedSpec {
   const options = { DriverConfig: { Options: { type } } };
   const mount: Mount = {
     Type: "volume",

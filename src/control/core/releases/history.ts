@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
 import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -17,10 +17,6 @@ import { standingOf } from "./standing.ts";
 const KEPT_RELEASES = 5;
 /** Ids sort as strings. */
 const NUMBER_DIGITS = 10;
-
-export function nameOf({ Name = "" }: ServiceSpec): string {
-  return Name;
-}
 
 /** The oldest first. */
 export function releasesOf(view: StateView, stack: string): readonly Release[] {
@@ -43,7 +39,7 @@ export function currentOf(releases: readonly Release[]): Release | undefined {
 export function servicesOfStack(view: StateView, stack: string): readonly Service[] {
   return [...visibleServices(view)]
     .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff === null)
-    .sort((a, b) => (nameOf(a.spec) < nameOf(b.spec) ? -1 : 1));
+    .sort((a, b) => (a.spec.Name < b.spec.Name ? -1 : 1));
 }
 
 /** Whether the service does its work once: it is a job, or its tasks have exited for good with 0. */
@@ -61,8 +57,8 @@ export function isStep(view: StateView, { id, spec }: Service): boolean {
 /** One line for each service that differs between two lists. */
 export function changesBetween(
   stack: string,
-  before: readonly ServiceSpec[],
-  after: readonly ServiceSpec[],
+  before: readonly NamedSpec[],
+  after: readonly NamedSpec[],
 ): readonly string[] {
   const [old, now] = [byName(before), byName(after)];
   return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap(name => {
@@ -71,8 +67,8 @@ export function changesBetween(
   });
 }
 
-function byName(specs: readonly ServiceSpec[]): ReadonlyMap<string, ServiceSpec> {
-  return new Map(specs.map(spec => [nameOf(spec), spec]));
+function byName(specs: readonly NamedSpec[]): ReadonlyMap<string, NamedSpec> {
+  return new Map(specs.map(spec => [spec.Name, spec]));
 }
 
 export interface OutsideChanges {
@@ -87,7 +83,7 @@ export function outsideChanges(view: StateView, stack: string): OutsideChanges |
   const services = servicesOfStack(view, stack);
   const wasRolledBack = releases.at(-1)?.state === "rolled back";
   const steps = services.filter(service => wasRolledBack && isStep(view, service));
-  const counts = (spec: ServiceSpec): boolean => !steps.some(step => step.spec.Name === spec.Name);
+  const counts = (spec: NamedSpec): boolean => !steps.some(step => step.spec.Name === spec.Name);
   const changes = changesBetween(
     stack,
     (currentOf(releases)?.services ?? []).filter(counts),
@@ -103,12 +99,12 @@ export function outsideChanges(view: StateView, stack: string): OutsideChanges |
 type NewRelease = Omit<ReleaseFields, "id" | "stack" | "number">;
 
 /** The services that do not work with these specs. */
-function unprovenOf({ view, nowMs }: Moment, specs: readonly ServiceSpec[]) {
+function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
   return specs.flatMap(spec => {
-    const service = view.serviceByName(nameOf(spec));
+    const service = view.serviceByName(spec.Name);
     const isSame = service !== undefined && sameTasks(service.spec, spec);
     const standing = isSame ? standingOf(view, service, nowMs) : null;
-    return standing?.state === "ready" ? [] : { name: nameOf(spec), standing };
+    return standing?.state === "ready" ? [] : { name: spec.Name, standing };
   });
 }
 
@@ -123,7 +119,7 @@ function foundRelease(moment: Moment, stack: string, doubted: readonly string[])
   const releases = releasesOf(moment.view, stack);
   const before = currentOf(releases)?.services ?? [];
   const judged = services.filter(
-    spec => doubted.includes(nameOf(spec)) || !before.some(old => sameService(old, spec)),
+    spec => doubted.includes(spec.Name) || !before.some(old => sameService(old, spec)),
   );
   // A completed update has seen its tasks work, even if one restarts just now.
   const unproven = unprovenOf(moment, judged).filter(
@@ -158,7 +154,7 @@ export function withOutsideChanges(releases: readonly Release[], target: Release
     later.some(one => one.watched.includes(name) || !byName(one.services).has(name));
   const [dropped, proven] = [found.watched.filter(isReplaced), byName(target.services)];
   const services = found.services.flatMap(spec =>
-    dropped.includes(nameOf(spec)) ? (proven.get(nameOf(spec)) ?? []) : spec,
+    dropped.includes(spec.Name) ? (proven.get(spec.Name) ?? []) : spec,
   );
   return { ...target, services };
 }
@@ -181,8 +177,8 @@ export function appendRelease(
   const found = added.origin === "stack deploy" ? null : foundRelease(moment, stack, inherited);
   const watched = [...new Set([...added.watched, ...inherited])];
   // A change from outside that does not work is not part of a release that leaves its service alone.
-  const unadopted = byName(found?.earlier.filter(spec => !watched.includes(nameOf(spec))) ?? []);
-  const services = added.services.map(spec => unadopted.get(nameOf(spec)) ?? spec);
+  const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);
+  const services = added.services.map(spec => unadopted.get(spec.Name) ?? spec);
   const release: NewRelease = { ...added, services, watched, state: "deploying" };
   const rows = (found ? [found.release, release] : [release]).map((fields, i): ReleaseFields => {
     const number = (last?.number ?? 0) + i + 1;

@@ -15,7 +15,7 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { checkReferences } from "../references.ts";
-import { isStep, nameOf, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
+import { isStep, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { isJobRunning } from "./running-jobs.ts";
 import { type Standing, standingOf } from "./standing.ts";
 import { stepChanges, stepsBackTo } from "./steps.ts";
@@ -73,12 +73,12 @@ export class ReleasePlanner implements Planner, PlannerCache {
     // A service that waits in vain is not the cause.
     const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
     if (cause !== undefined) {
-      const failure = { service: nameOf(cause.service.spec), reason: cause.text };
+      const failure = { service: cause.service.spec.Name, reason: cause.text };
       return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
     }
     if (results.every(({ state }) => state === "ready")) {
       // Nobody has seen a service work that another client has changed meanwhile.
-      const watched = last.services.filter(spec => last.watched.includes(nameOf(spec)));
+      const watched = last.services.filter(spec => last.watched.includes(spec.Name));
       const state = results.length < watched.length ? "replaced" : "deployed";
       return { ...EMPTY_PLAN, changes: [patch(last, { state })] };
     }
@@ -94,7 +94,7 @@ export function isWorking(view: StateView, release: Release, nowMs: number): boo
 
 function isRemoved(view: StateView, { stack, services }: Release): boolean {
   const isThere = services.some(
-    spec => stackOf(view.serviceByName(nameOf(spec))?.spec.Labels) === stack,
+    spec => stackOf(view.serviceByName(spec.Name)?.spec.Labels) === stack,
   );
   return !isThere && servicesOfStack(view, stack).length === 0;
 }
@@ -110,7 +110,7 @@ function resultsOf(
   nowMs: number,
 ): readonly (Standing & { readonly service: Service })[] {
   return services.flatMap(spec => {
-    const service = watched.includes(nameOf(spec)) ? view.serviceByName(nameOf(spec)) : undefined;
+    const service = watched.includes(spec.Name) ? view.serviceByName(spec.Name) : undefined;
     if (service === undefined) return [];
     if (sameTasks(service.spec, spec)) return { ...standingOf(view, service, nowMs), service };
     const { state = "", message = "" } = service.updateStatus ?? {};
@@ -130,7 +130,7 @@ function startedJobs(view: StateView, release: Release): readonly string[] {
       .some(task => task.createdAtMs >= release.createdAtMs && task.status.containerId !== "");
   return stepsOf(view, release)
     .filter(hasStarted)
-    .map(({ spec }) => nameOf(spec));
+    .map(({ spec }) => spec.Name);
 }
 
 function planFailure(

@@ -5,7 +5,7 @@ import type { Service } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
-import { nameOf, servicesOfStack } from "./history.ts";
+import { servicesOfStack } from "./history.ts";
 
 /*
  * A migration that is stopped half-way does more harm than a deployment that comes later. A restart of
@@ -25,7 +25,7 @@ export function isJobRunning(view: StateView, service: Service): boolean {
 export function runningJobs(view: StateView, stack: string): readonly string[] {
   return servicesOfStack(view, stack)
     .filter(service => isJobRunning(view, service))
-    .map(({ spec }) => nameOf(spec));
+    .map(({ spec }) => spec.Name);
 }
 
 /** Throws the refusal `job-running`, after which clients wait and try again. */

@@ -1,5 +1,5 @@
 import type { IdSource } from "../../../base/ids.ts";
-import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
 import { withNewestAuth, withObjectIds } from "../../../model/service/edit-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -13,12 +13,12 @@ import type { StateView } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
 import { createServiceChanges, type Moment, updateServiceChanges } from "../service-rows.ts";
 import { objectNamed } from "../versions.ts";
-import { isStep, nameOf, servicesOfStack } from "./history.ts";
+import { isStep, servicesOfStack } from "./history.ts";
 
 /** What happens to one service. Without `before` it is new, and without `after` it is removed. */
 export interface Step {
   readonly before?: Service | undefined;
-  readonly after?: ServiceSpec;
+  readonly after?: NamedSpec;
 }
 
 export function linesOf(stack: string, steps: readonly Step[]): readonly string[] {
@@ -70,7 +70,7 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
 export function specsToRestore(
   view: StateView,
   { stack, services }: Release,
-): readonly ServiceSpec[] {
+): readonly NamedSpec[] {
   const present = servicesOfStack(view, stack).map(({ spec }) => spec);
   return services.map(spec => {
     const newest = withObjectIds(spec, (table, { id, name }) => {
@@ -87,11 +87,11 @@ export function specsToRestore(
  * stays as it is, and any other gets nothing to do.
  */
 export function stepsBackTo(view: StateView, target: Release, nowMs: number): readonly Step[] {
-  const present = new Map(servicesOfStack(view, target.stack).map(one => [nameOf(one.spec), one]));
-  const wanted = new Set(target.services.map(nameOf));
+  const present = new Map(servicesOfStack(view, target.stack).map(one => [one.spec.Name, one]));
+  const wanted = new Set(target.services.map(spec => spec.Name));
   const removals = [...present].flatMap(([name, before]) => (wanted.has(name) ? [] : { before }));
   const returns = specsToRestore(view, target).flatMap((spec): Step | [] => {
-    const before = present.get(nameOf(spec));
+    const before = present.get(spec.Name);
     const { mode, isJob, schedule } = readService(spec);
     const isSameMode = before !== undefined && isUpdate({ before, after: spec });
     if (isSameMode && isStep(view, before)) {
