@@ -1,3 +1,4 @@
+import { deepEqual } from "../../base/deep-equal.ts";
 import { assert } from "../../base/errors.ts";
 import type {
   DoctorFinding,
@@ -6,20 +7,22 @@ import type {
   NodeOnNetwork,
 } from "../../model/answers/data-path-status.ts";
 import { askAll } from "../../model/node/ask.ts";
-import type { NetworkReport } from "../../model/node/data-path.ts";
+import { type NetworkReport, PROBE_PHASE_MS } from "../../model/node/data-path.ts";
 import type { Question } from "../../model/node/questions.ts";
+import type { Change } from "../../model/state/change.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import { meshOf } from "../../model/state/mesh.ts";
 import { hostnameOf, isEncrypted, type Network, type Node } from "../../model/state/rows.ts";
 import { shownNetworkStatus } from "../access/sight.ts";
 import { ADMINS, checkSeen, ofAnyProject } from "../access/subjects.ts";
-import { askerOf, type OperationContext } from "../context.ts";
+import { askerOf, type OperationContext, submitInParts } from "../context.ts";
 import {
   diagnose,
   type HostAnswers,
   type ProbedHost,
   type ProbeSetup,
   planProbes,
+  unreachableFrom,
 } from "../core/doctor.ts";
 import { findNetwork } from "../core/lookup.ts";
 import { meshLaggards } from "../core/mesh-rotation.ts";
@@ -30,7 +33,7 @@ import type { Ref } from "../views.ts";
 import { clusterOf } from "./swarm.ts";
 
 /** Three phases on all hosts, with time for a node that does not answer. */
-const DOCTOR_TIMEOUT_MS = 25_000;
+const DOCTOR_TIMEOUT_MS = 4 * PROBE_PHASE_MS;
 
 /** A change of keys that takes longer than this is reported. */
 const SLOW_ROTATION_MS = 60_000;
@@ -105,8 +108,26 @@ async function doctor(ctx: OperationContext): Promise<DoctorReport> {
         heard: heard.answers.get(id) ?? null,
       });
     }
+    await record(ctx, setup, answers);
     return diagnose(setup, answers, left);
   });
+}
+
+/** For `swarmd status`. Only the kinds of tunnel count that networks use. */
+async function record(
+  ctx: OperationContext,
+  setup: ProbeSetup,
+  answers: ReadonlyMap<string, HostAnswers>,
+): Promise<void> {
+  const networks = ctx.view.table("networks").unordered();
+  const tunnels = [...new Set(networks.map(one => (isEncrypted(one) ? "sealed" : "plain")))];
+  const changes = setup.hosts.flatMap((host): Change[] => {
+    const node = ctx.view.table("nodes").get(host.nodeId);
+    const now = unreachableFrom(host, setup, answers, tunnels);
+    if (node === undefined || now === null || deepEqual(now, node.unreachableFrom ?? [])) return [];
+    return [{ op: "patch", table: "nodes", id: node.id, fields: { unreachableFrom: now } }];
+  });
+  await submitInParts(ctx, changes);
 }
 
 /** The nodes that take part. Each node that cannot is a finding. */

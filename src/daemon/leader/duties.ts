@@ -25,6 +25,7 @@ import { VolumeMarker } from "../../volumes/marker.ts";
 import { runMoves } from "../../volumes/mover.ts";
 import { followRejoins } from "../../volumes/rejoins.ts";
 import { MeshRotation } from "./mesh-rotation.ts";
+import { type ProbeNetwork, watchNetwork } from "./network-watch.ts";
 import { type OldSwarmDeps, watchOldSwarm } from "./old-swarm-watch.ts";
 import { logNotes } from "./plan-log.ts";
 import { RoleManager } from "./role-manager.ts";
@@ -40,6 +41,8 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly cluster: ErrandRunDeps["cluster"];
   readonly catalog: ErrandRunDeps["catalog"];
   readonly engine: OldSwarmDeps["engine"];
+  /** Absent in simulations, whose nodes have no tunnels. */
+  readonly probeNetwork?: ProbeNetwork;
   readonly clock: Clock;
   readonly ids: IdSource;
   readonly logger: Logger;
@@ -100,6 +103,10 @@ export class LeaderDuties {
       nameLeases({ store, clock, logger, carrier: dispatcher }, inner),
     );
     group.start("old swarm", inner => watchOldSwarm(this.#deps, inner));
+    const { probeNetwork } = this.#deps;
+    if (probeNetwork !== undefined) {
+      group.start("network probes", inner => watchNetwork(probeNetwork, this.#deps, inner));
+    }
     group.start("disks", inner =>
       relieveDisks({ store, clock, logger, carrier: dispatcher }, inner),
     );

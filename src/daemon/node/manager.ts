@@ -152,6 +152,7 @@ export class Manager {
         raft,
         cluster,
         catalog,
+        probeNetwork: signal => this.control.call("network.doctor", {}, signal),
         planners: () => newLeaderPlanners(newDueTimesReader()),
         stalls: new Stalls({ clock, logger, marker: this.#planFile }),
       },

@@ -24,6 +24,7 @@ export type ProblemKind =
   | "host"
   | "drained-host"
   | "disk"
+  | "network"
   | "tasks"
   | "crash-loop"
   | "update"

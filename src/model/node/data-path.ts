@@ -125,3 +125,6 @@ export function summarize(
   }
   return { ...sums, digest: [sum, mixed].map(part => part.toString(16).padStart(8, "0")).join("") };
 }
+
+/** The limit for each of the three phases of a probe. A phase takes a second, or 20 on a very slow host. */
+export const PROBE_PHASE_MS = 60_000;

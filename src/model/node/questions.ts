@@ -1,7 +1,13 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
 import { fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
-import type { HeardReport, NetworkReport, ProbePlan, ProbeReport } from "./data-path.ts";
+import {
+  type HeardReport,
+  type NetworkReport,
+  PROBE_PHASE_MS,
+  type ProbePlan,
+  type ProbeReport,
+} from "./data-path.ts";
 import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";
 import {
   decodeEdgeRequests,
@@ -259,9 +265,15 @@ const KINDS = {
     decode: decodeNetworkReport,
   }),
   /** Opens ports for the probes of others. They close by themselves if no "probe-close" follows. */
-  "probe-open": kind<{ readonly plan: ProbePlan }, Nothing>({ timeoutMs: 8_000, decode: nothing }),
-  "probe-run": kind<Nothing, ProbeReport>({ timeoutMs: 10_000, decode: decodeProbeReport }),
-  "probe-close": kind<Nothing, HeardReport>({ timeoutMs: 4_000, decode: decodeHeardReport }),
+  "probe-open": kind<{ readonly plan: ProbePlan }, Nothing>({
+    timeoutMs: PROBE_PHASE_MS,
+    decode: nothing,
+  }),
+  "probe-run": kind<Nothing, ProbeReport>({ timeoutMs: PROBE_PHASE_MS, decode: decodeProbeReport }),
+  "probe-close": kind<Nothing, HeardReport>({
+    timeoutMs: PROBE_PHASE_MS,
+    decode: decodeHeardReport,
+  }),
 };
 
 export type QuestionName = keyof typeof KINDS;

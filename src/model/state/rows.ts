@@ -149,6 +149,8 @@ export interface Node extends RowMeta {
    * address translation, its tunnels come from there too.
    */
   readonly seenFrom?: readonly string[];
+  /** Nodes whose packets of overlay networks did not arrive here in the last probe. */
+  readonly unreachableFrom?: readonly string[];
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;
   /** On a manager: the state features that it can read. Absent: none. */

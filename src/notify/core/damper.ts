@@ -13,6 +13,8 @@ const LONGER_HOLDS_MS: { readonly [Kind in ProblemKind]?: number } = {
   backup: 5 * MS_PER_MINUTE,
   // Somebody works on the host.
   "drained-host": 15 * MS_PER_MINUTE,
+  // A second probe must agree.
+  network: MS_PER_MINUTE,
   // The node removes images first.
   disk: 40 * MS_PER_S,
 };

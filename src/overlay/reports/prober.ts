@@ -8,6 +8,7 @@ import {
   type HeardReport,
   MAX_PROBE_HOSTS,
   MAX_PROBE_TARGETS,
+  PROBE_PHASE_MS,
   type ProbePlan,
   type ProbeReport,
   type WayReport,
@@ -31,14 +32,14 @@ import {
 import { NETNS_DIR, type Underlay, underlayOf } from "../kernel/host-facts.ts";
 
 /** If its manager is gone, a probe ends after this time. */
-const IDLE_CLOSE_MS = 30_000;
+const IDLE_CLOSE_MS = 3 * PROBE_PHASE_MS;
 const TRY_MS = 150;
 const TRIES = 6;
 /** Tries through the mesh. WireGuard repeats a lost handshake after 5 s (section 6.4). */
 const FIRST_SEALED_TRIES = 42;
 /** Enough rounds to find any Ethernet packet size to the byte. */
 const MAX_ROUNDS = 6;
-const CONNECT_TIMEOUT_MS = 2_000;
+const CONNECT_TIMEOUT_MS = 5_000;
 
 export interface ProberDeps {
   readonly commands: Commands;
@@ -73,6 +74,7 @@ interface Open {
 export class Prober {
   readonly #deps: ProberDeps;
   #open: Open | null = null;
+  #last: Promise<unknown> = Promise.resolve();
 
   constructor(deps: ProberDeps) {
     this.#deps = deps;
@@ -83,8 +85,19 @@ export class Prober {
     if (plan.others.length > MAX_PROBE_HOSTS) {
       throw new SwarmError("invalid_argument", `at most ${MAX_PROBE_HOSTS} hosts are probed`);
     }
-    await this.close();
     const channels = await this.#channels(plan);
+    return this.#inTurn(() => this.#begin(plan, channels));
+  }
+
+  /** A manager that has given up on a slow step may ask for the next one while it still runs. */
+  #inTurn<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(step, step);
+    this.#last = result;
+    return result;
+  }
+
+  async #begin(plan: ProbePlan, channels: Channels): Promise<object> {
+    await this.#end();
     let socket: Socket;
     try {
       await this.#make(plan, channels);
@@ -130,7 +143,11 @@ export class Prober {
   }
 
   /** Ends the probe and returns the hosts from which packets arrived. */
-  async close(): Promise<HeardReport> {
+  close(): Promise<HeardReport> {
+    return this.#inTurn(() => this.#end());
+  }
+
+  async #end(): Promise<HeardReport> {
     const open = this.#open;
     this.#open = null;
     open?.timer.cancel();
@@ -192,14 +209,16 @@ export class Prober {
 
   async #remove(): Promise<void> {
     const { commands } = this.#deps;
-    const quietly = async (command: readonly string[]): Promise<void> => {
-      await commands.run(command).catch((error: unknown) => this.#say("nothing to remove", error));
+    const quietly = async (where: readonly string[], lines: readonly string[]): Promise<void> => {
+      await commands
+        .run(["ip", ...where, "-force", "-batch", "-"], text(lines))
+        .catch((error: unknown) => this.#say("nothing to remove", error));
     };
+    const devices = ["vxdoctor", "vxdoctors"].map(device => `link del ${device}`);
     // The kernel removes the namespace late, and until then its tunnels' numbers are in use.
-    for (const device of ["vxdoctor", "vxdoctors"]) {
-      await quietly(["ip", "-n", PROBE_SPACE, "link", "del", device]);
-    }
-    await quietly(["ip", "netns", "del", PROBE_SPACE]);
+    await quietly(["-n", PROBE_SPACE], devices);
+    // An interrupted probe may not have moved its device there.
+    await quietly([], [...devices, `netns del ${PROBE_SPACE}`]);
   }
 
   #onMessage(open: Open, message: Uint8Array, from: RemoteInfo): void {

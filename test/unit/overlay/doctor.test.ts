@@ -10,6 +10,7 @@ import {
   type HostAnswers,
   type ProbeSetup,
   planProbes,
+  unreachableFrom,
 } from "../../../src/control/core/doctor.ts";
 import { problemsOf } from "../../../src/control/core/network-status.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
@@ -412,8 +413,8 @@ t.test("questions without an answer make way for others", async t => {
 t.test("a probe that cannot be opened leaves nothing on the host", async t => {
   const ran: string[] = [];
   const commands = {
-    run: (command: readonly string[]): Promise<string> => {
-      ran.push(command.join(" "));
+    run: (command: readonly string[], input = ""): Promise<string> => {
+      ran.push(`${command.join(" ")} ${input}`.trim());
       return Promise.resolve("");
     },
   };
@@ -428,6 +429,27 @@ t.test("a probe that cannot be opened leaves nothing on the host", async t => {
   const self = { nodeId: "n1", index: 1, addr: "10.0.0.1" };
   const plan = { self, others: [], managers: [], encrypted: false, dataPathPort: 4789 };
   // The commands are simulated, so there is no namespace for a socket.
-  await t.rejects(prober.open(plan), { message: /cannot listen on .* in .*swdoctor/ });
-  t.ok(ran.lastIndexOf("ip netns del swdoctor") > ran.indexOf("ip netns add swdoctor"));
+  const open = () => t.rejects(prober.open(plan), { message: /cannot listen on .* in .*swdoctor/ });
+  await open();
+  const removal = "ip -force -batch - link del vxdoctor\nlink del vxdoctors\nnetns del swdoctor";
+  t.ok(ran.slice(0, ran.indexOf("ip netns add swdoctor")).includes(removal), "nor finds anything");
+  t.equal(ran.at(-1), removal);
+  const alone = ran.splice(0);
+  await Promise.all([open(), open()]);
+  t.same(ran, [...alone, ...alone], "two probes do not overlap");
 });
+
+t.test(
+  "a host is unreachable only if packets were sent, and it has said that none came",
+  async t => {
+    const lost = { sealed: [{ index: 2, reachedBytes: 0 }] };
+    const answers = answersOf({ 1: lost }, (from, to) => from === 1 && to === 2);
+    const found = (some = answers, tunnel: "plain" | "sealed" = "sealed") =>
+      SETUP.hosts.map(host => unreachableFrom(host, SETUP, some, [tunnel]));
+    t.same(found(), [[], ["n1"], []]);
+    t.same(found(answers, "plain"), [[], [], []], "no network uses that tunnel");
+    t.same(found(answersOf({ 1: lost })), [[], [], []], "only the answers were late");
+    answers.set("n2", { probe: probeOf(2), heard: null });
+    t.strictSame(found(), [[], null, []]);
+  },
+);

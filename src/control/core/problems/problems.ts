@@ -6,6 +6,7 @@ import { usersOf } from "../../../model/volumes/users.ts";
 import { backupProblems, withRestore } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerStanding } from "./hosts.ts";
+import { networkProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems } from "./releases.ts";
@@ -34,6 +35,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   });
   return [
     ...hostProblems(view, facts, ofServices),
+    ...networkProblems(view),
     ...oldCopyProblems(view),
     ...ofServices,
     ...releaseProblems(view, nowMs),

@@ -29,6 +29,8 @@ export function isUnexamined(
       return isAway(id) || nodes.get(id)?.description?.isEngineLost === true;
     case "disk":
       return isAway(id);
+    case "network":
+      return isAway(id) || (nodes.get(id)?.unreachableFrom ?? []).some(isAway);
     case "expiry":
       return (
         id === "nodes" && (isListed("expiry/") || nodes.unordered().some(one => isAway(one.id)))
