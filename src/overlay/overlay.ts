@@ -10,6 +10,7 @@ import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { OverlayNetwork } from "../model/state/overlay.ts";
 import type { AskedAddress, OverlayCapability } from "../model/state/rows.ts";
 import { canonicalIp, familyOf } from "../model/text/ip.ts";
+import { sendPackets } from "../sockets/network-namespace.ts";
 import type { NetworkUpdate, PreparedNetworks } from "../worker/networks.ts";
 import { AuditFindings } from "./audit-findings.ts";
 import type { HostRules } from "./core/nft.ts";
@@ -27,6 +28,7 @@ import type { DataPath, DataPathAnswers, DataPathCounts, ManagerLink } from "./d
 import type { HostProbe } from "./host-probe.ts";
 import { ChangeMonitors } from "./kernel/change-monitors.ts";
 import { NamespaceCommandPool } from "./kernel/command-pool.ts";
+import { ConnectionResets } from "./kernel/connection-resets.ts";
 import { Flows } from "./kernel/flows.ts";
 import { type HostFacts, type LocalHost, type Underlay, underlayOf } from "./kernel/host-facts.ts";
 import { HostProgram } from "./kernel/host-rules.ts";
@@ -38,6 +40,7 @@ import { TunnelGuard } from "./kernel/tunnel-guard.ts";
 import { LocalLeases, leaseRowsOf } from "./leases.ts";
 import { type LocalEndpoint, LocalState } from "./local-state.ts";
 import { Mesh } from "./mesh/mesh.ts";
+import { passFirewall } from "./mesh/mesh-firewall.ts";
 import { MeshKeeper } from "./mesh/mesh-keeper.ts";
 import { Naming } from "./names/naming.ts";
 import type { EngineSide } from "./plugin/engine-side.ts";
@@ -168,6 +171,7 @@ export class Overlay implements DataPath {
     this.#programs = new NetworkPrograms({
       ...retrying,
       flows,
+      resets: new ConnectionResets({ ...retrying, send: sendPackets }),
       namespaces,
       table,
       facts,
@@ -204,7 +208,8 @@ export class Overlay implements DataPath {
     });
     const prober = new Prober({
       ...deps,
-      mesh: () => this.#meshKeeper.facts(),
+      // A node gets no new keys after its last encrypted network has gone.
+      mesh: async () => (table.hasEncrypted ? this.#meshKeeper.facts() : null),
       meshProblem: () => this.#mesh.problem,
       troubles: () => this.troubles(),
     });
@@ -388,6 +393,7 @@ export class Overlay implements DataPath {
     await this.#host.remove();
     await this.#guard.update();
     await this.#mesh.remove();
+    await passFirewall(this.#deps, false);
     await this.#state.save();
     await this.#state.saveTables(() => this.#table.snapshot());
   }

@@ -3,8 +3,10 @@ import { once } from "node:events";
 import { closeSync, fstatSync, openSync, writeSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer, isIPv6, type Server, Socket } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { getSystemErrorMap } from "node:util";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { groupBy } from "../base/group-by.ts";
 
 /**
  * Sockets in the network namespaces of containers and overlay networks. The kernel creates a socket
@@ -21,6 +23,9 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const SOCK_STREAM = 1;
 const SOCK_DGRAM = 2;
+const SOCK_RAW = 3;
+const IPPROTO_RAW = 255;
+const MSG_DONTWAIT = 0x40;
 const SOCK_CLOEXEC = 0x80000;
 const SOL_SOCKET = 1;
 const SO_REUSEADDR = 2;
@@ -29,6 +34,10 @@ const SO_REUSEADDR = 2;
 const SOCKADDR_BYTES = 16;
 const PORT_AT = 2;
 const ADDRESS_AT = 4;
+
+/** The same for struct sockaddr_in6 (ipv6(7)). */
+const SOCKADDR6_BYTES = 28;
+const ADDRESS6_AT = 8;
 
 export interface Endpoint {
   readonly host: string;
@@ -43,6 +52,16 @@ interface CLibrary {
     ...args: [socket: number, level: number, name: number, value: Int32Array, size: number]
   ) => number;
   readonly bind: (socket: number, address: Uint8Array, size: number) => number;
+  readonly sendto: (
+    ...args: [
+      socket: number,
+      data: Uint8Array,
+      size: number,
+      flags: number,
+      to: Uint8Array,
+      toSize: number,
+    ]
+  ) => number;
   readonly errno: () => number;
 }
 
@@ -78,6 +97,7 @@ async function loadLibrary(): Promise<CLibrary> {
     socket: library.func("int socket(int, int, int)"),
     setsockopt: library.func("int setsockopt(int, int, int, const void *, uint32_t)"),
     bind: library.func("int bind(int, const void *, uint32_t)"),
+    sendto: library.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)"),
     errno: koffi.errno,
   };
 }
@@ -124,6 +144,33 @@ export async function bindUdp(namespace: string, endpoint: Endpoint): Promise<Ud
   return socket;
 }
 
+/** Sends IP packets that have their headers (raw(7)). As in any network, some may be lost. */
+export async function sendPackets(
+  namespace: string,
+  packets: readonly Uint8Array[],
+): Promise<void> {
+  const library = await cLibrary();
+  for (const [isV6, some] of groupBy(packets, ([first = 0]) => first >> 4 === 6)) {
+    const fd = newSocket(library, namespace, isV6 ? AF_INET6 : AF_INET, SOCK_RAW);
+    const to = socketAddress(isV6 ? AF_INET6 : AF_INET);
+    for (const packet of some) {
+      // The destination in the header.
+      if (isV6) to.set(packet.subarray(24, 40), ADDRESS6_AT);
+      else to.set(packet.subarray(16, 20), ADDRESS_AT);
+      library.sendto(fd, packet, packet.length, MSG_DONTWAIT, to, to.length);
+      await setImmediate();
+    }
+    closeSync(fd);
+  }
+}
+
+function socketAddress(family: number): Buffer {
+  const address = Buffer.alloc(family === AF_INET ? SOCKADDR_BYTES : SOCKADDR6_BYTES);
+  // The family is a number in the order of the processor's bytes.
+  address.set(new Uint8Array(new Uint16Array([family]).buffer));
+  return address;
+}
+
 function boundSocket(
   library: CLibrary,
   namespace: string,
@@ -146,9 +193,7 @@ function boundSocket(
 }
 
 function bindSocket(library: CLibrary, fd: number, { host, port }: Endpoint): void {
-  const address = Buffer.alloc(SOCKADDR_BYTES);
-  // The family is a number in the order of the processor's bytes.
-  address.set(new Uint8Array(new Uint16Array([AF_INET]).buffer));
+  const address = socketAddress(AF_INET);
   address.writeUInt16BE(port, PORT_AT);
   address.set(host.split(".").map(Number), ADDRESS_AT);
   const yes = new Int32Array([1]);
@@ -169,7 +214,7 @@ function newSocket(library: CLibrary, path: string, family: number, type: number
     // The host's own network needs no rights.
     const isHome = fstatSync(namespace).ino === fstatSync(host).ino;
     if (!isHome && library.setns(namespace, CLONE_NEWNET) < 0) throw systemError(library.errno());
-    const fd = library.socket(family, type | SOCK_CLOEXEC, 0);
+    const fd = library.socket(family, type | SOCK_CLOEXEC, type === SOCK_RAW ? IPPROTO_RAW : 0);
     const errno = library.errno();
     if (!isHome && library.setns(host, CLONE_NEWNET) < 0) endProcess(library.errno());
     if (fd < 0) throw systemError(errno);

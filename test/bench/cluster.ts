@@ -11,6 +11,7 @@ import { CUT, KILL, measureFailover, measurePowerOff, TERM } from "./cluster/fai
 import { measureForming } from "./cluster/forming.ts";
 import { loadNow, type Machine, readMachine } from "./cluster/machine.ts";
 import { measureMemory } from "./cluster/memory.ts";
+import { measureOpenConnection } from "./cluster/open-connection.ts";
 import { alignedTable, type Figures, tableOf } from "./cluster/report.ts";
 import { measureRest } from "./cluster/rest.ts";
 import { Recorder } from "./cluster/samples.ts";
@@ -177,6 +178,10 @@ async function runParts(cluster: Cluster, recorder: Recorder, options: Options):
     await measureFailover(cluster, recorder, TERM, fewer);
   }
   if (parts.has("power")) await measurePowerOff(cluster, recorder, cluster.workers.length);
+  // Swarm mode needs IPVS for virtual addresses, which a lab's kernel may lack.
+  if (parts.has("power") && cluster.system.id === "swarmd") {
+    await measureOpenConnection(cluster, recorder, rounds);
+  }
 }
 
 function describe(machine: Machine): string {

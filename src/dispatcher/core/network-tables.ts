@@ -148,7 +148,7 @@ export class NetworkTables {
   *#observe(event: RowEvent, view: StateView): Generator<readonly [string, OverlayChange]> {
     if (event.table === "networks") yield* this.#observeNetwork(event.id, event.after, view);
     else if (event.table === "tasks") {
-      const before = event.before === null ? [] : endpointsOf(event.before, view);
+      const before = event.before === null ? [] : placesOf(event.before, view);
       yield* this.#replace(before, event.after === null ? [] : endpointsOf(event.after, view));
       const task = event.after ?? event.before;
       if (task?.stateful !== true) return;
@@ -159,8 +159,9 @@ export class NetworkTables {
       );
     } else if (event.table === "nodes") {
       if (isDown(event.before) === isDown(event.after)) return;
-      const endpoints = view.tasksOfNode(event.id).flatMap(task => endpointsOf(task, view));
-      yield* this.#replace([], endpoints);
+      for (const task of view.tasksOfNode(event.id)) {
+        yield* this.#replace(placesOf(task, view), endpointsOf(task, view));
+      }
     } else if (event.table === "services") {
       const before = event.before === null ? [] : this.#serviceItems(event.before);
       yield* this.#replace(before, event.after === null ? [] : this.#serviceItems(event.after));
@@ -381,7 +382,14 @@ function isHeir(task: Task, view: StateView): boolean {
   return mates.some(mate => mate.desiredState !== "ready" && liveNetworksOf(mate).length > 0);
 }
 
+/** A task that is given up with its node has none, so that other hosts end their connections to it. */
 function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
+  const isGivenUp =
+    !isWanted(task.desiredState) && isDown(view.table("nodes").get(task.nodeId) ?? null);
+  return isGivenUp ? [] : placesOf(task, view);
+}
+
+function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
   if (liveNetworksOf(task).length === 0 || isHeir(task, view)) return [];
   const name = task.serviceId === "" ? task.serviceName : taskName(task);
   const spec = specOfTask(view, task)?.spec;

@@ -64,6 +64,9 @@ export function hostGateway(index: number, family: IpFamily = "ipv4"): string {
   return `${HOST_NET}.${HOST_NET_OFFSET + Math.floor(index / BYTE)}.${index % BYTE}`;
 }
 
+/** No host has this index. Its gateway gets the packets to addresses that no container has. */
+export const NO_HOST = 0;
+
 /** Address of a host in the encrypted mesh. */
 export function meshAddr(index: number): string {
   return `${HOST_NET}.${MESH_NET_OFFSET + Math.floor(index / BYTE)}.${index % BYTE}`;
@@ -71,7 +74,7 @@ export function meshAddr(index: number): string {
 
 /** The network with the mesh addresses of all hosts. */
 export const MESH_PREFIX_BITS = 18;
-const MESH_PREFIX = "swg";
+export const MESH_PREFIX = "swg";
 
 /** Two generations of keys can exist at the same time. They use two slots in turn. */
 function meshSlot(generation: number): 0 | 1 {

@@ -7,7 +7,7 @@ import {
   parseCidr,
   parseIp,
 } from "../../model/text/ip.ts";
-import { hostMac, hostMark, UPLINK } from "./names.ts";
+import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
 
 /** nftables scripts of overlay networks (nft(8)). Each one is a transaction. */
 
@@ -73,6 +73,12 @@ function refuseChain(where: string): readonly string[] {
 }
 
 /**
+ * Packets to an address that no task has any more would leave through the default route. TCP clients
+ * learn at once that their connection is over.
+ */
+const GONE = ["meta l4proto tcp reject with tcp reset", "reject"];
+
+/**
  * `gateway` replaces the client's address when a task connects to itself. All connections are
  * tracked, also those to real addresses: otherwise such a connection could get the same ports as
  * one to a virtual address. Leaving out connections that begin on other hosts is slower, because
@@ -93,16 +99,17 @@ export function vipTable(gateway: string): string {
     "  type nat hook postrouting priority srcnat;",
     `  ${ip} saddr . ${ip} daddr @self snat to ${gateway}`,
     "}",
+    "chain gone {",
+    ...GONE.map(end => `  ${end}`),
+    "}",
+    "chain unrouted {",
+    "  type filter hook forward priority filter;",
+    `  rt ${ip} nexthop ${hostGateway(NO_HOST, family)} goto gone`,
+    "}",
     ...refuseChain(`${ip} daddr != ${gateway} `),
     ...(family === "ipv6" ? NO_REDIRECTS : []),
   ]);
 }
-
-/**
- * Packets to an address that no task has any more would leave through the default route. TCP clients
- * learn at once that their connection is over.
- */
-const GONE = ["meta l4proto tcp reject with tcp reset", "reject"];
 
 /**
  * Connections are marked with the host through which they entered, recognised by its MAC address.
@@ -205,7 +212,7 @@ export function hostTableScript(rules: HostRules): string {
 /** Replaces only the rules that protect encryption. Published ports stay as they are. */
 export function guardScript(port: number): string {
   const table = `${WORDS.ipv4.ip} ${HOST_TABLE}`;
-  const chains = ["guard_in", "guard_out"].map(
+  const chains = ["guard_in", "guard_out", "guard_mesh"].map(
     chain => `add chain ${table} ${chain}\ndelete chain ${table} ${chain}\n`,
   );
   return `table ${table}\n${chains.join("")}table ${table} {\n${guardChains(port).join("\n")}\n}\n`;
@@ -345,7 +352,10 @@ function publishHooks(
   ];
 }
 
-/** Packets of an encrypted network leave and enter only through the mesh (CVE-2023-28841). */
+/**
+ * Packets of an encrypted network leave and enter only through the mesh (CVE-2023-28841). The mesh carries
+ * nothing else, because it passes the host's firewall.
+ */
 function guardChains(port: number): readonly string[] {
   if (port === 0) return [];
   return [
@@ -356,6 +366,12 @@ function guardChains(port: number): readonly string[] {
     "chain guard_out {",
     "  type filter hook output priority raw;",
     `  udp dport ${port} oifname != "swg*" counter drop`,
+    "}",
+    "chain guard_mesh {",
+    "  type filter hook prerouting priority raw;",
+    `  iifname != "swg*" accept`,
+    `  udp dport ${port} accept`,
+    "  ip protocol != icmp drop",
     "}",
   ];
 }

@@ -1,5 +1,13 @@
 import { familyOf, type IpFamily } from "../../model/text/ip.ts";
-import { hostGateway, hostMac, hostMark, hostPrefix, hostTable, TUNNEL_DEVICE } from "./names.ts";
+import {
+  hostGateway,
+  hostMac,
+  hostMark,
+  hostPrefix,
+  hostTable,
+  NO_HOST,
+  TUNNEL_DEVICE,
+} from "./names.ts";
 import {
   hostElement,
   INGRESS_TABLE,
@@ -69,6 +77,8 @@ export interface Step {
   readonly next: Programmed;
   /** UDP flows may still lead to a backend that the batch removes. */
   readonly strandsFlows: boolean;
+  /** Addresses that have left their host. TCP connections may still wait for them. */
+  readonly gone: readonly string[];
 }
 
 export function isEmpty(batch: Batch): boolean {
@@ -92,6 +102,13 @@ export function diffNetwork(now: Programmed, plan: NetworkPlan, reload: boolean)
   for (const addr of now.routes.keys()) {
     if (!plan.routes.has(addr)) ipDelete.push(`route del ${hostPrefix(addr)} dev ${TUNNEL_DEVICE}`);
   }
+  const gone = [...now.routes.keys()].filter(
+    addr => plan.routes.get(addr) !== now.routes.get(addr),
+  );
+  // After all other routes, because it resets connections. A replaced tunnel has lost it.
+  if (!plan.ingress && (reload || gone.length > 0)) {
+    ipAdd.push(...plan.families.map(family => defaultRoute(NO_HOST, family)));
+  }
   for (const vip of plan.vips.keys()) {
     if (!now.vips.has(vip)) ipAdd.push(`addr replace ${hostPrefix(vip)} dev lo`);
   }
@@ -101,6 +118,7 @@ export function diffNetwork(now: Programmed, plan: NetworkPlan, reload: boolean)
   const { nft, rules, strandsFlows } = diffFamilies(reload ? NO_RULES : now.rules, plan, reload);
   return {
     strandsFlows: reload || strandsFlows,
+    gone,
     batch: { ...lines, families: plan.families, nft },
     next: {
       tunnel: plan.tunnel,
@@ -163,10 +181,12 @@ function wayBack(index: number, families: readonly IpFamily[], lines: Lines): vo
   const table = hostTable(index);
   const mark = `0x${hostMark(index).toString(16)}`;
   lines.ipEnsure.push(`rule add pref ${table} fwmark ${mark} lookup ${table}`);
-  for (const family of families) {
-    const via = `via ${hostGateway(index, family)} dev ${TUNNEL_DEVICE} onlink`;
-    lines.ipAdd.push(`route replace ${EVERYWHERE[family]} ${via} table ${table}`);
-  }
+  lines.ipAdd.push(...families.map(family => `${defaultRoute(index, family)} table ${table}`));
+}
+
+function defaultRoute(index: number, family: IpFamily): string {
+  const via = `via ${hostGateway(index, family)} dev ${TUNNEL_DEVICE} onlink`;
+  return `route replace ${EVERYWHERE[family]} ${via}`;
 }
 
 const EVERYWHERE: Readonly<Record<IpFamily, string>> = { ipv4: "default", ipv6: "::/0" };

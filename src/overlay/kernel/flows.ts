@@ -98,7 +98,9 @@ export class Flows {
   }
 
   async #release({ networkId, families, judge }: FlowSearch): Promise<void> {
-    const groups = parseFlowGroups(await this.#inside(networkId, listCommand(families)));
+    const groups = parseFlowGroups(
+      await this.#inside(networkId, listFlows(families, "udp", GROUP_FLOWS)),
+    );
     const stranded = groups.filter(await judge()).map(selectFlows);
     for (let at = 0; at < stranded.length; at += DELETED_AT_ONCE) {
       const lines = stranded.slice(at, at + DELETED_AT_ONCE);
@@ -113,7 +115,8 @@ export class Flows {
   }
 }
 
-function listCommand(families: readonly IpFamily[]): string {
-  const lists = families.map(family => `conntrack -L -f ${family} -p udp || echo failed`);
-  return `${UNLESS_NONE} || { ${lists.join("; ")}; } | awk '${GROUP_FLOWS}'`;
+/** A script that gives the flows of a protocol to an awk program, and the line `failed` after an error. */
+export function listFlows(families: readonly IpFamily[], protocol: string, awk: string): string {
+  const lists = families.map(family => `conntrack -L -f ${family} -p ${protocol} || echo failed`);
+  return `${UNLESS_NONE} || { ${lists.join("; ")}; } | awk '${awk}'`;
 }

@@ -4,6 +4,7 @@ import type { Logger } from "../../base/logger.ts";
 import { ENCRYPTED_PORT } from "../../model/state/overlay.ts";
 import type { IpFamily } from "../../model/text/ip.ts";
 import { type AuditFindings, HOST_SCOPE } from "../audit-findings.ts";
+import { FIREWALLD_TABLE, firewalldChanges } from "../core/firewalls.ts";
 import { type IsStranded, strandedOnHost } from "../core/flows.ts";
 import {
   ACCEPT_RULES,
@@ -20,14 +21,6 @@ import { emptyIfAbsent } from "./absent.ts";
 import type { Flows } from "./flows.ts";
 import { localAddresses } from "./host-facts.ts";
 import { inOrder } from "./namespaces.ts";
-
-/**
- * firewalld rejects packets from zone to zone, whatever the tables of others accept. In this zone all
- * is accepted. The table names the devices that have a zone of their own, in chains whose names differ
- * between versions.
- */
-const FIREWALLD_DEVICES = ["nft", "list", "table", "inet", "firewalld"];
-const FIREWALLD_ZONE = "--zone=trusted";
 
 const NO_ENGINE_RULES =
   "containers on this node may not reach other networks: the Engine's firewall rules were removed " +
@@ -160,10 +153,7 @@ export class HostProgram {
     await this.#quietly(["nft", "delete", "table", "ip", HOST_TABLE]);
     await this.#quietly(DELETE_TABLE6);
     this.#releaseFlows(NOTHING_PUBLISHED);
-    if ((await this.#said(FIREWALLD_DEVICES))?.includes(`"${UPLINK.hostDevice}"`)) {
-      const remove = `--remove-interface=${UPLINK.hostDevice}`;
-      await this.#quietly(["firewall-cmd", FIREWALLD_ZONE, remove]);
-    }
+    await this.#passFirewalld(false);
     await this.#quietly(["ip", "link", "del", UPLINK.hostDevice]);
     // Both, because the ingress network has gone before, and with it what is known of IPv6.
     for (const program of ["iptables", "ip6tables"]) {
@@ -187,7 +177,7 @@ export class HostProgram {
         await this.#quietly([program, "-w", ...change]);
       }
     }
-    await this.#joinFirewalld();
+    await this.#passFirewalld(true);
   }
 
   /** An Engine that restarts has no rules for a moment, so a second audit must agree. */
@@ -199,12 +189,11 @@ export class HostProgram {
     this.#deps.logger.warn("the Engine's firewall rules are gone", { what: NO_ENGINE_RULES });
   }
 
-  async #joinFirewalld(): Promise<void> {
-    const devices = await this.#said(FIREWALLD_DEVICES);
-    if (devices === null || devices.includes(`"${UPLINK.hostDevice}"`)) return;
-    const add = `--add-interface=${UPLINK.hostDevice}`;
-    if (await this.#quietly(["firewall-cmd", FIREWALLD_ZONE, add])) {
-      this.#deps.logger.info("firewalld accepts packets of overlay networks now");
+  /** firewalld rejects packets from zone to zone, whatever the tables of others accept. */
+  async #passFirewalld(isOpen: boolean): Promise<void> {
+    const table = (await this.#said(FIREWALLD_TABLE)) ?? "";
+    for (const change of firewalldChanges(table, [UPLINK.hostDevice], isOpen)) {
+      await this.#quietly(change);
     }
   }
 

@@ -188,7 +188,9 @@ export class Namespaces {
     // A running `ip` remembers the number of the old device.
     await this.#commandPool?.forget(ns);
     await this.#quietly(["ip", "-n", ns, "link", "del", TUNNEL_DEVICE]);
+    // An interrupted attempt has left the device outside, or inside with its first name.
     await this.#quietly(["ip", "link", "del", outside]);
+    await this.#quietly(["ip", "-n", ns, "link", "del", outside]);
     const { vni, localAddr, port, mtu } = tunnel;
     // Created outside the namespace, so that its socket belongs to the host.
     const ports = `dstport ${port} ${SOURCE_PORTS}`;

@@ -12,6 +12,7 @@ import type { OverlayCounters } from "../counters.ts";
 import type { LocalEndpoint } from "../local-state.ts";
 import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
+import type { ConnectionResets } from "./connection-resets.ts";
 import type { Flows } from "./flows.ts";
 import { inodeOf } from "./host-facts.ts";
 import type { HostProgram } from "./host-rules.ts";
@@ -27,6 +28,7 @@ interface DnsServer {
 export interface NetworkProgramsDeps extends RetryingWorkerDeps {
   readonly namespaces: Namespaces;
   readonly flows: Flows;
+  readonly resets: Pick<ConnectionResets, "request">;
   readonly table: OverlayTable;
   readonly facts: () => PlanFacts;
   /** Whether a container of this node uses the network. */
@@ -212,7 +214,7 @@ export class NetworkPrograms {
     }
     // The containers of a namespace that was found or created may have lost their devices.
     if (adopted) await this.#deps.repairs.plugAgain(plan);
-    const { batch, next, strandsFlows } = diffNetwork(programmed, plan, adopted);
+    const { batch, next, strandsFlows, gone } = diffNetwork(programmed, plan, adopted);
     if (!isEmpty(batch)) {
       await this.#deps.namespaces.apply(networkId, batch);
       this.#deps.counters.changes += 1;
@@ -221,6 +223,7 @@ export class NetworkPrograms {
     this.#programs.set(networkId, { plan, programmed: next, base });
     this.#unsure.delete(networkId);
     if (strandsFlows) this.#releaseFlows(plan);
+    if (gone.length > 0) this.#deps.resets.request(networkId, gone);
     // No container joins a new tunnel before it is protected.
     if (adopted) await this.#deps.guard.update();
     await this.#serveNames(plan);

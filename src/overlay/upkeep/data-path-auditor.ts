@@ -1,4 +1,5 @@
 import { type Clock, sleep } from "../../base/clock.ts";
+import type { Commands } from "../../base/commands.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { namespaceOf } from "../core/names.ts";
@@ -13,6 +14,7 @@ import type { NetworkPrograms } from "../kernel/network-programs.ts";
 import type { TunnelGuard } from "../kernel/tunnel-guard.ts";
 import type { LocalLeases } from "../leases.ts";
 import type { LocalEndpoint, LocalState } from "../local-state.ts";
+import { passFirewall } from "../mesh/mesh-firewall.ts";
 import type { MeshKeeper } from "../mesh/mesh-keeper.ts";
 import type { EngineSide } from "../plugin/engine-side.ts";
 import type { PluginServer } from "../plugin/plugin-server.ts";
@@ -44,6 +46,7 @@ export interface DataPathAuditorDeps {
   readonly confirmed: () => boolean;
   /** Changes the plan if the host's own devices or addresses have changed. */
   readonly followHost: () => Promise<void>;
+  readonly commands: Commands;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -78,7 +81,11 @@ export class DataPathAuditor {
     await this.#check(signal, () => this.#recoverState(signal));
     await this.#check(signal, () => this.auditEndpoints(touched));
     await this.#check(signal, () => leases.audit());
-    if (isHostTouched || hasOldIptables()) await this.#check(signal, () => host.audit());
+    if (isHostTouched || hasOldIptables()) {
+      await this.#check(signal, () => host.audit());
+      if (this.#deps.table.hasEncrypted)
+        await this.#check(signal, () => passFirewall(this.#deps, true));
+    }
     if (isHostTouched) await this.#check(signal, () => this.#deps.guard.audit());
     await this.#check(signal, () => meshKeeper.audit(isHostTouched));
     const ids = [...touched];

@@ -28,6 +28,8 @@ export const ROWS: readonly Row[] = [
   { id: "leader SIGTERM, longest gap", aim: { max: 300 } },
   { id: "worker power-off to replacement" },
   { id: "leader power-off to replacement" },
+  { id: "power-off to a client's answer" },
+  { id: "replacement to a client's answer", aim: { max: 2_000 } },
   ...["the leader", "a manager", "a worker"].flatMap((who, i) => [
     { id: `CPU of ${who} at rest`, aim: { p50: [1.5, 1, 0.5][i] ?? 0 } },
     { id: `CPU of ${who}'s Engine at rest` },

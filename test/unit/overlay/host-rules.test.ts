@@ -40,9 +40,8 @@ class Nft implements Commands {
       // Version 0.9 has other chains than 1.0.
       const isThere = !command.includes("chain") || command.includes("filter_FORWARD_IN_ZONES");
       if (this.zones === null || !isThere) throw new Error(NO_TABLE);
-      return [...this.zones]
-        .map(device => `iifname "${device}" goto filter_FWD_trusted`)
-        .join("\n");
+      const rules = [...this.zones].map(device => `iifname "${device}" goto filter_FWD_trusted`);
+      return ["table inet firewalld {", ...rules, "}"].join("\n");
     }
     if (this.fault !== "") throw new Error(this.fault);
     if (command.join(" ") === "nft delete table ip swarmd") this.table = "";

@@ -65,6 +65,7 @@ t.test("a removed network's device does not keep its VXLAN id from the next netw
     namespaces,
     signal: stop.signal,
     flows: new Flows(deps),
+    resets: { request: () => undefined },
     table: tableWith("new"),
     facts: () => ({
       nodeId: SELF,

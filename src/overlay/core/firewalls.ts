@@ -1,0 +1,71 @@
+import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
+import { ENCRYPTED_PORT } from "../../model/state/overlay.ts";
+import { MESH_PREFIX } from "./names.ts";
+import { HOST_TABLE } from "./nft.ts";
+
+/** Commands that let swarmd's devices pass the firewalls of others if `isOpen`, and else undo that. */
+
+type Command = readonly string[];
+
+/** It names the devices that have a zone of their own, in chains whose names differ between versions. */
+export const FIREWALLD_TABLE = ["nft", "list", "table", "inet", "firewalld"];
+const COMMENT = 'comment "swarmd: encrypted networks"';
+
+/** The zone `trusted` accepts everything, so swarmd's own table limits what these devices carry. */
+export function firewalldChanges(
+  table: string,
+  devices: readonly string[],
+  isOpen: boolean,
+): readonly Command[] {
+  if (table === "") return [];
+  const verb = isOpen ? "add" : "remove";
+  return devices
+    .filter(device => table.includes(`"${device}"`) !== isOpen)
+    .map(device => ["firewall-cmd", "--zone=trusted", `--${verb}-interface=${device}`]);
+}
+
+/** For ufw and plain iptables, given the output of `iptables -S`. An empty chain needs no rule. */
+export function iptablesChanges(listing: string, isOpen: boolean): readonly Command[] {
+  return Object.entries({ INPUT: "-i", OUTPUT: "-o" }).flatMap(([chain, side]) => {
+    const rule = `${chain} ${side} ${MESH_PREFIX}+ -p udp -m udp --dport ${ENCRYPTED_PORT} -j ACCEPT`;
+    const mayDrop = listing.includes(`-P ${chain} DROP`) || listing.includes(`-A ${chain} `);
+    if (!mayDrop || listing.includes(`-A ${rule}`) === isOpen) return [];
+    return [["iptables", "-w", isOpen ? "-I" : "-D", ...rule.split(" ")]];
+  });
+}
+
+export interface ForeignChain {
+  readonly name: readonly [family: string, table: string, chain: string];
+  readonly hook: "input" | "output";
+}
+
+/** The chains of plain nftables that filter the host's own packets, given `nft -j list chains`. */
+export function foreignChains(json: string): readonly ForeignChain[] {
+  const { nftables } = fieldsOf(JSON.parse(json || "{}"));
+  return (Array.isArray(nftables) ? nftables : []).flatMap((item: unknown) => {
+    const { family, type, hook, ...rest } = fieldsOf(fieldsOf(item)["chain"]);
+    if (type !== "filter" || (hook !== "input" && hook !== "output")) return [];
+    if (family !== "ip" && family !== "inet") return [];
+    const [table, chain] = [textOf(rest["table"]), textOf(rest["name"])];
+    const isOfIptables = family === "ip" && chain === hook.toUpperCase();
+    if (isOfIptables || table === "firewalld" || table.startsWith(HOST_TABLE)) return [];
+    return { name: [family, table, chain], hook };
+  });
+}
+
+/** Given the output of `nft -a list chain`. */
+export function nftChanges(
+  { name, hook }: ForeignChain,
+  listing: string,
+  isOpen: boolean,
+): readonly Command[] {
+  const [, handle] = new RegExp(`${COMMENT} # handle (\\d+)`).exec(listing) ?? [];
+  if (handle !== undefined) {
+    return isOpen ? [] : [["nft", "delete", "rule", ...name, "handle", handle]];
+  }
+  if (!isOpen || !/\b(drop|reject|jump|goto)\b/.test(listing)) return [];
+  const device = `${hook === "input" ? "iifname" : "oifname"} "${MESH_PREFIX}*"`;
+  return [
+    ["nft", "insert", "rule", ...name, `${device} udp dport ${ENCRYPTED_PORT} accept ${COMMENT}`],
+  ];
+}
