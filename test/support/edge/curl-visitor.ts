@@ -12,7 +12,8 @@ export class CurlVisitor {
     name: string,
     addrs: readonly string[],
   ) {
-    const curl = `curl -sk -m 30 -o /dev/null -w '%{http_code}\\n' --resolve ${name}:443:$at https://${name}/`;
+    const result = `"%{http_code}%{onerror} from $at after %{time_total} s: %{errormsg}"`;
+    const curl = `curl -sk -m 30 -o /dev/null -w ${result} --resolve ${name}:443:$at https://${name}/; echo`;
     const loop = `while sleep 0.05; do for at in ${addrs.join(" ")}; do ${curl}; done; done`;
     const [program = "", ...args] = inLab(["sh", "-c", loop]);
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "ignore"], detached: true });
@@ -26,7 +27,7 @@ export class CurlVisitor {
     };
   }
 
-  /** The status of each answer; 000 if there was none. */
+  /** The status of each answer; 000 with the address and the reason if there was none. */
   get answers(): readonly string[] {
     return this.#output.split("\n").slice(0, -1);
   }
