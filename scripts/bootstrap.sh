@@ -2,11 +2,12 @@
 # Makes a machine ready to build, test and demonstrate swarmd. Says what it does; does nothing when
 # nothing is missing. It may run before node_modules exists, so it is plain sh.
 #
-#   sh scripts/bootstrap.sh [lab] [node]     only these parts, and each must succeed
-#   sh scripts/bootstrap.sh                  both; goes on without the lab where it cannot be had,
+#   sh scripts/bootstrap.sh PART…            only these parts, and each must succeed
+#   sh scripts/bootstrap.sh                  lab and node; goes on without the lab where it cannot be had,
 #                                            unless CI=true
 #
 #   lab    Debian packages for hosts with Engines of their own; only root can install them
+#   kernel the same, and what the tests with virtual machines need
 #   node   Node.js, and node_modules as package-lock.json says
 set -eu
 
@@ -65,6 +66,7 @@ LIST
   if has chromium-headless-shell || has_package chromium-headless-shell; then
     echo chromium-headless-shell chromium-headless-shell
   fi
+  if [ "$part" = kernel ]; then printf '%s\n' "qemu-system-x86_64 qemu-system-x86" "qemu-img qemu-utils"; fi
   # For the test of the alert rules, which others leave out: the package has 100 MB.
   if [ "${CI:-}" = true ]; then echo promtool prometheus; fi
 }
@@ -155,7 +157,7 @@ install_obstacle() {
 
 # For the tests of backups: Debian 12's rclone is too old to be an S3 server, and its restic is the oldest.
 prepare_bucket_programs() {
-  if [ "${CI:-}" != true ] || ! has micromamba; then return; fi
+  if [ "${CI:-}" != true ] && [ "$part" != kernel ] || ! has micromamba; then return; fi
   for name in rclone restic; do
     [ ! -x "$CACHE/$name/bin/$name" ] || continue
     say "installing $name from conda-forge into $CACHE/$name"
@@ -180,6 +182,8 @@ prepare_lab() {
   missing=$(missing_packages)
   [ -z "$missing" ] || die "installed, but still missing: $missing"
 }
+
+prepare_kernel() { prepare_lab; }
 
 check_node() {
   wanted="Node.js $NODE_MIN_MAJOR.$NODE_MIN_MINOR or newer with npm"
@@ -221,8 +225,8 @@ if [ $# -eq 0 ]; then
 fi
 for part in "$@"; do
   case $part in
-    lab | node) ;;
-    *) say "unknown part '$part': lab or node"; exit 2 ;;
+    lab | kernel | node) ;;
+    *) say "unknown part '$part': lab, kernel or node"; exit 2 ;;
   esac
 done
 for part in "$@"; do "prepare_$part"; done

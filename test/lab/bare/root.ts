@@ -11,9 +11,14 @@ import { must } from "../run.ts";
  * Other packages come from a folder on that disk, because the lab's hosts reach no network but theirs.
  */
 
-const RELEASE = "bookworm";
-/** The number changes with the packages below. */
-const ROOT = join(CACHE, "bare", `${RELEASE}-5`);
+/** A Debian system in a folder. */
+export interface DebianRoot {
+  readonly dir: string;
+  readonly release: string;
+  /** Runs in it once, while Debian's packages can be fetched. */
+  readonly script: string;
+}
+
 const INSTALLED = [
   ...["systemd", "systemd-sysv", "dbus", "openssh-server", "sudo", "iproute2", "procps"],
   ...["ca-certificates", "netbase", "apt-utils", "fish", "tcsh"],
@@ -23,7 +28,7 @@ const INSTALLABLE =
 const TIMEOUT_MS = 1_800_000;
 
 /** Makes the folder `/srv/packages` the only source of packages. */
-const LOCAL_PACKAGES = `set -e
+export const LOCAL_PACKAGES = `set -e
 apt-get update
 apt-get install -y --download-only --no-install-recommends ${INSTALLABLE}
 mkdir -p /srv/packages
@@ -34,6 +39,13 @@ rm -rf /var/lib/apt/lists/* /etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] file:/srv/packages ./' >/etc/apt/sources.list
 rm -f /etc/machine-id
 `;
+
+/** The number changes with the packages above. */
+const BARE: DebianRoot = {
+  dir: join(CACHE, "bare", "bookworm-5"),
+  release: "bookworm",
+  script: LOCAL_PACKAGES,
+};
 
 /** Prepares the folder `$1`. Hosts that boot together wait for the first one. */
 const PREPARE = `set -e
@@ -47,17 +59,17 @@ mv "$1.new" "$1"
 `;
 
 export function isBareRootPrepared(): boolean {
-  return existsSync(ROOT);
+  return existsSync(BARE.dir);
 }
 
 /** Returns the folder with the disk's content. The first call fetches some 300 MB of packages. */
-export async function prepareBareRoot(): Promise<string> {
-  if (isBareRootPrepared()) return ROOT;
+export async function prepareBareRoot({ dir, release, script } = BARE): Promise<string> {
+  if (existsSync(dir)) return dir;
   if (!isInstalled("debootstrap")) {
     throw new LabError("debootstrap is missing (`sudo sh scripts/bootstrap.sh lab` installs it)");
   }
-  await mkdir(dirname(ROOT), { recursive: true });
-  const values = [ROOT, RELEASE, INSTALLED.join(","), LOCAL_PACKAGES];
-  await must(RELEASE, ["sh", "-c", PREPARE, "sh", ...values], { timeoutMs: TIMEOUT_MS });
-  return ROOT;
+  await mkdir(dirname(dir), { recursive: true });
+  const values = [dir, release, INSTALLED.join(","), script];
+  await must(release, ["sh", "-c", PREPARE, "sh", ...values], { timeoutMs: TIMEOUT_MS });
+  return dir;
 }
