@@ -7,14 +7,13 @@ import { add, describeLeftOut, failuresIn, NOTHING, type Outcome } from "./test-
 import { Progress } from "./test-runner/progress.ts";
 import { type Selection, select } from "./test-runner/selection.ts";
 import { allStages, IS_CI, preparation, type Stage, type Step } from "./test-runner/stages.ts";
-import { withinTimeLimit } from "./test-runner/time-limit.ts";
 import { expectedMinutes, saveTimes, secondsOf } from "./test-runner/times.ts";
 
 /**
- * Runs tests and ends with the line `N passed, N failed`. Without arguments it is a short run; with
- * --all or CI=true, everything runs. Tests that this machine cannot run are left out and listed with
+ * Runs tests and ends with the line `N passed, N failed`. Without arguments it is a short run, or a
+ * longer one with CI=true. Tests that this machine cannot run are left out and listed with
  * the reason. With CI=true they fail.
- * npm test [-- --all | --only check,unit,sim,process,integration,e2e,engine,chaos] [--save-times]
+ * npm test [-- --all | --only check,unit,sim,process,integration,e2e,engine,chaos,kernel] [--save-times]
  */
 
 /** The folder of the translated tests and of their files. */
@@ -77,9 +76,7 @@ const args = process.argv.slice(2);
 const { stages: wanted, isShort } = selection(args.filter(word => word !== SAVE_TIMES));
 const signal = interruption();
 const preparing = preparation(wanted);
-const queues = IS_CI
-  ? withinTimeLimit(queuesOf(wanted), () => performance.now())
-  : queuesOf(wanted);
+const queues = queuesOf(wanted);
 const steps = [...preparing, ...queues.busy, ...queues.waiting];
 const progress = new Progress(steps, process.stdout);
 const lanes = new MachineLanes();
@@ -90,7 +87,7 @@ const minutes = expectedMinutes({
   waiting: queues.waiting.map(durationOf),
 });
 progress.print(`This takes about ${minutes} min if the machine does nothing else.`);
-if (isShort) progress.print("This is the short run. `npm test -- --all` runs everything.");
+if (isShort) progress.print("This is a part of the tests. `npm test -- --all` adds the others.");
 // An earlier run may have been killed before it removed its labs and files.
 await clean();
 let sum = await sumInLanes({ busy: preparing, waiting: [] }, lanes, runStep);

@@ -1,4 +1,4 @@
-import type { Stage } from "./stages.ts";
+import { KERNEL_STAGE, type Stage } from "./stages.ts";
 
 /** The levels that a short run has whole. */
 const SHORT_LEVELS = ["check", "unit", "process"];
@@ -18,6 +18,18 @@ export const SHORT_E2E = [
   "tour",
   "up-odd-hosts",
 ].map(name => `test/e2e/${name}.test.ts`);
+
+/** The levels that CI has whole. */
+const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
+
+/** CI must end within 50 minutes, also on a slow machine. It adds the tests about users' data and traffic. */
+export const CI_E2E = [
+  ...SHORT_E2E,
+  ...[
+    ...["attention", "bucket", "bucket-drill", "clients", "compose", "databases", "moves"],
+    ...["overlay-encrypted", "overlay-faults", "recovery", "services", "up", "upgrade"],
+  ].map(name => `test/e2e/${name}.test.ts`),
+].sort();
 
 export interface Selection {
   readonly stages: readonly Stage[];
@@ -39,13 +51,19 @@ export function select(
   }
   const isAll = flag === "--all" && args.length === 1;
   if (flag !== undefined && !isAll) return null;
-  return isAll || isCi ? { stages, isShort: false } : { stages: shortRun(stages), isShort: true };
+  if (isAll) return { stages: stages.filter(({ name }) => name !== KERNEL_STAGE), isShort: false };
+  const chosen = isCi ? partOf(stages, CI_LEVELS, CI_E2E) : partOf(stages, SHORT_LEVELS, SHORT_E2E);
+  return { stages: chosen, isShort: true };
 }
 
-function shortRun(stages: readonly Stage[]): readonly Stage[] {
+function partOf(
+  stages: readonly Stage[],
+  levels: readonly string[],
+  files: readonly string[],
+): readonly Stage[] {
   return stages.flatMap(stage => {
-    if (SHORT_LEVELS.includes(stage.name)) return stage;
-    const steps = stage.steps.filter(step => SHORT_E2E.includes(step.name));
+    if (levels.includes(stage.name)) return stage;
+    const steps = stage.steps.filter(step => files.includes(step.name));
     return steps.length === 0 ? [] : { ...stage, steps };
   });
 }

@@ -40,7 +40,7 @@ const FILE_RUNNER = "test/support/run-files.ts";
 const MAX_FILES = 10;
 const LONG_S = 15;
 /** The end-to-end tests that also run with the newest Engine, and the name of that Engine. */
-export const ENGINE_TESTS = [
+const ENGINE_TESTS = [
   { name: "cluster", engine: `${NEWEST_RELEASE}:29` },
   { name: "overlay-encrypted", engine: NEWEST_RELEASE },
   { name: "overlay-names", engine: NEWEST_RELEASE },
@@ -50,6 +50,8 @@ export const ENGINE_TESTS = [
   { name: "from-swarm", engine: NEWEST_RELEASE },
 ];
 const ENGINE_STAGE = "engine";
+/** It needs the whole machine, so it runs only by its name. */
+export const KERNEL_STAGE = "kernel";
 export const IS_CI = process.env["CI"] === "true";
 
 /** Returns all stages, the fastest first. */
@@ -74,6 +76,7 @@ export function allStages(): readonly Stage[] {
     },
     { name: "e2e", steps: testFiles("e2e").map(file => testFile(file)), needsBuild: true },
     { name: ENGINE_STAGE, steps: engineTests(), needsBuild: true },
+    { name: KERNEL_STAGE, steps: [kernelTests()], needsBuild: true },
   ];
 }
 
@@ -84,9 +87,12 @@ export function preparation(stages: readonly Stage[]): readonly Step[] {
   if (stages.some(({ needsBuild }) => needsBuild)) {
     steps.push(command("build", process.execPath, "--import=tsx", "scripts/build.ts"));
   }
-  if (IS_CI && stages.some(({ name }) => name === ENGINE_STAGE)) {
+  if (IS_CI && stages.some(({ name }) => name === ENGINE_STAGE || name === "e2e")) {
     const lab = [process.execPath, "--import=tsx", "test/lab/main.ts"];
     steps.push(command("newest Engine", ...lab, "prepare", NEWEST_RELEASE));
+  }
+  if (stages.some(({ name }) => name === KERNEL_STAGE)) {
+    steps.push(command("qemu", "sh", "scripts/bootstrap.sh", "kernel"));
   }
   return steps;
 }
@@ -208,7 +214,7 @@ function engineTests(): readonly Step[] {
   return [{ name, files: [], run: async () => [leftOut(name, reason)] }];
 }
 
-export function leftOut(name: string, reason: string): Result {
+function leftOut(name: string, reason: string): Result {
   const finished = { code: 0, output: "", ms: 0 };
   return { name, outcome: { ...NOTHING, leftOut: [{ name, reason }] }, finished };
 }
@@ -239,6 +245,21 @@ function testFile(file: string, engine = ""): Step {
     },
   };
   return cleaned(step, owner);
+}
+
+/** One file after the other, because each virtual machine needs a processor. */
+function kernelTests(): Step {
+  const files = testFiles(KERNEL_STAGE);
+  return {
+    name: "virtual machines",
+    files,
+    run: async signal => {
+      const results: Result[] = [];
+      for (const file of files)
+        if (!signal.aborted) results.push(...(await testFile(file).run(signal)));
+      return results;
+    },
+  };
 }
 
 function chaos(): Step {

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { must, run } from "../lab/run.ts";
 
 /**
- * Builds the programs of earlier releases from the repository's history. test/e2e/upgrade.test.ts
+ * Builds the programs of earlier releases from the repository's history. upgrade.ts
  * upgrades a cluster of each of them to the present program.
  */
 

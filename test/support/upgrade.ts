@@ -1,0 +1,325 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { Test } from "tap";
+import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import type { RootCa } from "../../src/pki/ca.ts";
+import { formCluster } from "../lab/cluster.ts";
+import type { Lab, LabHost } from "../lab/lab.ts";
+import { AcmeAuthority } from "./acme-authority.ts";
+import {
+  api,
+  type Container,
+  census,
+  disturbances,
+  labUnavailable,
+  leaderOf,
+  must,
+  nodeOf,
+  startLab,
+  swarmd,
+  until,
+  untilRunning,
+  words,
+} from "./e2e.ts";
+import { CurlVisitor } from "./edge/curl-visitor.ts";
+import { arrive, PEOPLE_PORT } from "./laptop.ts";
+import { requestMany, requestsDuring, startUdpEcho, startUdpFlow, type UdpFlow } from "./load.ts";
+import { PAGE } from "./overlay-rig.ts";
+import { opensslRoot } from "./own-root.ts";
+import { buildRelease, type Release, releaseUnavailable } from "./releases.ts";
+import { SteadyWriter } from "./steady-writer.ts";
+import { TestCa } from "./test-ca.ts";
+
+/** Tests upgrades of clusters from earlier releases, one host after the other. */
+
+const PRESENT = process.env["SWARMD_BIN"] ?? resolve(import.meta.dirname, "../../dist/swarmd.js");
+const WRITE_EVERY_MS = 100;
+/** The test freezes a leader, and on a busy machine the election may need several rounds. */
+const LONGEST_GAP_MS = 20_000;
+const PORT = 8_080;
+const SITE = "shop.example.com";
+
+/** From now on, daemons start with this program. The `swarmd` command does not change. */
+function startAs(program: string): void {
+  process.env["SWARMD_BIN"] = program;
+}
+
+async function temporaryFolder(t: Test): Promise<string> {
+  const dir = await mkdtemp(join(tmpdir(), "swarmd-upgrade-"));
+  t.teardown(() => rm(dir, { recursive: true, force: true }));
+  return dir;
+}
+
+/** Replaces the root certificate by that of a user, and waits until all nodes have it. */
+async function rotateTo(t: Test, host: LabHost, root: RootCa): Promise<void> {
+  const dir = await temporaryFolder(t);
+  const [cert, key] = [join(dir, "root.pem"), join(dir, "root.key")];
+  await writeFile(cert, root.certPem);
+  await writeFile(key, root.keyPem);
+  await host.swarmDocker(["swarm", "ca", "--rotate", "--ca-cert", cert, "--ca-key", key]);
+}
+
+/**
+ * On a busy machine, the start of a daemon may take longer than the default time until a node is
+ * down. Call this before there are tasks: 9a3f0da marks nodes as down 10 s after the change, unless
+ * they have something to report.
+ */
+async function patience(host: LabHost): Promise<void> {
+  await host.swarmDocker(["swarm", "update", "--dispatcher-heartbeat", "60s"]);
+}
+
+interface Listed {
+  readonly ID?: string;
+  readonly Id?: string;
+  readonly Spec?: unknown;
+  readonly Name?: string;
+  readonly Options?: unknown;
+  readonly IPAM?: unknown;
+}
+
+/** Returns the objects of users from a manager. */
+async function objectsOf(host: LabHost): Promise<unknown> {
+  const objects = [];
+  for (const path of ["/services", "/secrets", '/networks?filters={"scope":["swarm"]}']) {
+    const listed = await api<Listed[]>(host, "GET", encodeURI(path));
+    const rows = listed.map(({ ID, Id, Spec, Name, Options, IPAM }) => {
+      return { id: ID ?? Id ?? "", Spec, Name, Options, IPAM };
+    });
+    objects.push(rows.sort((a, b) => a.id.localeCompare(b.id)));
+  }
+  return objects;
+}
+
+async function untilBack(lab: Lab, host: LabHost): Promise<void> {
+  await until(`${host.name} is back`, async () => {
+    const { Status, ManagerStatus } = await nodeOf(await leaderOf(lab), host.name);
+    const isReachable = host.role === "worker" || ManagerStatus?.Reachability === "reachable";
+    return Status.State === "ready" && isReachable;
+  });
+}
+
+async function upgrade(lab: Lab, host: LabHost): Promise<void> {
+  if ((await host.pid()) !== null) await host.stop();
+  await host.start();
+  await untilBack(lab, host);
+}
+
+function pagesOf(lab: Lab): string[] {
+  return lab.hosts().map(({ addr }) => `http://${addr}:${PORT}${PAGE}`);
+}
+
+/** Creates services, a network and a secret in a cluster with a user's root certificate. */
+async function settle(t: Test, lab: Lab): Promise<void> {
+  const m1 = lab.host("m1");
+  await formCluster(lab.hosts());
+  await patience(m1);
+  await rotateTo(t, m1, (await TestCa.create()).root);
+  const network = ["network", "create", "-d", "overlay", "--opt", "encrypted", "sealed"];
+  await m1.swarmDocker(network);
+  await api(m1, "POST", "/secrets/create", { Name: "word", Data: "eA==" });
+  const create = (name: string, replicas: number, ...args: string[]): Promise<string> =>
+    must(m1, "service", "create", "-d", "--name", name, "--replicas", `${replicas}`, ...args);
+  await create("app", 2, "swarmd/app:1");
+  const site = ["--network", "sealed", "--secret", "word", "-p", `${PORT}:80`, "swarmd/web:1"];
+  await create("site", 2, ...site);
+  await create("notes", 1, "--mount", "source=notes,target=/data", "swarmd/app:1");
+  await untilRunning(m1, "notes", 1);
+  await untilRunning(m1, "app", 2);
+  await untilRunning(m1, "site", 2);
+  await until("every host answers", async () => {
+    const { failed } = await requestMany(lab, pagesOf(lab), lab.hosts().length);
+    return failed === 0;
+  });
+}
+
+/** Hosts of an earlier release would look for a pinned image in a registry. */
+async function ownImage(t: Test, host: LabHost): Promise<void> {
+  await host.docker(["tag", "busybox", "own:1"]);
+  const here = ["--constraint", `node.hostname==${host.name}`];
+  await must(host, "service", "create", "-d", "--name", "own", ...here, "own:1", "sleep", "99999");
+  const format = "{{.Spec.TaskTemplate.ContainerSpec.Image}}";
+  t.equal((await must(host, "service", "inspect", "--format", format, "own")).trim(), "own:1");
+  await untilRunning(host, "own", 1);
+  await must(host, "service", "rm", "own");
+}
+
+/** The new release leads, while a manager of the old one follows. */
+async function upgradeInTurn(t: Test, lab: Lab): Promise<void> {
+  const [m1, m2, m3, w1] = [lab.host("m1"), lab.host("m2"), lab.host("m3"), lab.host("w1")];
+  t.equal((await leaderOf(lab)).name, "m1");
+  await upgrade(lab, w1);
+  await upgrade(lab, m2);
+  await t.test("an image that only one manager has keeps its tag", t => ownImage(t, m2));
+  await must(m3, "service", "scale", "-d", "app=3");
+  await untilRunning(m1, "app", 3);
+  await upgrade(lab, m1);
+  // A leader that does not answer is replaced.
+  await m3.pause();
+  const leads = async (): Promise<boolean> => (await leaderOf(lab, [m1, m2])).name !== "m3";
+  await until("the new release leads", leads);
+  await m3.resume();
+  t.ok(await leads(), "the manager of the old release can lead");
+  await must(m3, "service", "scale", "-d", "app=4");
+  await untilRunning(m3, "app", 4);
+  await upgrade(lab, m3);
+  const author = await api(m3, "GET", "/swarmd/v1/services/app/author");
+  t.match(author, { by: "a user of m3's socket" }, "the old release has kept who scaled it");
+}
+
+/** Sends datagrams from one task to another over the encrypted network. */
+async function sealedFlow(t: Test, lab: Lab, all: readonly Container[]): Promise<UdpFlow> {
+  const isSite = ({ labels }: Container): boolean =>
+    labels["com.docker.swarm.service.name"] === "site";
+  const [from, to] = all.filter(isSite);
+  if (from === undefined || to === undefined) throw new Error("the service site has two tasks");
+  const format = "{{.NetworkSettings.Networks.sealed.IPAddress}}";
+  const addr = (await lab.host(to.host).docker(["inspect", "-f", format, to.id])).trim();
+  const echo = await startUdpEcho(lab, to);
+  t.teardown(() => echo.stop());
+  await until("the hosts have met", async () => {
+    const { received } = await (await startUdpFlow(lab, from, addr)).end();
+    return received > 0;
+  });
+  return startUdpFlow(lab, from, addr);
+}
+
+async function rollingUpgrade(t: Test, lab: Lab): Promise<void> {
+  const hosts = lab.hosts();
+  const managers = hosts.filter(({ role }) => role === "manager");
+  const before = await census(hosts);
+  const flow = await sealedFlow(t, lab, before);
+  const sockets = managers.map(({ socketPath }) => socketPath);
+  const writer = new SteadyWriter({ sockets, everyMs: WRITE_EVERY_MS });
+  const startMs = performance.now();
+  writer.start();
+  startAs(PRESENT);
+  const load = await requestsDuring(lab, pagesOf(lab), () => upgradeInTurn(t, lab));
+  const { sent, received } = await flow.end();
+  await writer.stop();
+  const m1 = lab.host("m1");
+  await must(m1, "service", "update", "-d", "--label-add", "swarmd.data=keep", "notes");
+  const home = before.find(({ name }) => name.startsWith("notes."))?.host;
+  await until("the volume has its home", async () => {
+    const [volume] = await api<VolumeView[]>(m1, "GET", "/swarmd/v1/volumes");
+    return volume?.hostname === home && volume?.state === "in use";
+  });
+  t.same(await disturbances(lab, before), [], "the upgrade stops no container");
+  t.same([load.failed, load.errors], [0, []], `none of ${load.answers.length} requests fails`);
+  t.equal(sent - received, 0, `none of ${sent} datagrams between tasks is lost`);
+  const gapMs = Math.round(writer.longestGapAfter(startMs));
+  t.ok(gapMs < LONGEST_GAP_MS, `the longest time without a successful write is ${gapMs} ms`);
+  // A write may be carried out after its client has given up.
+  await until("all managers have the same state", async () => {
+    const [first, ...others] = await Promise.all(managers.map(objectsOf));
+    return others.every(other => isDeepStrictEqual(other, first));
+  });
+}
+
+/**
+ * Gives the cluster a site and a key of a person. Returns the test of both after the upgrade. The site's
+ * certificate is imported, because authorities refuse the requests of the old release.
+ */
+async function addSiteAndKey(t: Test, lab: Lab): Promise<(t: Test) => Promise<void>> {
+  const m1 = lab.host("m1");
+  const place = { addr: m1.addr, dir: join(lab.dir, "acme"), command: m1.execCommand.bind(m1) };
+  const authority = await AcmeAuthority.start(place, m1.addr);
+  t.teardown(() => authority.stop());
+  const [cert, key] = [join(lab.dir, "site.pem"), join(lab.dir, "site.key")];
+  const request = `req -x509 -nodes -newkey rsa:2048 -subj /CN=${SITE} -out ${cert} -keyout ${key}`;
+  await m1.exec(["openssl", ...request.split(" ")]);
+  await must(m1, "edge", "on", ...authority.flags);
+  await must(m1, "edge", "import", SITE, "--cert", cert, "--key", key);
+  await must(m1, "service", "update", "--label-add", `swarmd.host=${SITE}`, "site");
+  const addrs = lab.hosts().map(({ addr }) => addr);
+  const untilServed = async (name: string, ...flags: string[]): Promise<void> => {
+    for (const addr of addrs) {
+      const curl = [
+        "curl",
+        "-sf",
+        ...flags,
+        "--resolve",
+        `${name}:443:${addr}`,
+        `https://${name}/`,
+      ];
+      await until(`${addr} serves ${name}`, async () => (await lab.asClient(curl)).code === 0);
+    }
+  };
+  await untilServed(SITE, "--cacert", cert);
+  const laptop = await arrive(lab, m1, "ci", ["operate", "--project", "site"]);
+  const visitor = new CurlVisitor(lab.clientCommand.bind(lab), SITE, addrs);
+  return async t => {
+    const answers = await visitor.stop();
+    t.same([...new Set(answers)], ["200"], `none of ${answers.length} requests to the site fails`);
+    t.equal(await laptop.must("docker", "service", "ls", "--format", "{{.Name}}"), "site");
+    const next = `new.${SITE}`;
+    await m1.exec([
+      "swarmd",
+      "service",
+      "update",
+      "--label-add",
+      `swarmd.host=${SITE},${next}`,
+      "site",
+    ]);
+    await until("the order", async () => (await swarmd(m1, ["edge", "retry", next])).code === 0);
+    await untilServed(next, "--cacert", authority.issuingRoot);
+  };
+}
+
+async function restoreBackup(t: Test, lab: Lab, file: string, objects: unknown): Promise<void> {
+  const w1 = lab.host("w1");
+  await must(w1, "leave", "--force");
+  for (const host of lab.hosts()) if (host.role === "manager") await host.stop();
+  await must(w1, "restore", file, "--advertise-addr", w1.addr);
+  t.same(await objectsOf(w1), objects);
+  await untilRunning(w1, "app", 2);
+  await untilRunning(w1, "site", 2);
+}
+
+/** Upgrades a cluster whose nodes lost each other after the user changed the root certificate. */
+async function ownRootOfUser(t: Test, lab: Lab): Promise<void> {
+  const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
+  await formCluster(lab.hosts());
+  await patience(m1);
+  await must(m1, "service", "create", "-d", "--name", "app", "--replicas", "3", "swarmd/app:1");
+  await untilRunning(m1, "app", 3);
+  await rotateTo(t, m1, await opensslRoot(t, ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]));
+  await m3.stop();
+  await m3.start();
+  const { stderr } = await swarmd(m3, ["node", "ls"]);
+  t.match(words(stderr), "does not have a leader", "m3 does not reach the other managers");
+  const before = await census(lab.hosts());
+  startAs(PRESENT);
+  for (const host of [m3, m2, m1]) {
+    await host.stop();
+    await host.start();
+  }
+  for (const host of [m1, m2, m3]) await untilBack(lab, host);
+  t.same(await disturbances(lab, before), [], "the upgrade stops no container");
+}
+
+export async function testUpgrade(t: Test, release: Release): Promise<void> {
+  const reason = labUnavailable() ?? (await releaseUnavailable(release));
+  await t.test(`from release ${release.name}`, { skip: reason ?? false }, async t => {
+    const released = await buildRelease(release, join(await temporaryFolder(t), "release"));
+    startAs(released);
+    await t.test("one host after the other under load, and from a backup", async t => {
+      const daemonArgs = release.hasSites ? [`--api-addr=0.0.0.0:${PEOPLE_PORT}`] : [];
+      const lab = await startLab(t, "upgrade", { mode: "bare", workers: 1, daemonArgs });
+      await settle(t, lab);
+      const testSiteAndKey = release.hasSites ? await addSiteAndKey(t, lab) : null;
+      const file = join(lab.dir, "cluster.backup");
+      await must(lab.host("m1"), "backup", file);
+      const objects = await objectsOf(lab.host("m1"));
+      await t.test("one host after the other", t => rollingUpgrade(t, lab));
+      if (testSiteAndKey !== null) await t.test("sites and keys of people", testSiteAndKey);
+      await t.test("a backup", t => restoreBackup(t, lab, file, objects));
+    });
+    if (!release.failsWithOwnRoot) return;
+    startAs(released);
+    await t.test("with a root that its nodes do not accept", async t => {
+      await ownRootOfUser(t, await startLab(t, "upgrade", { mode: "bare", workers: 0 }));
+    });
+  });
+}
