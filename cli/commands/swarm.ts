@@ -37,7 +37,7 @@ interface NetworkItem {
 const LOG_DIR = "/var/log/swarmd";
 /** The log of a daemon that `init` or `join` has started. */
 export const DAEMON_LOG = `${LOG_DIR}/swarmd.log`;
-const START_TIMEOUT = "15s";
+const START_TIMEOUT = "30s";
 const START_POLL_MS = 50;
 const DEFAULT_LISTEN = "0.0.0.0:2377";
 

@@ -1,14 +1,11 @@
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
-import { follow, Pending } from "../follow.ts";
 import { doctorText } from "../network/doctor.ts";
+import { settledReport } from "../network/settled.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { CLUSTER_PORT, nameOf } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";
-import { POLL_MS, until } from "./until.ts";
-
-/** A node whose daemon or leader has just restarted needs a moment until it can take part in the test. */
-const RECONNECT_MS = 15_000;
+import { until } from "./until.ts";
 
 function untilDaemons(context: CliContext, missing: () => Promise<string>): Promise<void> {
   const afterwards = "See `journalctl -u swarmd` there, and run the command again to continue";
@@ -69,15 +66,11 @@ function namesOf(nodes: readonly ApiNode[]): string {
 
 /** Tests the network between all hosts. Prints what is blocked, and returns whether anything is. */
 export async function checkNetwork(context: CliContext, manager: ApiClient): Promise<boolean> {
-  const untilMs = context.nowMs() + RECONNECT_MS;
   const afterwards = "To test the network: swarmd network doctor";
-  const report = await follow(context, { afterwards, quiet: true, everyMs: POLL_MS }, async () => {
-    const found = await manager.own("POST /swarmd/v1/network-doctor", {
-      signal: context.interrupt,
-    });
-    const isEarly = found.findings.some(({ what }) => what === "node") && context.nowMs() < untilMs;
-    return isEarly ? new Pending("all nodes must answer") : found;
-  });
+  // A node whose daemon or leader has just restarted needs a moment until it can take part.
+  const report = await settledReport(context, manager, afterwards, ({ findings }) =>
+    findings.every(({ what }) => what !== "node"),
+  );
   if (report.findings.length > 0) context.out(`\n${doctorText(report)}`);
   return report.findings.length > 0;
 }

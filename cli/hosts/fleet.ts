@@ -1,6 +1,7 @@
 import { MS_PER_S } from "../../src/base/units.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
+import { reminding } from "../remind.ts";
 import type { SshHost } from "../ssh/address.ts";
 import { becomeRoot, type Connected, connectAsking, connectQuietly } from "./connect.ts";
 import type { SeenHost } from "./core/facts.ts";
@@ -87,7 +88,10 @@ export class Fleet {
   }
 
   look(): Promise<SeenHost[]> {
-    return this.each(this.names, async host => ({ host: host.name, facts: await host.look() }));
+    return this.each(this.names, async host => ({
+      host: host.name,
+      facts: await this.during(host.name, "inspect the host", host.look()),
+    }));
   }
 
   /** Those that have not failed since. */
@@ -99,6 +103,11 @@ export class Fleet {
   tell(name: string, text: string): void {
     const seconds = Math.round((this.#context.nowMs() - this.#startedMs) / MS_PER_S);
     this.#context.out(`${`${seconds} s`.padStart(6)}  ${name.padEnd(this.#width)}  ${text}\n`);
+  }
+
+  /** Waits for `work`, and names it for as long as it is slow. */
+  during<T>(name: string, text: string, work: Promise<T>): Promise<T> {
+    return reminding(work, () => this.tell(name, `still working: ${text}`));
   }
 
   leaveOut({ host, cause, cure }: Fault): void {

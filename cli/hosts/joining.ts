@@ -1,5 +1,7 @@
+import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import type { ApiInfo } from "../types.ts";
 import { untilManager } from "./check.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Remembered } from "./core/facts.ts";
@@ -7,6 +9,8 @@ import { type ClusterPlan, type HostPlan, makesManager } from "./core/plan.ts";
 import { membershipText } from "./core/words.ts";
 import type { Fleet } from "./fleet.ts";
 import { createCluster, joinCluster, promote, remember, seeCluster } from "./membership.ts";
+
+const UNAVAILABLE = 503;
 
 /**
  * Managers join one after the other, because each changes the quorum. Then workers join at once.
@@ -30,18 +34,39 @@ export async function joinAll(
       await promote(manager, step.nodeId);
       return untilManager(context, manager, step.nodeId);
     }
-    await fleet.each([name], async host =>
-      joinCluster(await host.client(), manager, step.role, {
+    await fleet.each([name], async host => {
+      const client = await host.client();
+      const joining = joinCluster(client, manager, step.role, {
         AdvertiseAddr: step.address,
         ...fields,
-      }),
-    );
+      });
+      const joined =
+        step.role === "manager" ? untilJoined(context, joining, client, manager) : joining;
+      await fleet.during(name, "join", joined);
+    });
   };
   const all = [...plan.hosts, ...plan.others];
   const managers = all.filter(({ membership }) => membership !== null && makesManager(membership));
   for (const one of managers) await run(one);
   await Promise.all(all.filter(one => !managers.includes(one)).map(run));
   return cluster;
+}
+
+/** The request of a slow manager ends after 20 s, as in Docker's API, while its daemon goes on. */
+export async function untilJoined(
+  context: CliContext,
+  request: Promise<void>,
+  client: ApiClient,
+  manager: ApiClient,
+): Promise<void> {
+  try {
+    await request;
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== UNAVAILABLE) throw error;
+    const { NodeID } = (await client.get<ApiInfo>("/info")).Swarm;
+    if (NodeID === "") throw error;
+    await untilManager(context, manager, NodeID);
+  }
 }
 
 async function found(fleet: Fleet, plan: ClusterPlan, fields: object): Promise<Cluster> {

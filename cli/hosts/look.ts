@@ -25,13 +25,13 @@ elif has dockerd || systemctl cat docker.service >/dev/null 2>&1; then say engin
 fi
 if has docker; then
   docker='docker -H unix:///var/run/docker.sock'
-  say engineInfo "$(timeout 20 $docker info --format '{{json .}}' 2>/dev/null | head -n 1)"
+  say engineInfo "$(timeout 60 $docker info --format '{{json .}}' 2>/dev/null | head -n 1)"
 fi
 if has swarmd; then
   say swarmd "$(swarmd --version)"
   say build "$(dpkg-query -W -f '\${Build-Id}' swarmd 2>/dev/null)"
   say apiAddr "$(sed -n 's/^api-addr: *//p' /etc/swarmd/swarmd.yaml 2>/dev/null)"
-  say swarmdInfo "$(timeout 20 swarmd -H unix:///run/swarmd/swarmd.sock info --json 2>/dev/null)"
+  say swarmdInfo "$(timeout 60 swarmd -H unix:///run/swarmd/swarmd.sock info --json 2>/dev/null)"
 fi
 `;
 

@@ -20,7 +20,7 @@ export function listedPeers(
     name: host,
     addresses: isMember(facts) ? [facts.swarmd.address] : candidates(facts, network),
     isNew: !isMember(facts),
-    run: script => fleet.host(host).run(script),
+    run: script => fleet.during(host, "the firewall", fleet.host(host).run(script)),
   }));
 }
 

@@ -20,7 +20,8 @@ export async function installPrograms(
   await fleet.each(fleet.names, async host => {
     for (const step of programsOf(plan, host.name)) {
       fleet.tell(host.name, programText(step));
-      await runProgramStep(host, step, packages);
+      if (step === "install-swarmd") await installSwarmd(fleet, host, packages);
+      else await fleet.during(host.name, programText(step), host.run(SCRIPTS[step]));
     }
   });
 }
@@ -29,16 +30,15 @@ function programsOf(plan: ClusterPlan, name: string): readonly ProgramStep[] {
   return plan.hosts.find(({ host }) => host === name)?.programs ?? [];
 }
 
-export async function installSwarmd(host: RemoteHost, packages: PackageSource): Promise<void> {
-  await host.upload(await packages.debian(await host.machine()), UPLOADED);
-  await host.run(installPackage(UPLOADED));
-}
-
-async function runProgramStep(
+export async function installSwarmd(
+  fleet: Fleet,
   host: RemoteHost,
-  step: ProgramStep,
   packages: PackageSource,
 ): Promise<void> {
-  if (step === "install-swarmd") await installSwarmd(host, packages);
-  else await host.run(SCRIPTS[step]);
+  const during = <T>(text: string, work: Promise<T>): Promise<T> =>
+    fleet.during(host.name, text, work);
+  const file = await during("build the package", packages.debian(await host.machine()));
+  await during("send the package", host.upload(file, UPLOADED));
+  const warning = await during("apt installs packages", host.run(installPackage(UPLOADED)));
+  if (warning.trim() !== "") fleet.tell(host.name, warning.trim());
 }

@@ -60,7 +60,8 @@ export async function foundFromBucket(
     if (step?.kind !== "create") continue;
     fleet.tell(name, "restore the cluster's state and images");
     const manager = await fleet.host(name).client();
-    await restoreCluster(context, manager, access, { advertiseAddr: step.address });
+    const restoring = restoreCluster(context, manager, access, { advertiseAddr: step.address });
+    await fleet.during(name, "read the bucket", restoring);
     return { manager, seen: await seeCluster(manager) };
   }
   throw new CliError("no host can restore the cluster");

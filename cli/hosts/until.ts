@@ -3,8 +3,9 @@ import type { CliContext } from "../context.ts";
 import { faultText } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
 
-export const TIMEOUT_MS = 120_000;
-export const POLL_MS = 500;
+/** These waits take seconds, and 20 times as long on a slow host. */
+export const TIMEOUT_MS = 300_000;
+const POLL_MS = 500;
 
 /**
  * Waits until `missing` returns nothing. While a daemon restarts, requests may fail in any way. Commands

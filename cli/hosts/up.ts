@@ -12,8 +12,9 @@ import { type Cluster, findCluster } from "./cluster.ts";
 import { privateAlternatives } from "./core/addresses.ts";
 import type { SeenCluster, SeenHost } from "./core/facts.ts";
 import { type ClusterPlan, planHosts, sortOut, upgradeOrder, type Wish } from "./core/plan.ts";
+import { publicJoiners, snapWarnings } from "./core/warnings.ts";
 import { apiText, isIdle, planRows } from "./core/words.ts";
-import { encryptIfPublic } from "./encryption.ts";
+import { encryptIfPublic, warnIfUnencrypted } from "./encryption.ts";
 import {
   confirmPlan,
   type FirewallOptions,
@@ -69,6 +70,9 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(shown, seen)));
     someHost(fleet.names);
     if (cluster === null && wish.network === null) offerNetwork(context, fleet.stillIn(seen));
+    context.out(snapWarnings(usable).join(""));
+    if (cluster !== null)
+      await warnIfUnencrypted(context, cluster.manager, publicJoiners(shown, usable));
     if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);
     if (options.isDryRun) return;
     if (!isIdle(shown) && !options.isSure) await confirmPlan(context, "Continue?", firewalls);
@@ -164,7 +168,7 @@ async function upgradeAll(
     await untilHealthy(context, manager);
     fleet.tell(name, "upgrade swarmd");
     const host = fleet.host(name);
-    await installSwarmd(host, packages);
+    await installSwarmd(fleet, host, packages);
     await untilActive(context, host);
   }
   if (names.length > 0) await untilHealthy(context, manager);

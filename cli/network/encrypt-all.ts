@@ -3,14 +3,10 @@ import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending } from "../follow.ts";
 import { doctorText } from "./doctor.ts";
+import { settledReport } from "./settled.ts";
 
 /** Encryption of all networks between the hosts. */
-
-/** The hosts exchange their keys in this time. A handshake that collides is repeated after 5 s. */
-const MESH_TIMEOUT_MS = 20_000;
-const POLL_MS = 500;
 
 const INTERRUPTION =
   "Connections between containers, to published ports and through the edge pause for a few seconds " +
@@ -37,24 +33,25 @@ export async function updateEncryption(
 
 /** Switches encryption on and tests it. If it does not work, switches it off again and returns why. */
 export async function tryEncryption(context: CliContext, client: ApiClient): Promise<string> {
-  const test = (): Promise<DoctorReport> => client.own("POST /swarmd/v1/network-doctor");
   const keyOf = ({ what, from, to }: DoctorFinding): string => `${what} ${from} ${to}`;
   // A host that is down, for example, says nothing about WireGuard.
-  const known = new Set((await test()).findings.map(keyOf));
+  const before = await settledReport(context, client, "Encryption is still off.", () => true);
+  const known = new Set(before.findings.map(keyOf));
+  const isNew = (one: DoctorFinding): boolean => one.what === "wireguard" || !known.has(keyOf(one));
+  const passes = ({ findings }: DoctorReport): boolean => !findings.some(isNew);
   await setEncryption(client, true);
-  const untilMs = context.nowMs() + MESH_TIMEOUT_MS;
   let works = false;
   try {
-    const wait = { afterwards: "Encryption is switched off again.", quiet: true, everyMs: POLL_MS };
-    return await follow(context, wait, async () => {
-      const report = await test();
-      const findings = report.findings.filter(
-        one => one.what === "wireguard" || !known.has(keyOf(one)),
-      );
-      works = findings.length === 0;
-      if (!works && context.nowMs() < untilMs) return new Pending("the hosts must exchange keys");
-      return works ? "" : doctorText({ ...report, findings }).trimEnd();
-    });
+    const report = await settledReport(
+      context,
+      client,
+      "Encryption is switched off again.",
+      passes,
+    );
+    works = passes(report);
+    return works
+      ? ""
+      : doctorText({ ...report, findings: report.findings.filter(isNew) }).trimEnd();
   } finally {
     if (!works) await setEncryption(client, false);
   }

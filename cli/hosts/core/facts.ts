@@ -38,6 +38,7 @@ export interface EngineFacts {
   /** Whether the Engine's own swarm mode is on. */
   readonly isInSwarm: boolean;
   readonly isRootless: boolean;
+  readonly isSnap: boolean;
 }
 
 export interface SwarmdFacts {
@@ -162,6 +163,7 @@ function engineFacts(state: string, info: Json): EngineFacts {
     version: textOf(info["ServerVersion"]),
     isInSwarm: swarm !== "" && swarm !== "inactive",
     isRootless: security.includes("name=rootless"),
+    isSnap: textOf(info["DockerRootDir"]).startsWith("/var/snap/"),
   };
 }
 

@@ -8,7 +8,7 @@ const DOWN: DoctorFinding = { what: "node", from: "w9", to: "", problem: "down",
 const BLOCKED: DoctorFinding = { ...DOWN, what: "wireguard", to: "m1", advice: "allow UDP ports" };
 
 /** Runs the step of `swarmd up`. The mesh works from the given test on. */
-async function up(addrs: readonly string[], worksAt: number, encryptsAll = false) {
+async function up(addrs: readonly string[], worksAt: number, encryptsAll = false, testMs = 0) {
   const seen = { settings: [] as boolean[], warning: "" };
   let [nowMs, tests] = [0, 0];
   const manager = {
@@ -17,6 +17,7 @@ async function up(addrs: readonly string[], worksAt: number, encryptsAll = false
       if (route.endsWith("mesh")) return { encryptsAll };
       if (route.endsWith("encrypt-all")) return seen.settings.push(options?.body.On === true);
       if (seen.settings.length > 0) tests += 1;
+      nowMs += testMs;
       const findings = tests > 0 && tests < worksAt ? [DOWN, BLOCKED] : [DOWN];
       return { hosts: [], ways: [], findings };
     },
@@ -46,4 +47,8 @@ t.test("closed ports give a warning, and the cluster goes on without encryption"
 
 t.test("a cluster that was restored with encryption keeps it", async t => {
   t.same(await up(["203.0.113.2"], Number.POSITIVE_INFINITY, true), { settings: [], warning: "" });
+});
+
+t.test("slow hosts get more time to exchange their keys", async t => {
+  t.same(await up(["203.0.113.2"], 5, false, 30_000), { settings: [true], warning: "" });
 });

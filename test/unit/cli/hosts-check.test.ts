@@ -1,7 +1,13 @@
 import t from "tap";
-import { ApiClient } from "../../../cli/client.ts";
+import { ApiClient, ApiError } from "../../../cli/client.ts";
 import { checkNetwork, untilActive } from "../../../cli/hosts/check.ts";
+import { warnIfUnencrypted } from "../../../cli/hosts/encryption.ts";
+import { untilJoined } from "../../../cli/hosts/joining.ts";
+import { reminding } from "../../../cli/remind.ts";
+import { newDeferred } from "../../../src/base/async.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { eventually } from "../../support/eventually.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 t.test("an upgrade that waits for a locked manager says what to do", async t => {
   const { socket } = await fakeDaemon(t, { "GET /info": { Swarm: { LocalNodeState: "locked" } } });
@@ -26,4 +32,51 @@ t.test("the test of the network waits for a node that connects again", async t =
     });
   });
   t.same([out, error], ["blocked: false", null]);
+});
+
+t.test("a join at a public address gets a warning, unless the cluster encrypts", async t => {
+  const warning = async (mesh: object, joiners: readonly string[]): Promise<string> => {
+    const { socket } = await fakeDaemon(t, { "GET /swarmd/v1/mesh": mesh });
+    const { out, error } = await runProgram(socket, ["plan"], (program, context) => {
+      program.command("plan").action(() => warnIfUnencrypted(context, context.client(), joiners));
+    });
+    return error?.message ?? out;
+  };
+  t.match(await warning({}, ["b"]), /^Warning: b will join .* NOT encrypted.* --encrypt-all/s);
+  t.equal(await warning({ encryptsAll: true }, ["b"]), "");
+  t.equal(await warning({}, []), "");
+});
+
+t.test("a manager that goes on joining after its request is waited for", async t => {
+  const join = async (NodeID: string): Promise<Error | null> => {
+    const node = [{ ID: "n" }, { ManagerStatus: { Reachability: "reachable" } }];
+    const { socket } = await fakeDaemon(t, {
+      "GET /info": { Swarm: { NodeID } },
+      "GET /nodes/n": () => node.shift(),
+    });
+    const { error } = await runProgram(socket, ["join"], (program, context) => {
+      const client = context.client();
+      program
+        .command("join")
+        .action(() =>
+          untilJoined(context, Promise.reject(new ApiError(503, "too slow")), client, client),
+        );
+    });
+    return error;
+  };
+  t.equal(await join("n"), null);
+  t.match(await join(""), { message: /too slow/ });
+});
+
+t.test("a long step is named again and again, until it ends", async t => {
+  const [clock, work] = [new VirtualClock(), newDeferred<string>()];
+  let reminders = 0;
+  const result = reminding(work.promise, () => reminders++, clock);
+  for (const count of [1, 2]) {
+    clock.advance(15_000);
+    await eventually(() => reminders === count, { what: "a reminder" });
+  }
+  work.resolve("done");
+  t.equal(await result, "done");
+  t.equal(clock.pending, 0);
 });

@@ -14,6 +14,7 @@ import {
   upgradeOrder,
   type Wish,
 } from "../../../cli/hosts/core/plan.ts";
+import { publicJoiners, snapWarnings } from "../../../cli/hosts/core/warnings.ts";
 import { planRows } from "../../../cli/hosts/core/words.ts";
 
 const NO_WISH: Wish = { managers: null, apiAddr: null, network: null, build: null };
@@ -37,7 +38,7 @@ function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
       { device: "docker0", address: "172.17.0.1", cidr: "172.17.0.1/16" },
     ],
     route: "eth0",
-    engine: { state: "absent", version: "", isInSwarm: false, isRootless: false },
+    engine: { state: "absent", version: "", isInSwarm: false, isRootless: false, isSnap: false },
     swarmd: {
       version: "",
       build: "",
@@ -208,6 +209,7 @@ t.test("a host that cannot be used is named with cause and cure, and others go o
     version: "28.0.1",
     isInSwarm: false,
     isRootless: false,
+    isSnap: false,
   } as const;
   const { swarmd } = member(5, false).facts;
   const cases: readonly (readonly [Partial<HostFacts>, RegExp, RegExp])[] = [
@@ -295,4 +297,19 @@ t.test("facts are read from the script's lines, whatever a program prints", asyn
     addresses: [{ cidr: "10.0.0.1/24" }, { address: "10.9.0.1", cidr: "10.9.0.1/32" }],
     swarmd: { version: "0.2.0", apiAddr: "0.0.0.0:2376", state: "", nodeId: "", managers: [] },
   });
+});
+
+t.test("the plan knows who joins at a public address", async t => {
+  const seen = [member(1, true), fresh(2), fresh(3), fresh(4)];
+  const addresses = new Map([
+    ["root@h2", "10.0.0.2"],
+    ["root@h3", "203.0.113.3"],
+  ]);
+  const plan = planHosts(seen, clusterOf(member(1, true)), NO_WISH, addresses);
+  t.same(publicJoiners(plan, seen), ["root@h3", "root@h4"]);
+});
+
+t.test("an Engine that is a snap gets a warning", async t => {
+  const { engine } = parseFacts('engineInfo={"DockerRootDir":"/var/snap/docker/common/x"}', 0);
+  t.match(snapWarnings([member(1, true), fresh(2, { engine })]), [/root@h2 is a snap/]);
 });
