@@ -25,7 +25,7 @@ export function runDirOf(labDir: string, host: string): string {
   return `/dev/shm/swarmd-${process.getuid?.() ?? 0}-${labTag(labDir)}-${host}`;
 }
 
-/** The programs that hosts run with Node.js. */
+/** The programs that hosts run. */
 export interface HostPrograms {
   readonly swarmd: string;
   readonly engine: string;
@@ -158,7 +158,8 @@ export class ProcessHost {
   }
 
   get #swarmdCommand(): readonly string[] {
-    return [process.execPath, ...NODE_FLAGS, this.#programs.swarmd];
+    const { swarmd } = this.#programs;
+    return swarmd.endsWith(".js") ? [process.execPath, ...NODE_FLAGS, swarmd] : [swarmd];
   }
 
   #logOf(name: Service["name"]): string {

@@ -14,7 +14,7 @@ export interface ProcessLabOptions {
   readonly workers: number;
   /** `bare` forms no cluster. */
   readonly mode: "cluster" | "bare";
-  /** The program that the hosts run with Node.js. */
+  /** A script that the hosts run with Node.js, or the launcher of a package. */
   readonly swarmdBin: string;
 }
 
