@@ -85,6 +85,8 @@ export interface Executor {
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void>;
   /** Whether the container's process has certainly ended. This needs no Engine, and never rejects. */
   hasEnded(pid: number, containerId: string): Promise<boolean>;
+  /** The TCP ports on which the container of that process accepts clients, in ascending order. */
+  listeningPorts(pid: number): Promise<readonly number[]>;
   /** Whether two processes are in one network namespace. Also true if one of them has ended. */
   sharesNetwork(pid: number, other: number, signal: AbortSignal): Promise<boolean>;
   /** Returns when the process has ended, by its stop signal or by SIGKILL after the grace period. */

@@ -1,11 +1,13 @@
 import { type Deferred, newDeferred } from "../base/async.ts";
 import { Backoff, type BackoffOptions } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
+import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import { NS_PER_MS } from "../base/units.ts";
 import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
+import { LISTENING_MAX } from "../model/node/node-report.ts";
 import { readService } from "../model/service/read-service.ts";
 import { taskName } from "../model/service/task-context.ts";
 import { byFamily } from "../model/state/overlay.ts";
@@ -18,6 +20,7 @@ import {
   type FoundContainer,
 } from "./core/container-view.ts";
 import { laterStatus } from "./core/reconcile.ts";
+import { withAwaitedPorts } from "./core/start-up.ts";
 import {
   type Decision,
   decide,
@@ -32,6 +35,7 @@ import type { ContainerEvent, ContainerRef, Executor } from "./executor.ts";
 import type { LocalStore, TaskRecord } from "./local-store.ts";
 import type { TaskNetworks } from "./networks.ts";
 import type { Partner, TaskPairs } from "./pairs.ts";
+import { PortWatch } from "./port-watch.ts";
 import type { StepSlots } from "./step-slots.ts";
 import { TaskChecks } from "./task-checks.ts";
 
@@ -74,6 +78,7 @@ export class TaskRunner implements Partner {
   readonly #deps: RunnerDeps;
   readonly #backoff: Backoff;
   readonly #checks: TaskChecks;
+  readonly #listening: PortWatch;
   readonly #damages: ContainerDamage;
   /** The Engine's error while the container is damaged. */
   #damage: string | undefined;
@@ -109,12 +114,19 @@ export class TaskRunner implements Partner {
     this.#deps = deps;
     this.#backoff = new Backoff(STEP_BACKOFF, deps.rng);
     this.#damages = new ContainerDamage(deps);
-    const { executor, clock, rng } = deps;
+    const { executor, clock, rng, logger } = deps;
     this.#checks = new TaskChecks(readService(record.assigned.spec).checks, {
       clock,
       rng,
       onChange: () => this.poke(),
       ask: (pid, target, signal) => executor.ask(pid, target, signal),
+    });
+    this.#listening = new PortWatch(record.assigned.spec, {
+      executor,
+      clock,
+      logger,
+      isWaiting: () => this.#awaitedPorts().length > 0,
+      onChange: () => this.poke(),
     });
   }
 
@@ -151,7 +163,10 @@ export class TaskRunner implements Partner {
       goal: laterGoal(goal, assigned.task.desiredState),
       status: laterStatus(status, assigned.task.status),
     };
-    if (assigned.task.status.state !== status.state) this.report();
+    const known = assigned.task.status;
+    // COMPAT(0.3): a leader of an earlier release has dropped the ports from the status.
+    const lacksPorts = known.listening === undefined && Boolean(status.listening?.length);
+    if (known.state !== status.state || lacksPorts) this.report();
     this.#goalChanged();
   }
 
@@ -268,6 +283,7 @@ export class TaskRunner implements Partner {
       return false;
     } finally {
       this.#checks.follow(0);
+      this.#listening.follow(0);
       signal.removeEventListener("abort", onAbort);
     }
   }
@@ -277,6 +293,13 @@ export class TaskRunner implements Partner {
     this.#changed = newDeferred();
     this.#followProcess();
     this.#deps.pairs.observe(this);
+    const listening = this.#unreportedPorts();
+    if (listening !== null) {
+      // The time stays, because users read from it since when the task runs.
+      await this.#keep({ ...this.#record, status: { ...this.#record.status, listening } });
+      this.report();
+      return false;
+    }
     // Read once: the decision to wait and the time of the wait must agree.
     const restartMs = this.#restartWaitMs();
     const { status, stopReason, step } = this.#decide(restartMs > 0);
@@ -299,6 +322,19 @@ export class TaskRunner implements Partner {
     return false;
   }
 
+  /** The ports on which the running task listens. Null if its status has them. */
+  #unreportedPorts(): readonly number[] | null {
+    const { state, listening = [] } = this.#record.status;
+    const ports = this.#listening.ports?.slice(0, LISTENING_MAX) ?? listening;
+    return state === "running" && !deepEqual(ports, listening) ? ports : null;
+  }
+
+  /** A task that runs may close its ports. */
+  #awaitedPorts(): readonly number[] {
+    const { assigned, status } = this.#record;
+    return status.state === "running" ? [] : (assigned.task.awaitedPorts ?? []);
+  }
+
   #decide(mayRestart: boolean): Decision {
     const main = this.#deps.pairs.mainOf(this.#record);
     const input = this.#input(mayRestart);
@@ -310,7 +346,9 @@ export class TaskRunner implements Partner {
     const { goal, status, stopReason } = this.#record;
     const container = this.#container;
     if (container !== null) this.#pid = container.phase === "running" ? container.pid : 0;
-    if (isEnding(goal) || stopReason !== null) this.#checks.follow(0);
+    const isStopping = isEnding(goal) || stopReason !== null;
+    this.#listening.follow(isStopping ? 0 : this.#pid);
+    if (isStopping) this.#checks.follow(0);
     else if (container?.phase === "running") {
       const isKnown = status.state === "running" && status.pid === container.pid;
       const wasReady = isKnown && status.health === undefined;
@@ -340,7 +378,7 @@ export class TaskRunner implements Partner {
       status,
       container,
       addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
-      checks: this.#checks.standing,
+      checks: withAwaitedPorts(this.#checks.standing, this.#awaitedPorts(), this.#listening.ports),
       keepsUnhealthy: readService(assigned.spec).isCompose,
       stopReason,
       failure: this.#failure,

@@ -35,6 +35,16 @@ volumes: { notes: {} }
 secrets: { token: { file: token } }
 `;
 
+/** It has no health check, and takes some time before it listens. */
+const slowProject = (version: number, startUpS: number): string => `services:
+  web:
+    image: busybox
+    init: true
+    command: sh -c 'sleep ${startUpS}; echo ${version} >/tmp/index.html; httpd -f -h /tmp'
+    ports: ["8082:80"]
+    deploy: { update_config: { monitor: 2s } }
+`;
+
 /** The deploying machine then is like Docker Desktop: BuildKit builds into containerd's store. */
 const HAS_BUILDKIT = hasBuildx(NEWEST_RELEASE);
 
@@ -203,6 +213,20 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.match(await m1.docker([...copy, "cat", "/copy/photo"]), /^photo/);
     await compose("up", "db");
     t.equal(await sql("SELECT item FROM orders"), "tea\n");
+  });
+
+  await t.test("without a health check, the old task stays until the new one listens", async t => {
+    const slow = ["-p", "shop_slow", "-f", "slow.yaml"];
+    await write("slow.yaml", slowProject(1, 0));
+    await compose(...slow, "up");
+    await until("the first version answers", async () => (await page("", 8082)) === "1\n");
+    await write("slow.yaml", slowProject(2, 4));
+    const load = await requestsDuring(lab, [`http://${w1.addr}:8082/`], () =>
+      compose(...slow, "up"),
+    );
+    t.equal(load.failed, 0, load.errors.join(", "));
+    t.same([...new Set(load.answers)], ["1", "2"]);
+    await compose(...slow, "down");
   });
 
   const withoutBuildKit = !HAS_BUILDKIT && `no prepared Engine of ${NEWEST_RELEASE} has buildx`;

@@ -49,6 +49,9 @@ export class GatedExecutor implements Executor {
   hasEnded(pid: number, containerId: string): Promise<boolean> {
     return this.#gate(this.#engine.hasEnded(pid, containerId));
   }
+  listeningPorts(pid: number): Promise<readonly number[]> {
+    return this.#gate(this.#engine.listeningPorts(pid));
+  }
   sharesNetwork(pid: number, other: number, signal: AbortSignal): Promise<boolean> {
     return this.#gate(this.#engine.sharesNetwork(pid, other, signal));
   }

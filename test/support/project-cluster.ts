@@ -18,9 +18,12 @@ import { OWN_ABILITIES } from "../../src/model/state/abilities.ts";
 import { isTerminal, isWanted } from "../../src/model/state/task-state.ts";
 import { specOfTask } from "../../src/model/state/view.ts";
 import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
+import { withAwaitedPorts } from "../../src/worker/core/start-up.ts";
 import { never } from "./control-calls.ts";
 import { aCluster, aStatus } from "./rows.ts";
 import { SimCluster } from "./sim-cluster.ts";
+
+const NO_CHECKS = { isReady: true, isLive: true, why: "" };
 
 export interface ServiceForm {
   readonly image?: string;
@@ -49,7 +52,10 @@ export function projectSpec(name: string, form: ServiceForm = {}): ServiceSpec {
       ...form.labels,
     },
     Mode: isJob ? { ReplicatedJob: {} } : { Replicated: {} },
-    ...(form.startsFirst && { UpdateConfig: { Order: "start-first" } }),
+    ...(form.startsFirst && {
+      UpdateConfig: { Order: "start-first" },
+      RollbackConfig: { Order: "start-first" },
+    }),
     TaskTemplate: {
       ContainerSpec: {
         Image: image,
@@ -81,6 +87,8 @@ export class ProjectCluster extends SimCluster {
   readonly busy = new Set<string>();
   /** Tasks of these images are rejected. */
   readonly missing = new Set<string>();
+  /** By image: the ports on which its tasks listen. */
+  readonly listening = new Map<string, readonly number[]>();
   readonly #ids: RngIdSource;
   readonly #seen = new Set<string>();
 
@@ -183,10 +191,17 @@ export class ProjectCluster extends SimCluster {
       const isRejected = status.state === "assigned" && this.missing.has(image);
       const state = isWanted(desiredState) ? (isRejected ? "rejected" : goal) : "shutdown";
       if (state === status.state) continue;
+      const listening = this.listening.get(image);
+      const ports = withAwaitedPorts(NO_CHECKS, task.awaitedPorts ?? [], listening ?? []);
+      if (state === "running" && !ports.isReady) {
+        this.store.put({ op: "taskStatus", id, status: aStatus("starting", { err: ports.why }) });
+        continue;
+      }
       if (state === "running" && !this.#seen.has(id)) this.started.push(image);
       if (state === "running") this.#seen.add(id);
       const err = state === "failed" ? "task: non-zero exit (1)" : "";
-      this.store.put({ op: "taskStatus", id, status: aStatus(state, { err, containerId: id }) });
+      const seen = { err, containerId: id, ...(listening && { listening }) };
+      this.store.put({ op: "taskStatus", id, status: aStatus(state, seen) });
     }
   }
 

@@ -44,6 +44,8 @@ export interface SimBehaviour {
   readonly health: { readonly becomes: "healthy" | "unhealthy"; readonly afterMs: number } | null;
   /** How long after its start it answers checks well; null = never. */
   readonly answersAfterMs: number | null;
+  /** By TCP port: how long after its start it listens there. */
+  readonly listensAfterMs: Readonly<Record<number, number>>;
   /** Lines it writes when it starts. */
   readonly output: readonly string[];
 }
@@ -62,6 +64,7 @@ const SIM_BEHAVIOUR: SimBehaviour = {
   exitCode: 0,
   health: null,
   answersAfterMs: 0,
+  listensAfterMs: {},
   output: [],
 };
 
@@ -285,6 +288,15 @@ export class SimExecutor implements Executor {
   async hasEnded(pid: number, containerId: string): Promise<boolean> {
     const view = this.#containers.get(containerId)?.view;
     return view?.phase !== "running" || view.pid !== pid;
+  }
+
+  async listeningPorts(pid: number): Promise<readonly number[]> {
+    this.calls.set("listeningPorts", (this.calls.get("listeningPorts") ?? 0) + 1);
+    const asked = [...this.#containers.values()].find(({ view }) => view.pid === pid);
+    if (asked === undefined) return [];
+    return Object.entries(asked.behaviour.listensAfterMs)
+      .filter(([, afterMs]) => this.#clock.monoMs() >= asked.startedMs + afterMs)
+      .map(([port]) => Number(port));
   }
 
   async sharesNetwork(pid: number, other: number, signal: AbortSignal): Promise<boolean> {

@@ -11,12 +11,15 @@ const OWN_PREFIX = "swarmd.";
 /** The name and the path of an entry that has no port. */
 const WITHOUT_PORT = /(?<=^|,)(\s*[^:/,\s]+)(?=\s*(?:\/|,|$))/g;
 
-function tcpTargets({ ports = [], expose = [] }: ComposeService): readonly string[] {
-  const published = ports
+export function exposedTcpPorts({ expose = [] }: ComposeService): readonly string[] {
+  return expose.flatMap(port => /^(\d+(?:-\d+)?)(?:\/tcp)?$/.exec(port)?.[1] ?? []);
+}
+
+function tcpTargets(service: ComposeService): readonly string[] {
+  const published = (service.ports ?? [])
     .filter(({ protocol = "tcp" }) => protocol === "tcp")
     .map(({ target }) => String(target));
-  const exposed = expose.flatMap(port => /^([\d-]+)(?:\/tcp)?$/.exec(port)?.[1] ?? []);
-  return [...new Set([...published, ...exposed])];
+  return [...new Set([...published, ...exposedTcpPorts(service)])];
 }
 
 function withHostPort(labels: Labels, service: ComposeService, differ: Differ): Labels {

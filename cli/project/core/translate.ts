@@ -18,7 +18,7 @@ import { isWithin } from "../../compose/core/paths.ts";
 import { hostTies } from "./host-ties.ts";
 import { ignoredIn } from "./ignored.ts";
 import { projectImages } from "./images.ts";
-import { withLabels } from "./labels.ts";
+import { exposedTcpPorts, withLabels } from "./labels.ts";
 import { withLifecycles } from "./lifecycle.ts";
 import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
@@ -219,6 +219,9 @@ export function translate(
     Services: planServices(stack, named)
       .map(({ trial }) => withImage(trial, readyOf))
       .filter(spec => deployed.has(String(spec["Name"]))),
+    Exposed: Object.fromEntries(
+      servicesOf(file).map(([name, one]) => [fullName(project, name), exposedTcpPorts(one).join()]),
+    ),
     OnOneHost: tied.map(({ service }) => fullName(project, service)),
     HostPaths: tied.length === 0 ? [] : ties.hostPaths,
     ExternalVolumes: volumes.external,

@@ -8,11 +8,13 @@ import {
   authOf,
   restarted,
   withForceUpdateOf,
+  withLabel,
   withoutAuth,
   withRegistryAuth,
   withTargets,
 } from "../../model/service/edit-spec.ts";
 import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
+import { EXPOSE_FEATURE, EXPOSE_LABEL } from "../../model/service/options/exposed-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { withSharedFiles } from "../../model/service/shared-files.ts";
 import { withFullNamesOf } from "../../model/service/short-names.ts";
@@ -229,7 +231,9 @@ function stepFor(trial: OperationContext, sent: NamedSpec, deployment: Deploymen
     refuse(`a service of this name does not belong to stack ${stack}`);
   }
   const named = withFullNamesOf(withNewestObjects(view, sent), before?.spec);
-  const spec = withForceUpdateOf(named, before?.spec);
+  const wasExposed = readService(before?.spec).labels[EXPOSE_LABEL];
+  const exposed = request.Exposed?.[name] ?? wasExposed ?? "";
+  const spec = withExposed(live.view, withForceUpdateOf(named, before?.spec), exposed);
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withOpenCount(spec), fallbackName: name, registryAuth };
   const read = (allowed: SentSpec, ref = ""): NamedSpec => readSpec(view, allowed, ref);
@@ -245,8 +249,17 @@ function stepFor(trial: OperationContext, sent: NamedSpec, deployment: Deploymen
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
   if (readService(after).isCompose && sameTasks(before.spec, after) && isStuck(live, before))
     return { before, after: restarted(after) };
-  const isSame = sameService(before.spec, after) && authOf(after) === authOf(before.spec);
+  // COMPAT(0.3): its services lack the label, and get it only together with another change.
+  const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;
+  const isSame = sameService(before.spec, compared) && authOf(after) === authOf(before.spec);
   return isSame ? null : { before, after };
+}
+
+/** Only start-first updates need the ports. */
+function withExposed(view: StateView, spec: NamedSpec, ports: string): NamedSpec {
+  const isNeeded = ports !== "" && readService(spec).startsFirst;
+  const isKnown = managerWithout(view, EXPOSE_FEATURE) === null;
+  return isNeeded && isKnown ? withLabel(spec, EXPOSE_LABEL, ports) : spec;
 }
 
 /** As with docker compose, a deployment starts what has failed, even if nothing has changed. */

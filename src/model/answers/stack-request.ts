@@ -18,6 +18,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Services: list(SERVICE_SPEC_SHAPE),
   /** Docker's X-Registry-Auth, by service. */
   RegistryAuth: STRING_MAP,
+  /** The TCP ports in `expose` by service, as in the label that the cluster makes of them. */
+  Exposed: STRING_MAP,
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,
   /** Services that mean "this host". The cluster chooses one host for all of them. */

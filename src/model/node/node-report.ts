@@ -40,9 +40,16 @@ const MAX_MESH_KEYS = 2;
 const MAX_OWN_ADDRS = 32;
 /** Limit of a node's labels, plugins and generic resources, and of a task's ports. */
 const MAX_ITEMS = 10_000;
+/** A status has at most this many listening ports, the lowest. */
+export const LISTENING_MAX = 100;
 
 export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
   const fields = fieldsOf(value);
+  const listening = itemsOf(
+    fields["listening"],
+    LISTENING_MAX,
+    port => countOf(port, PORT_MAX) || null,
+  );
   return {
     state,
     timestampMs: timeOf(fields["timestampMs"]),
@@ -54,6 +61,7 @@ export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
     ports: itemsOf(fields["ports"], MAX_ITEMS, portOf),
     ...(fields["health"] === "unhealthy" && { health: "unhealthy" }),
     ...(fields["health"] === "notReady" && { health: "notReady" }),
+    ...(listening.length > 0 && { listening }),
   };
 }
 

@@ -213,7 +213,7 @@ export function withParallelism<S extends ServiceSpec>(spec: S, least: number): 
 /** Takes over the published ports of another spec, with their addresses. */
 export function withPortsOf<S extends ServiceSpec>(spec: S, other: ServiceSpec): S {
   return {
-    ...withLabelOf(spec, other, PUBLISH_ADDRESS_LABEL),
+    ...withLabel(spec, PUBLISH_ADDRESS_LABEL, other.Labels?.[PUBLISH_ADDRESS_LABEL]),
     EndpointSpec: { ...spec.EndpointSpec, Ports: other.EndpointSpec?.Ports ?? [] },
   };
 }
@@ -221,11 +221,15 @@ export function withPortsOf<S extends ServiceSpec>(spec: S, other: ServiceSpec):
 /** A name never arrives without its protection. */
 export function withHostNamesOf<S extends ServiceSpec>(spec: S, other: ServiceSpec): S {
   const keys = [HOST_LABEL, REDIRECT_LABEL, ALLOW_LABEL, USERS_LABEL];
-  return keys.reduce((changed, key) => withLabelOf(changed, other, key), spec);
+  return keys.reduce((changed, key) => withLabel(changed, key, other.Labels?.[key]), spec);
 }
 
-function withLabelOf<S extends ServiceSpec>(spec: S, other: ServiceSpec, key: string): S {
+/** Without a value, removes the label. */
+export function withLabel<S extends ServiceSpec>(
+  spec: S,
+  key: string,
+  value: string | undefined,
+): S {
   const { [key]: _old, ...labels } = spec.Labels ?? {};
-  const value = other.Labels?.[key];
   return { ...spec, Labels: value === undefined ? labels : { ...labels, [key]: value } };
 }

@@ -340,6 +340,11 @@ export interface TaskStatus {
    * `notReady`: the check of the label `swarmd.ready` has failed. Absent: no check has failed.
    */
   readonly health?: "unhealthy" | "notReady";
+  /**
+   * The TCP ports on which the task was last seen to accept clients (listening.ts). Absent:
+   * none, or its node does not tell.
+   */
+  readonly listening?: readonly number[];
 }
 
 /** The address that a plain container requests on a network. */
@@ -421,6 +426,8 @@ export interface Task extends RowMeta {
    * drain takes it elsewhere.
    */
   readonly awaitsFirstRun?: true;
+  /** The task runs only when it listens on these TCP ports, as the one that it replaces does. */
+  readonly awaitedPorts?: readonly number[];
   /** Whether the task has the identity of its slot (stateful.ts). */
   readonly stateful?: true;
   /** Names of the volumes that the slot already had on this node. Absent: none. */

@@ -176,7 +176,8 @@ const WAIT_REASONS = {
   },
   notReady: {
     text: "not ready: {why}",
-    meaning: "The container runs, and the check of `swarmd.ready` fails.",
+    meaning:
+      "The container runs, but fails `swarmd.ready`, or does not yet listen where the old task does.",
     remedy: "Fix the program or the check.",
   },
 } as const satisfies Readonly<Record<string, WaitReason>>;

@@ -47,6 +47,7 @@ export interface NewTask {
   readonly knownVolumes?: readonly string[];
   readonly seeksVolumes?: true;
   readonly awaitsFirstRun?: true;
+  readonly awaitedPorts?: readonly number[];
 }
 
 /**

@@ -6,6 +6,7 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { portsToAwait } from "./awaited-ports.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { hostLosses, pauseAfterLoss } from "./host-loss.ts";
@@ -118,6 +119,7 @@ export function createInSlot(
   const specVersion = slot.specVersion ?? versionAfter(draft, draft.slot(key)?.tasks.at(-1), slot);
   const { fastFailures = 0, hostLosses: losses = 0, mainTaskId } = slot;
   const nodeId = slot.nodeId || homeOf(draft, slot.slot);
+  const awaitedPorts = portsToAwait(draft, key, specVersion);
   const task = draft.create({
     specVersion,
     slot: slot.slot,
@@ -127,6 +129,7 @@ export function createInSlot(
     ...(fastFailures > 0 ? { fastFailures } : {}),
     ...(slot.awaitsFirstRun && { awaitsFirstRun: true }),
     ...(losses > 0 ? { hostLosses: losses } : {}),
+    ...(awaitedPorts.length > 0 && { awaitedPorts }),
     desiredState: waits ? "ready" : run,
     startAfterMs: startAfterMs > draft.nowMs ? startAfterMs : 0,
   });

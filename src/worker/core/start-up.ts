@@ -1,15 +1,25 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { declaredTcpPorts, isInRange, routedPorts } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { targetKey } from "../../model/service/service-port.ts";
 import { hasCheck } from "../../model/service/start-order.ts";
+import type { Standing } from "./check-tally.ts";
 
-/** A task without a check runs at once. Its start-up ends when it listens on a port of its service. */
+/** The start-up of a task without a check ends when it listens on the ports of its service. */
 
 /** Some programs never listen, and some runtimes hide their sockets from the kernel. */
 const START_UP_MAX_MS = 10 * MS_PER_MINUTE;
-/** A local port and the state: LISTEN for TCP, unconnected for UDP (proc_net(5)). */
-const SOCKETS = { tcp: /:(\w{4}) \w+:0000 0A /g, udp: /:(\w{4}) \w+:0000 07 /g } as const;
+const FIRST_READING_MS = 250;
+const START_UP_READING_MS = 1_000;
+const LATE_READING_MS = 10 * MS_PER_MINUTE;
+/** A local address and port, and the state: LISTEN for TCP, unconnected for UDP (proc_net(5)). */
+const SOCKETS = {
+  tcp: / (\w+):(\w{4}) \w+:0000 0A /g,
+  udp: / (\w+):(\w{4}) \w+:0000 07 /g,
+} as const;
+/** 127.0.0.0/8, also mapped to IPv6, and ::1, in little-endian words. */
+const LOOPBACK = /^(?:(?:0{16}FFFF0000)?\w{6}7F|0{24}01000000)$/;
 
 export type Protocol = keyof typeof SOCKETS;
 
@@ -17,15 +27,39 @@ export type Protocol = keyof typeof SOCKETS;
 export function awaitedPorts(spec: ServiceSpec, runningMs: number): readonly string[] {
   const service = readService(spec);
   if (hasCheck(service) || runningMs >= START_UP_MAX_MS) return [];
-  const routes = [...service.hostRoutes, ...service.traefikRoutes];
-  return [
-    ...service.ports.map(targetKey),
-    ...routes.flatMap(({ target, redirect }) => (redirect === undefined ? `${target}/tcp` : [])),
-  ];
+  return [...service.ports.map(targetKey), ...routedPorts(service).map(port => `${port}/tcp`)];
 }
 
-/** The ports that accept clients, from the kernel's table of sockets. */
-export function listeningPorts(protocol: Protocol, table: string): readonly string[] {
-  const found = [...table.matchAll(SOCKETS[protocol])];
-  return found.map(([, hex = ""]) => `${Number.parseInt(hex, 16)}/${protocol}`);
+/** The ports that accept clients from outside the container, from the kernel's table of sockets. */
+export function portsInTable(protocol: Protocol, table: string): readonly number[] {
+  return [...table.matchAll(SOCKETS[protocol])].flatMap(([, address = "", port = ""]) =>
+    LOOPBACK.test(address) ? [] : Number.parseInt(port, 16),
+  );
+}
+
+/** Each reading walks all sockets of the host, so readings become rare after the start-up. */
+export function nextReadingMs(
+  spec: ServiceSpec,
+  listening: readonly number[],
+  watchedMs: number,
+  isWaiting: boolean,
+): number {
+  const lacksPort = declaredTcpPorts(readService(spec)).some(
+    range => !listening.some(port => isInRange(port, range)),
+  );
+  const isStarting = isWaiting || (lacksPort && watchedMs < START_UP_MAX_MS);
+  const longestMs = isStarting ? START_UP_READING_MS : LATE_READING_MS;
+  return Math.min(Math.max(FIRST_READING_MS, watchedMs), longestMs);
+}
+
+/** A task is not ready while it lacks an awaited port. `listening` is null until it is known. */
+export function withAwaitedPorts(
+  checks: Standing,
+  awaited: readonly number[],
+  listening: readonly number[] | null,
+): Standing {
+  const missing = awaited.filter(port => !listening?.includes(port));
+  if (missing.length === 0 || !checks.isReady || !checks.isLive) return checks;
+  const ports = `${missing.length === 1 ? "port" : "ports"} ${missing.join(", ")}`;
+  return { ...checks, isReady: false, why: `it does not listen on ${ports}, or only on localhost` };
 }

@@ -65,7 +65,7 @@ import { networksInUse } from "./host-networks.ts";
 import { HostRequirements } from "./host-requirements.ts";
 import { ImagePuller, type ImagePullerDeps } from "./image-puller.ts";
 import { LogLimits } from "./log-limits.ts";
-import { hasEnded, sharesNetwork } from "./processes.ts";
+import { hasEnded, listeningPorts, sharesNetwork } from "./processes.ts";
 import type { TaskFileStore } from "./task-files.ts";
 import { VolumeDrivers } from "./volume-drivers.ts";
 
@@ -397,6 +397,10 @@ export class DockerExecutor implements Executor {
 
   hasEnded(pid: number, containerId: string): Promise<boolean> {
     return hasEnded(pid, containerId);
+  }
+
+  listeningPorts(pid: number): Promise<readonly number[]> {
+    return listeningPorts(pid, "tcp");
   }
 
   sharesNetwork(pid: number, other: number): Promise<boolean> {

@@ -1,6 +1,6 @@
 import { readFile, readlink } from "node:fs/promises";
 import { errnoOf } from "../../base/errors.ts";
-import { listeningPorts, type Protocol } from "../core/start-up.ts";
+import { type Protocol, portsInTable } from "../core/start-up.ts";
 import { orMissing } from "../project-files/new-files.ts";
 
 /** What the kernel tells about the processes of containers, without the Engine. */
@@ -28,14 +28,22 @@ export async function sharesNetwork(pid: number, other: number): Promise<boolean
   }
 }
 
+/** The ports on which the network namespace of a process accepts clients, in ascending order. */
+export async function listeningPorts(pid: number, protocol: Protocol): Promise<readonly number[]> {
+  const ports = new Set<number>();
+  for (const file of [protocol, `${protocol}6`]) {
+    // A kernel without IPv6 lacks its tables.
+    const table = (await orMissing(readFile(`/proc/${pid}/net/${file}`, "latin1"))) ?? "";
+    for (const port of portsInTable(protocol, table)) ports.add(port);
+  }
+  return [...ports].sort((a, b) => a - b);
+}
+
 /** Whether anything in the network namespace of a process listens on one of these ports. */
 export async function listensOn(pid: number, ports: readonly string[]): Promise<boolean> {
   for (const protocol of ["tcp", "udp"] satisfies Protocol[]) {
-    for (const file of [protocol, `${protocol}6`]) {
-      // A kernel without IPv6 lacks its tables.
-      const table = (await orMissing(readFile(`/proc/${pid}/net/${file}`, "latin1"))) ?? "";
-      if (listeningPorts(protocol, table).some(port => ports.includes(port))) return true;
-    }
+    const open = await listeningPorts(pid, protocol);
+    if (open.some(port => ports.includes(`${port}/${protocol}`))) return true;
   }
   return false;
 }

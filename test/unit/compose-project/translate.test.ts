@@ -336,10 +336,10 @@ t.test("the label of a host name gets the only port", async t => {
 });
 
 t.test("a new task starts first only if two can run at once", async t => {
-  const { spec, notes } = await translated(
+  const { spec, notes, request } = await translated(
     t,
     `services:
-      web: {build: ., expose: [80], volumes: ["uploads:/a"]}
+      web: {build: ., expose: [80, 53/udp, 90-92/tcp], volumes: ["uploads:/a"]}
       worker: {build: ., volumes: ["uploads:/a"]}
       db: {image: db, healthcheck: {test: ready}}
       pg: {build: ./pg, expose: [5432], volumes: ["pg:/a"]}
@@ -351,6 +351,7 @@ volumes: {uploads: {}, pg: {}}`,
     name => spec(name).UpdateConfig?.Order === "start-first",
   );
   t.same(starting, ["web", "told"]);
+  t.has(request.Exposed, { shop_web: "80,90-92", shop_worker: "" });
   t.equal(spec("web").RollbackConfig?.Order, "start-first");
   t.same(notes.stopping, [
     { service: "db", why: "writes to a volume at /var/db" },

@@ -78,7 +78,8 @@ t.test("a task without a check is awaited on the ports of its service, for a whi
   t.same(awaitedPorts(spec, 600_000), []);
   t.same(awaitedPorts({ ...spec, Labels: { "swarmd.ready": "tcp://:80" } }, 0), []);
 
-  const server = createServer().listen(0, "127.0.0.1");
+  // A listener on loopback would not count. Nothing connects to it.
+  const server = createServer().listen(0, "0.0.0.0");
   t.teardown(() => server.close());
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;

@@ -10,6 +10,7 @@ import { COMPANION } from "./companion.ts";
 import { COMPOSE } from "./compose.ts";
 import { CONTAINER_OPTIONS } from "./container-options.ts";
 import { DATA } from "./data.ts";
+import { EXPOSED_PORTS } from "./exposed-ports.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
 import { HOST_GUARD } from "./host-guard.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
@@ -48,6 +49,7 @@ const OPTIONS = {
   updateCanaryMs: UPDATE_CANARY,
   checks: CHECKS,
   isCompose: COMPOSE,
+  exposedPorts: EXPOSED_PORTS,
   oneOff: ONE_OFF,
   hostOptions: CONTAINER_OPTIONS,
   main: COMPANION,

@@ -1,0 +1,40 @@
+import { fieldsFor } from "../../state/state-feature.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+
+/** Docker's services have no field for the key `expose` of compose files. */
+export const EXPOSE_LABEL = "swarmd.compose.expose";
+
+/** An earlier release would refuse every update of a service with the label. */
+export const EXPOSE_FEATURE = "exposed ports";
+
+export interface PortRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+const RANGE = /^(\d+)(?:-(\d+))?$/;
+
+export const EXPOSED_PORTS: ServiceOption<readonly PortRange[]> = {
+  ...NOTHING_ELSE,
+  claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
+  labels: [
+    {
+      key: EXPOSE_LABEL,
+      allowed: "TCP ports and ranges, such as 80,9000-9003",
+      effect: "The ports in `expose`, for which a start-first update waits. Set by swarmd compose.",
+      accepts: value => value.split(",").every(range => RANGE.test(range)),
+    },
+  ],
+  read: ({ [EXPOSE_LABEL]: text }) =>
+    (text?.split(",") ?? []).flatMap(range => {
+      const [, first, last = first] = RANGE.exec(range) ?? [];
+      return first === undefined ? [] : { first: Number(first), last: Number(last) };
+    }),
+  features: [
+    {
+      name: EXPOSE_FEATURE,
+      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[EXPOSE_LABEL] !== undefined,
+    },
+  ],
+};

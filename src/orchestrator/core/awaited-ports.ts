@@ -1,0 +1,22 @@
+import { portsToTakeOver } from "../../model/service/listening.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { sameTasks } from "../../model/service/spec-equality.ts";
+import type { ServiceDraft } from "./draft.ts";
+import { isUp } from "./nodes.ts";
+import { updatePolicyOf } from "./policy.ts";
+
+/** The ports on which a new task must listen before it replaces the one that runs in the slot. */
+export function portsToAwait(draft: ServiceDraft, key: string, version: number): readonly number[] {
+  const { tasks = [], wanted = [] } = draft.slot(key) ?? {};
+  const listening = wanted.find(task => isUp(draft.view, task))?.status.listening;
+  if (listening === undefined || updatePolicyOf(draft.service).order !== "start-first") return [];
+  const spec = draft.specOf(version);
+  const ports = portsToTakeOver(readService(spec), listening);
+  // A rollback must not wait for a port that only the newer program opens.
+  const alike = tasks.filter(
+    ({ runningSinceMs, status, specVersion }) =>
+      runningSinceMs > 0 && status.state !== "failed" && sameTasks(draft.specOf(specVersion), spec),
+  );
+  if (alike.length === 0) return ports;
+  return ports.filter(port => alike.some(({ status }) => status.listening?.includes(port)));
+}

@@ -1,0 +1,62 @@
+import type { Clock, Timer } from "../base/clock.ts";
+import { deepEqual } from "../base/deep-equal.ts";
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { ServiceSpec } from "../model/api/service-spec.ts";
+import { reportsListening } from "../model/service/listening.ts";
+import { readService } from "../model/service/read-service.ts";
+import { nextReadingMs } from "./core/start-up.ts";
+import type { Executor } from "./executor.ts";
+
+export interface PortWatchDeps {
+  readonly executor: Pick<Executor, "listeningPorts">;
+  /** Whether the task waits for a port before it runs. */
+  readonly isWaiting: () => boolean;
+  readonly onChange: () => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Reads on which TCP ports a task listens, for as long as its process lives. */
+export class PortWatch {
+  readonly #spec: ServiceSpec;
+  readonly #deps: PortWatchDeps;
+  #process = { pid: 0, sinceMs: 0 };
+  #timer: Timer | undefined;
+  #ports: readonly number[] | null = null;
+
+  constructor(spec: ServiceSpec, deps: PortWatchDeps) {
+    this.#spec = spec;
+    this.#deps = deps;
+  }
+
+  /** Null until they have been read for the present process. */
+  get ports(): readonly number[] | null {
+    return this.#ports;
+  }
+
+  /** Watches this process from now on. With 0 it stops. */
+  follow(pid: number): void {
+    if (pid === this.#process.pid) return;
+    this.#timer?.cancel();
+    this.#process = { pid, sinceMs: this.#deps.clock.monoMs() };
+    this.#ports = null;
+    if (pid !== 0 && reportsListening(readService(this.#spec))) void this.#read();
+  }
+
+  async #read(): Promise<void> {
+    const { executor, clock, logger, isWaiting, onChange } = this.#deps;
+    const followed = this.#process;
+    const ports = await executor.listeningPorts(followed.pid).catch((error: unknown) => {
+      logger.info("cannot read the ports of a task", { error: errorMessage(error) });
+      return this.#ports;
+    });
+    if (followed !== this.#process) return;
+    const isNews = !deepEqual(ports, this.#ports);
+    this.#ports = ports;
+    const watchedMs = clock.monoMs() - followed.sinceMs;
+    const delayMs = nextReadingMs(this.#spec, ports ?? [], watchedMs, isWaiting());
+    this.#timer = clock.setTimer("listening ports", delayMs, () => void this.#read());
+    if (isNews) onChange();
+  }
+}

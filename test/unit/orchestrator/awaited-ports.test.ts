@@ -1,0 +1,84 @@
+import t from "tap";
+import { readTaskStatus } from "../../../src/model/node/node-report.ts";
+import { EXPOSE_LABEL } from "../../../src/model/service/options/exposed-ports.ts";
+import type { Task } from "../../../src/model/state/rows.ts";
+import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
+import { compareByAge } from "../../../src/orchestrator/core/draft.ts";
+import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
+import { aNetwork, aStatus } from "../../support/rows.ts";
+
+const WEB = { port: 8080, startsFirst: true } as const;
+const NEXT = { ...WEB, image: "app:2" };
+const exposing = (ports: string) => ({ Exposed: { shop_web: ports } });
+
+async function deployed(more = {}): Promise<ProjectCluster> {
+  const cluster = new ProjectCluster();
+  const spec = { Name: "ingress", Driver: "overlay", Ingress: true };
+  cluster.store.put({ op: "create", table: "networks", row: aNetwork({ id: "ingress", spec }) });
+  cluster.listening.set("app:1", [80, 3000, 9001, 41234]);
+  await cluster.up({ web: WEB }, more);
+  return cluster.pass(10);
+}
+
+function newest(cluster: ProjectCluster): Task | undefined {
+  cluster.settle();
+  return cluster.store.view.table("tasks").unordered().toSorted(compareByAge).at(-1);
+}
+
+t.test("a new task awaits the ports that it declares and the old one listens on", async t => {
+  const awaited = async (web: ServiceForm, exposed = "") => {
+    const cluster = await deployed();
+    await cluster.call("edge.on", { front: { noCertificates: true } });
+    await cluster.up({ web: { ...web, image: "app:2" } }, exposing(exposed));
+    return newest(cluster)?.awaitedPorts;
+  };
+  t.same(await awaited(WEB, "443,9000-9003"), [80, 9001]);
+  t.same(await awaited({ startsFirst: true, labels: { "swarmd.host": "a.test:3000" } }), [3000]);
+  t.equal(await awaited({ port: 8080 }), undefined, "stop-first");
+  t.equal(await awaited({ ...WEB, labels: { "swarmd.ready": "tcp://:81" } }), undefined, "a check");
+});
+
+t.test("a release that never listens fails, and the old task stays all the time", async t => {
+  const cluster = await deployed();
+  const old = newest(cluster)?.id;
+  await cluster.up({ web: { ...NEXT, labels: { "swarmd.update.deadline": "20s" } } });
+  cluster.pass(10).changeLeader();
+  cluster.pass(30);
+  const { releases } = await cluster.call("stack.history", { name: "shop" });
+  t.equal(releases.at(-1)?.state, "rolled back");
+  t.match(JSON.stringify(releases.at(-1)), /does not listen on port 80,/);
+  t.equal(cluster.store.view.table("tasks").get(old ?? "")?.desiredState, "running");
+  t.same(cluster.runs(), ["web app:1"]);
+});
+
+t.test("a rollback waits too, but not for a port that its version never opened", async t => {
+  const cluster = await deployed(exposing("443"));
+  cluster.listening.set("app:2", [80, 443]);
+  await cluster.up({ web: NEXT }, exposing("443"));
+  await cluster.pass(15).rollBack();
+  t.same(newest(cluster)?.awaitedPorts, [80]);
+  t.same(cluster.pass(15).runs(), ["web app:1"]);
+});
+
+t.test("exposed ports change no project of 0.3, and wait for its managers", async t => {
+  const cluster = await deployed();
+  const label = () => cluster.store.view.serviceByName("shop_web")?.spec.Labels?.[EXPOSE_LABEL];
+  const changes = async (web: ServiceForm, more = {}) => (await cluster.up({ web }, more)).changes;
+  t.same(await changes(WEB, exposing("3000")), []);
+  await changes(NEXT, exposing("3000"));
+  t.equal(label(), "3000");
+  t.same(await changes(NEXT), [], "a client of 0.3");
+  t.same(await changes(NEXT, exposing("")), ["web: exposed ports"]);
+
+  const stateFeatures = OWN_FEATURES.filter(name => name !== "exposed ports");
+  cluster.store.put(
+    { op: "create", table: "members", row: { id: "1", nodeId: "n1", raftId: 1, addr: "" } },
+    { op: "patch", table: "nodes", id: "n1", fields: { stateFeatures } },
+  );
+  t.same(await changes(WEB, exposing("3000")), ["web: image app:1"]);
+});
+
+t.test("managers take only ports from a node's report", async t => {
+  const said = { ...aStatus("running"), listening: [80, "x", -1, 443] };
+  t.same(readTaskStatus("running", said).listening, [80, 443]);
+});

@@ -1,0 +1,67 @@
+import t from "tap";
+import { portsInTable } from "../../../src/worker/core/start-up.ts";
+import { startedNode } from "../../support/sim-node.ts";
+import { elapse } from "../../support/virtual-run.ts";
+
+const WEB = {
+  id: "a",
+  container: { Image: "web" },
+  spec: { Labels: { "swarmd.compose": "true", "swarmd.compose.expose": "80,443" } },
+};
+
+t.test("a task runs when it listens on all awaited ports, also after a restart", async t => {
+  const node = await startedNode();
+  node.behaviours["web"] = { listensAfterMs: { 80: 10_000, 443: 25_000 } };
+  await node.want({ ...WEB, task: { awaitedPorts: [80, 443] } });
+  await elapse(node.clock, 5_000);
+  t.match(node.statuses.get("a"), { state: "starting", err: /not listen on ports 80, 443,/ });
+  await node.stop();
+  await node.start();
+  await elapse(node.clock, 15_000);
+  t.match(node.statuses.get("a"), { state: "starting", err: /not listen on port 443,/ });
+  await elapse(node.clock, 7_000);
+  const running = node.statuses.get("a");
+  t.has(running, { state: "running", err: "", listening: [80, 443] });
+  await node.stop();
+  await node.start();
+  await elapse(node.clock, 5_000);
+  t.same(node.statuses.get("a"), running);
+});
+
+t.test("another task runs at once, and reports its ports when it has them", async t => {
+  const node = await startedNode();
+  node.behaviours["web"] = { listensAfterMs: { 80: 25_000, 443: 25_000 } };
+  await node.want(WEB);
+  const status = await node.reaches("a", "running");
+  t.equal(status.listening, undefined);
+  await elapse(node.clock, 27_000);
+  t.same(node.statuses.get("a"), { ...status, listening: [80, 443] });
+
+  const readings = node.calls("listeningPorts");
+  await elapse(node.clock, 300_000);
+  t.ok(node.calls("listeningPorts") - readings < 5, "readings become rare");
+
+  node.statuses.clear();
+  await node.want({ ...WEB, task: { status } });
+  t.same(node.statuses.get("a")?.listening, [80, 443], "a new leader that lacks them gets them");
+});
+
+t.test("the ports of other services are not read", async t => {
+  const node = await startedNode();
+  await node.run("a");
+  await node.reaches("a", "running");
+  t.equal(node.calls("listeningPorts"), 0);
+});
+
+t.test("listeners on loopback and connections do not count", async t => {
+  const any6 = "0".repeat(32);
+  const table = `
+   0: 00000000:0050 00000000:0000 0A 00000000:00000000 00:00000000
+   1: 7F00000A:0051 00000000:0000 0A 00000000:00000000 00:00000000
+   2: ${any6}:0052 ${any6}:0000 0A 00000000:00000000 00:00000000
+   3: 0B00007F:0053 00000000:0000 0A 00000000:00000000 00:00000000
+   4: 00000000000000000000000001000000:0054 ${any6}:0000 0A 00000000:00000000 00:00000000
+   5: 0000000000000000FFFF00000100007F:0055 ${any6}:0000 0A 00000000:00000000 00:00000000
+   6: 0200000A:0056 0300000A:9C40 01 00000000:00000000 00:00000000`;
+  t.same(portsInTable("tcp", table), [80, 81, 82]);
+});
