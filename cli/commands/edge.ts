@@ -106,6 +106,13 @@ async function start(context: CliContext, flags: StartFlags): Promise<void> {
     noCertificates ? "No certificates are ordered\n" : `Certificates come from ${view.authority}\n`,
   );
   context.out(frontText(view.front ?? NO_FRONT));
+  if (view.hostsTakenForProxies?.length) {
+    context.warn(
+      `--trusted includes hosts of the cluster (${view.hostsTakenForProxies.join(", ")}). ` +
+        "Their programs and containers do not use the PROXY protocol, so the edge resets " +
+        "their direct connections: trust only the balancer's addresses",
+    );
+  }
   if (view.warning) context.warn(`No certificates can be ordered yet: ${view.warning}`);
   printProblems(context, view);
 }

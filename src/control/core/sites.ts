@@ -9,7 +9,7 @@ import {
 import { isGuarded } from "../../model/service/options/host-guard.ts";
 import { type HostRoute, routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { findUsersSecret, readUsers } from "../../model/service/site-users.ts";
+import { usersProblem } from "../../model/service/site-users.ts";
 import { EDGE_ID, frontOf, isWildcard, servedCertificate } from "../../model/state/edge.ts";
 import {
   hostnameOf,
@@ -146,11 +146,7 @@ export class Sites {
 
   #usersProblem({ spec }: Service, { users, redirect }: EdgeRoute): string {
     if (users === undefined || redirect !== undefined) return "";
-    const secret = findUsersSecret(this.#view, spec, users);
-    const problem =
-      secret === undefined
-        ? `secret ${users} does not exist: create it with a line user:password for each user`
-        : readUsers(secret).problem;
+    const problem = usersProblem(this.#view, spec, users);
     return problem === "" ? "" : `closed, because ${problem}`;
   }
 

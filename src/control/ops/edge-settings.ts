@@ -6,9 +6,15 @@ import type { EdgeView, StartedEdge } from "../../model/answers/edge-view.ts";
 import { parseConstraints } from "../../model/service/constraint.ts";
 import type { Change } from "../../model/state/change.ts";
 import { type AccountBinding, EDGE_ID, NO_FRONT } from "../../model/state/edge.ts";
-import type { Edge, EdgeFront, SiteCertificate } from "../../model/state/rows.ts";
+import {
+  type Edge,
+  type EdgeFront,
+  hostnameOf,
+  type SiteCertificate,
+} from "../../model/state/rows.ts";
 import { CLOUDFLARE } from "../../model/state/trusted-proxies.ts";
 import { networkText } from "../../model/text/address-list.ts";
+import { networkContains, parseCidr, parseIp } from "../../model/text/ip.ts";
 import { ADMINS } from "../access/subjects.ts";
 import type { OperationContext } from "../context.ts";
 import { checkEdgePorts } from "../core/cluster-ports.ts";
@@ -96,7 +102,8 @@ function startEdge(
         present.accountUrl === accountUrl;
       await ctx.submit([change, ...(isSame ? [] : newOrders(ctx, present, authority))]);
     });
-    return { ...edgeView(ctx.view, ctx.nowMs), warning };
+    const hostsTakenForProxies = front.proxyProtocol ? trustedHosts(ctx, front) : [];
+    return { ...edgeView(ctx.view, ctx.nowMs), warning, hostsTakenForProxies };
   });
 }
 
@@ -148,6 +155,17 @@ function checkedFront(front: EdgeFront): EdgeFront {
     throw invalid(`${flag} needs the proxy's addresses: add --trusted, or ${flag}=false`);
   }
   return { ...front, trusted: [...new Set(trusted)] };
+}
+
+/** The names of the cluster's own hosts that have a trusted address. */
+function trustedHosts({ view }: OperationContext, { trusted }: EdgeFront): readonly string[] {
+  const networks = trusted.flatMap(entry => parseCidr(entry) ?? []);
+  return [...view.table("nodes").all()]
+    .filter(({ status }) => {
+      const address = parseIp(status.addr);
+      return address !== null && networks.some(network => networkContains(network, address));
+    })
+    .map(node => hostnameOf(node) || node.id);
 }
 
 function invalid(message: string): SwarmError {

@@ -6,6 +6,7 @@ import { affinityWarnings } from "../../model/service/affinity.ts";
 import { authOf, withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { replicasWarnings } from "../../model/service/replicas.ts";
 import { scheduleIn } from "../../model/service/schedule.ts";
+import { usersWarnings } from "../../model/service/site-users.ts";
 import { servicesAfter } from "../../model/service/start-order.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
@@ -110,7 +111,11 @@ async function createService(
   );
   const { warnings: ofData = [] } = await dataWarnings(ctx, id);
   // The services of a stack arrive in any order.
-  const warnings = [...ofData, ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec))];
+  const warnings = [
+    ...ofData,
+    ...usersWarnings(ctx.view, spec),
+    ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec)),
+  ];
   return { id, ...(warnings.length > 0 && { warnings }) };
 }
 
@@ -148,7 +153,11 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     return service;
   });
   const { warnings: ofData = [] } = await dataWarnings(ctx, before.id, before.spec);
-  const warnings = [...ofData, ...(isBack ? [] : replicasWarnings(before, given))];
+  const warnings = [
+    ...ofData,
+    ...usersWarnings(ctx.view, previous ?? given),
+    ...(isBack ? [] : replicasWarnings(before, given)),
+  ];
   return warnings.length === 0 ? {} : { warnings };
 }
 

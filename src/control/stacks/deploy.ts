@@ -18,6 +18,7 @@ import { EXPOSE_FEATURE, EXPOSE_LABEL } from "../../model/service/options/expose
 import { readService } from "../../model/service/read-service.ts";
 import { withSharedFiles } from "../../model/service/shared-files.ts";
 import { withFullNamesOf } from "../../model/service/short-names.ts";
+import { usersWarnings } from "../../model/service/site-users.ts";
 import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
@@ -99,6 +100,7 @@ export async function deployProject(
   await trial.submit(writes);
   const ofServices = servicesOfStack(trial.view, stack).flatMap(one => [
     ...volumeWarnings(trial.view, one),
+    ...usersWarnings(trial.view, one.spec),
     ...affinityWarnings(trial.view, one.spec),
   ]);
   const facts = {

@@ -19,6 +19,19 @@ const CDN_HEADERS = "^(cf[^a-z0-9]connecting|true[^a-z0-9]client)[^a-z0-9]ip$";
 /** Trusted proxies in a row whose entries of X-Forwarded-For are followed. */
 const HOPS = [1, 2, 3, 4];
 
+/** `[2001:db8::1]:51234`, which HAProxy does not read as an address. */
+const IPV6_IN_BRACKETS = "^[[]([0-9A-Fa-f:.]+)[]](:[0-9]+)?$";
+/** A proxy with one socket for both families names IPv4 addresses with this prefix. */
+const MAPPED_IPV4 = "^::ffff:";
+
+/**
+ * A browser's preflight has no password. The program must not get it, because many treat OPTIONS like GET.
+ * This answer lets a page send a password of its own, but no cookie or password that the browser has stored.
+ */
+const PREFLIGHT_ANSWER =
+  "status 204 hdr access-control-allow-origin * hdr access-control-allow-methods * " +
+  "hdr access-control-allow-headers *,authorization";
+
 /** Cloudflare names this address of its own as the visitor if a customer's Worker asks. */
 const CLOUDFLARE_WORKERS = "2a06:98c0:3600::103";
 
@@ -135,6 +148,7 @@ export class RequestRules {
       `  http-request set-var(txn.proxied) bool(1) if trusted || { fc_rcvd_proxy }`,
       `  acl proxied var(txn.proxied) -m found`,
       plainAnswer(403, "forbidden", `!proxied ${this.#flag("trusted-only")}`),
+      `  http-request replace-value x-forwarded-for '${IPV6_IN_BRACKETS}' '\\1' if proxied`,
       // From the right, up to the first address that is not trusted: the visitor has written the rest.
       `  acl relayed var(txn.client),map_ip(${this.#map("trusted")}) -m found`,
       `  acl worker var(txn.client) -m ip ${CLOUDFLARE_WORKERS}`,
@@ -149,6 +163,8 @@ export class RequestRules {
           `  http-request set-var(txn.client) ${address} if proxied relayed !worker`,
         ];
       }),
+      `  http-request set-var(txn.client) var(txn.client),regsub(${MAPPED_IPV4},) ` +
+        `if proxied { var(txn.client) -m reg ${MAPPED_IPV4}[0-9]+[.] }`,
       // The PROXY protocol names no scheme, but the balancer's port.
       ...(scheme === "http"
         ? [
@@ -201,11 +217,13 @@ export class RequestRules {
   #password(): readonly string[] {
     const hash = `${route("salt")},concat(:,txn.user),concat(:,txn.password),sha2(256),hex,lower`;
     const isKnown = `{ ${hash},map_str(${this.#map("logins")}) -m found }`;
+    const isPreflight = "METH_OPTIONS { req.hdr(access-control-request-method) -m found }";
     const ask = ` hdr www-authenticate 'Basic realm="restricted", charset="UTF-8"'`;
     return [
       `  acl locked ${route("rules")} -m sub ${RULES.password}`,
       "  http-request set-var(txn.user) http_auth_user if locked",
       "  http-request set-var(txn.password) http_auth_pass if locked",
+      `  http-request return ${PREFLIGHT_ANSWER} if locked ${isPreflight} !${isKnown}`,
       plainAnswer(401, "unauthorized", `locked !${isKnown}`, ask + OWN_ANSWER.mark("password")),
       "  http-request del-header authorization if locked",
     ];

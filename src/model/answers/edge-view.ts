@@ -21,6 +21,8 @@ export interface EdgeView {
 export interface StartedEdge extends EdgeView {
   /** Why the authority cannot be used now; empty if it can. COMPAT(0.2): absent from release 0.2. */
   readonly warning?: string;
+  /** Hosts from whose own addresses the edge expects the PROXY protocol. COMPAT(0.3): absent. */
+  readonly hostsTakenForProxies?: readonly string[];
 }
 
 export interface SiteView {

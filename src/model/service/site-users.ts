@@ -2,6 +2,7 @@ import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Secret } from "../state/rows.ts";
 import { scoped, stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
+import { readService } from "./read-service.ts";
 
 /** The users of a site: the secret that the label `swarmd.host.users` names, and its lines. */
 
@@ -46,6 +47,20 @@ export function readUsers({ spec }: Secret): SiteUsers {
     (logins.length === 0 ? `secret ${spec.Name} has no line user:password` : "") ||
     (logins.length > USERS_MAX ? `secret ${spec.Name} has more than ${USERS_MAX} users` : "");
   return { logins: problem === "" ? logins : [], problem };
+}
+
+/** Why the secret of this name admits nobody. Empty if it is valid. */
+export function usersProblem(view: StateView, spec: ServiceSpec, name: string): string {
+  const secret = findUsersSecret(view, spec, name);
+  return secret === undefined
+    ? `secret ${name} does not exist: create it with a line user:password for each user`
+    : readUsers(secret).problem;
+}
+
+export function usersWarnings(view: StateView, spec: ServiceSpec): readonly string[] {
+  const { name, hostGuard } = readService(spec);
+  const problem = hostGuard.users === undefined ? "" : usersProblem(view, spec, hostGuard.users);
+  return problem === "" ? [] : [`the host names of service ${name} are closed, because ${problem}`];
 }
 
 function lineProblem(line: string): string {

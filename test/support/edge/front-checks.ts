@@ -118,6 +118,12 @@ t.test("X-Forwarded-For is read from the right, up to the first stranger", async
     [`${FORGED}, 198.51.100.7, 173.245.48.1, 127.0.1.9`, "198.51.100.7 https"],
     [`${FORGED}, 2001:db8::7, 2606:4700::1`, "2001:db8::7 https"],
     [`${FORGED}, ${worker}`, `${worker} https`],
+    [`${FORGED}, ::ffff:198.51.100.7, ::ffff:127.0.1.9`, "198.51.100.7 https"],
+    [`${FORGED}, [2001:db8::7]:51234, [2606:4700::1]`, "2001:db8::7 https"],
+    ["[::ffff:198.51.100.7]:51234", "198.51.100.7 https"],
+    ["198.51.100.7:51234", "198.51.100.7 https"],
+    ['[2001:db8::7]:1", 198.51.100.7', "400 invalid X-Forwarded-For"],
+    [`${FORGED}:1", 198.51.100.7`, "400 invalid X-Forwarded-For"],
     ["127.0.1.9", "127.0.1.9 https"],
     [`"${FORGED}, 198.51.100.7`, "400 invalid X-Forwarded-For"],
     [`${FORGED} ", 198.51.100.7`, "400 invalid X-Forwarded-For"],
@@ -126,6 +132,8 @@ t.test("X-Forwarded-For is read from the right, up to the first stranger", async
     const options = { localAddress: BALANCER, headers: { "X-Forwarded-For": list } };
     t.equal(await seenAs(`https://${SHOP}/`, options), expected, list);
   }
+  const mapped = { localAddress: BALANCER, headers: { "X-Forwarded-For": `::ffff:${FORGED}` } };
+  t.equal((await visit(`https://${OFFICE}/`, mapped)).status, 200, "an allow-list knows it");
 });
 
 t.test("a balancer speaks the PROXY protocol", async t => {

@@ -1,11 +1,20 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
+import { createServer } from "node:http";
 import { Agent } from "node:https";
 import t from "tap";
 import { encodePage, PAGE_BYTES_MAX, type SiteLogins } from "../../../src/model/state/edge.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
 import { browserObstacle, launchBrowser } from "../page-browser.ts";
-import { answers, certificate, echoAt, ProxyRig, visit, visitWithHeaders } from "./proxy-rig.ts";
+import {
+  answers,
+  certificate,
+  echoAt,
+  ProxyRig,
+  routeTo,
+  visit,
+  visitWithHeaders,
+} from "./proxy-rig.ts";
 
 /** The rules of sites. `test/integration/edge-proxy.test.ts` runs these tests in namespaces of their own. */
 
@@ -60,11 +69,44 @@ t.test("a password", async t => {
   t.equal((await visit(url, { headers: { Authorization: "Basic !" } })).status, 401);
   t.equal((await visit(`http://${STAGING}/`)).status, 308, "nobody is asked over HTTP");
   t.match(await rig.logged(STAGING, ({ status }) => status === 401), [{ problem: /password/ }]);
+  const headers = { Origin: "https://page.example.com", "Access-Control-Request-Method": "PUT" };
+  t.same(
+    await visit(url, { method: "OPTIONS", headers }),
+    { status: 204, text: "" },
+    "a preflight",
+  );
+  t.equal((await visit(url, { method: "OPTIONS" })).status, 401);
+  t.equal((await visit(url, { headers })).status, 401);
   rig.set(STAGING, PEM, { ...staging, users: logins("c", "ann:next") });
   await answers(url, 200, { auth: "ann:next" });
   t.equal((await visit(url, { auth: "ann:secret" })).status, 401);
   rig.set(STAGING, PEM, { ...staging, users: logins("c") });
   await answers(url, 503, { auth: "ann:next" });
+});
+
+t.test("a page of another origin calls with a password", { skip: browserObstacle() }, async t => {
+  const [api, origin] = ["https://api.example.com/", "https://page.example.com"];
+  const methods = new Set<string | undefined>();
+  const server = createServer(({ method }, response) => {
+    methods.add(method);
+    response.setHeader("Access-Control-Allow-Origin", origin).end("api");
+  });
+  rig.set("page.example.com", PEM, staging);
+  rig.set("api.example.com", PEM, { ...(await routeTo(server, 20)), users: logins("d", "ann:a") });
+  await answers(api, 401);
+  const browser = await launchBrowser("MAP *.example.com 127.0.0.1");
+  t.teardown(() => browser.close());
+  const page = await browser.newPage({ ignoreHTTPSErrors: true });
+  await page.goto(origin);
+  const call = (method: string, login: string, credentials = "same-origin"): Promise<string> => {
+    const headers = { Authorization: `Basic ${btoa(login)}`, "Content-Type": "application/json" };
+    const options = JSON.stringify({ method, headers, credentials });
+    return page.evaluate(`fetch("${api}", ${options}).then(one => one.text(), () => "refused")`);
+  };
+  t.equal(await call("PUT", "ann:a"), "api");
+  await call("PATCH", "ann:wrong");
+  await call("DELETE", "ann:a", "include");
+  t.same([...methods], ["PUT"], "nothing else reaches the program");
 });
 
 t.test("a browser follows the redirect and logs in", { skip: browserObstacle() }, async t => {

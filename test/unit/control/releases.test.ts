@@ -181,6 +181,16 @@ t.test('restart "no" does not keep a service from leaving a drained host', async
   t.same(cluster.pass().runs(), ["web app:1"]);
 });
 
+t.test("a plan warns of a secret that closes a site", async t => {
+  const warnings = async (text: string) => {
+    const Secrets = [{ Name: "shop_users", Labels: { [STACK_LABEL]: "shop" }, Data: btoa(text) }];
+    const web = { labels: { "swarmd.host.users": "users" } };
+    return (await new ProjectCluster().up({ web }, { Secrets, isPlan: true })).warnings;
+  };
+  t.match(await warnings("ann:$apr1$x$y"), [/shop_web are closed, because line 1 .* has a hash/]);
+  t.same(await warnings("ann:secret"), []);
+});
+
 t.test("a rollback restores removed services, and ports that were exchanged", async t => {
   const cluster = new ProjectCluster();
   const spec = { Name: "ingress", Driver: "overlay", Ingress: true };

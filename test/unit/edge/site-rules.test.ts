@@ -101,6 +101,27 @@ t.test("a site is closed until its secret has valid lines", async t => {
   t.same([hashes(), rig.shown()?.problem], ['["<<users>:ann:a:b>","<<users>:bo:c d>"]', ""]);
 });
 
+t.test("an update warns of a secret that closes the site", async t => {
+  const rig = await cluster();
+  const ref = await create(rig, aSpec("web"));
+  rig.putSecret("users", "ann:$apr1$x$y\n");
+  const { version } = await rig.client.call("service.get", { ref }, never);
+  const spec = aSpec("web", { Labels: { "swarmd.host.users": "users" } });
+  const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
+  t.match(await rig.client.call("service.update", { ref, version, spec, ...rest }, never), {
+    warnings: [/service web are closed, because line 1 of secret users has a hash/],
+  });
+});
+
+t.test("hosts that would need the PROXY protocol are named", async t => {
+  const { client } = await cluster();
+  const named = async (front: object) =>
+    (await client.call("edge.on", { front }, never)).hostsTakenForProxies;
+  t.same(await named({ trusted: ["cloudflare", "10.0.0.0/24"] }), []);
+  t.ok((await named({ proxyProtocol: true }))?.includes("new"));
+  t.same(await named({ trusted: ["10.0.0.200"] }), []);
+});
+
 t.test("a stack finds its own secret by the short name, and none of another stack", async t => {
   const rig = await cluster();
   const stack = { [STACK_LABEL]: "shop" };
