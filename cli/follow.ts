@@ -10,8 +10,6 @@ import { Progress } from "./format/progress.ts";
 const POLL_MS = 200;
 /** Waits go on for minutes, and during an upgrade each manager restarts once. */
 const PATIENCE_MS = 30_000;
-/** systemd accepts connections for a daemon that is down, so a request can go without any answer. */
-const SILENCE_MS = 60_000;
 /** How long a look may still take when the wait is over. */
 const GRACE_MS = 5_000;
 const UNAVAILABLE = 503;
@@ -55,7 +53,7 @@ export function timeoutFlag(): Option {
 /**
  * Repeats `look` until it returns anything but `Pending`, and returns that. It looks at least once. Only
  * finished work lets it return: it throws what `look` throws, and after Ctrl-C, after the timeout, or
- * when no manager has answered for 30 s.
+ * when all requests have failed for 30 s.
  */
 export async function follow<T>(
   context: CliContext,
@@ -65,18 +63,20 @@ export async function follow<T>(
   const progress = new Progress(context, quiet);
   const untilMs = context.nowMs() + (parseDurationMs(timeout ?? "") ?? Number.POSITIVE_INFINITY);
   let last = new Pending(NO_ANSWER);
-  const checkEnd = (isLost: boolean, reason: string): void => {
+  const checkEnd = (isLost: boolean): void => {
     const end = (why: string): CliError => new CliError(`${why}\n${afterwards}`.trimEnd());
     if (context.interrupt.aborted) throw end("interrupted");
     if (context.nowMs() >= untilMs)
       throw end(last.late ?? `timed out after ${timeout}: ${last.reason}`);
-    if (isLost) throw end(reason);
+    if (isLost) throw end(last.reason);
   };
   for (let lostMs: number | null = null; ; ) {
     try {
-      const answer = await watched(look(progress), waitedMs =>
-        checkEnd(timeout === undefined && waitedMs >= SILENCE_MS, NO_ANSWER),
-      );
+      // systemd accepts connections for a daemon that is down, so a request can go without any answer.
+      const answer = await watched(look(progress), () => {
+        checkEnd(false);
+        progress.remind("no answer yet");
+      });
       if (!(answer instanceof Pending)) return answer;
       [last, lostMs] = [answer, null];
     } catch (error) {
@@ -86,7 +86,7 @@ export async function follow<T>(
     }
     progress.remind(last.reason);
     await context.sleep(everyMs);
-    checkEnd(lostMs !== null && context.nowMs() - lostMs >= PATIENCE_MS, last.reason);
+    checkEnd(lostMs !== null && context.nowMs() - lostMs >= PATIENCE_MS);
   }
 }
 
@@ -96,13 +96,13 @@ function isPassing(error: unknown): boolean {
   return error instanceof NoDaemonError || isBrokenOff(error);
 }
 
-/** Waits for `work`, unless `check` throws meanwhile. A suspension of the process adds no time. */
-function watched<T>(work: Promise<T>, check: (waitedMs: number) => void): Promise<T> {
+/** Waits for `work`, unless `check` throws meanwhile. */
+function watched<T>(work: Promise<T>, check: () => void): Promise<T> {
   const over = new AbortController();
   const watch = async (): Promise<never> => {
-    for (let waitedMs = GRACE_MS; ; waitedMs += GRACE_MS) {
+    for (;;) {
       await sleep(realClock, GRACE_MS, over.signal);
-      check(waitedMs);
+      check();
     }
   };
   return Promise.race([work, watch()]).finally(() => over.abort());
