@@ -59,8 +59,8 @@ export class ContainerDamage {
     const looks = await Promise.allSettled(
       others.map(one => this.#executor.inspect({ ...one, containerId: one.id }, signal)),
     );
-    return looks.length === 0 || looks.some(({ status }) => status === "fulfilled")
-      ? own
-      : undefined;
+    // Without a witness, the whole Engine may be at fault, and could not replace a program that still serves.
+    if (looks.length === 0) return own.phase === "running" ? undefined : own;
+    return looks.some(({ status }) => status === "fulfilled") ? own : undefined;
   }
 }

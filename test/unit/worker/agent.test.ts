@@ -901,6 +901,15 @@ t.test("an Engine that is away, slow or broken as a whole causes no removal", as
   }
 });
 
+t.test("a host's only container keeps running, because the Engine may be at fault", async t => {
+  const { node } = await failingNode(["a"]);
+  await node.apply([unassign("b")]);
+  await elapse(node.clock, 2 * DAMAGE_LIMIT_MS);
+  t.match(node.statuses.get("a"), { state: "running", err: /is unknown: readlink l/ });
+  t.same(node.running(), ["a"]);
+  await node.stop();
+});
+
 t.test("a task continues if somebody restarts its container", async t => {
   const node = new SimNode();
   await node.start();
