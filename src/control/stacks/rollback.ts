@@ -1,6 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
+import { sameService } from "../../model/service/spec-equality.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import { checkReturn } from "../access/services.ts";
 import type { OperationContext } from "../context.ts";
@@ -27,18 +28,34 @@ export interface RollbackArgs {
   readonly interruptsJobs?: boolean;
 }
 
-function targetOf({ view, nowMs }: OperationContext, { name, to }: RollbackArgs): Release {
-  const releases = releasesOf(view, name);
+/** Undoes what has happened last: a change from outside, or else the current release. */
+function previousOf({ view, nowMs }: OperationContext, stack: string): Release | undefined {
+  const releases = releasesOf(view, stack);
   const current = currentOf(releases);
+  if (current === undefined) return undefined;
+  const found = releases.find(one => one.origin === "outside" && one.number === current.number - 1);
+  // Unproven changes from outside that are older than the release, and that it has left alone.
+  const left = (found?.services ?? []).filter(spec => {
+    const service = view.serviceByName(spec.Name);
+    return found?.watched.includes(spec.Name) && service && sameService(service.spec, spec);
+  });
   // A new version of an external secret is a change from outside, but none that a rollback undoes.
   const isChanged =
-    current !== undefined &&
-    outsideChanges(view, name) !== null &&
-    stepsBackTo(view, current, nowMs).length > 0;
-  const newest = (current?.number ?? 0) - (isChanged ? 0 : 1);
-  const target = releases.findLast(({ number, state }) =>
-    to === 0 ? number <= newest && state === "deployed" : number === to,
-  );
+    outsideChanges(view, stack) !== null &&
+    stepsBackTo(view, current, nowMs).some(
+      ({ after }) => !left.some(one => one.Name === after?.Name),
+    );
+  // A return to it starts nothing that is unproven.
+  if (!isChanged && left.length === found?.watched.length) return found;
+  const newest = current.number - (isChanged ? 0 : 1);
+  return releases.findLast(({ number, state }) => number <= newest && state === "deployed");
+}
+
+function targetOf(ctx: OperationContext, { name, to }: RollbackArgs): Release {
+  const target =
+    to === 0
+      ? previousOf(ctx, name)
+      : releasesOf(ctx.view, name).find(({ number }) => number === to);
   if (target !== undefined) return target;
   const what = to === 0 ? "earlier release" : `release ${to}`;
   throw new SwarmError("not_found", `stack ${name} has no ${what}: swarmd stack history ${name}`);

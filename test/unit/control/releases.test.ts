@@ -300,9 +300,11 @@ t.test("a release neither fails for a service that others broke, nor adopts it",
     /^3 compose up, deployed/,
     "outside: worker: image worker:bad",
   ]);
-  t.match(await cluster.rollBack(), { returnsTo: 3 });
-  t.same(cluster.pass(15).runs(), ["db db:1", "web web:2", "worker worker:1"]);
-  t.match(await cluster.rollBack(), { returnsTo: 3 }, "release 4 has the broken worker again");
+  t.same((await cluster.rollBack()).changes, ["web: image web:1"], "a rollback undoes the release");
+  t.same((await cluster.pass(15).rollBack()).changes, ["web: image web:2"], "and then itself");
+  await changeOutside(cluster.pass(15), "web", "web:hotfix");
+  await cluster.pass(15).rollBack();
+  t.same(cluster.pass(15).runs(), ["db db:1", "web web:2", "worker worker:1"], "or a later change");
 });
 
 t.test("a release whose service another client changes at once was not seen working", async t => {
