@@ -15,14 +15,21 @@ import { samePlace } from "./service-planner.ts";
 export const constraintEnforcer: Planner = {
   name: "constraint-enforcer",
   keysAreIndependent: true,
-  keysOf: event => (isNodeChange(event) ? [event.id] : []),
+  keysOf,
   allKeys: view => [...view.table("nodes").all()].map(node => node.id),
   plan: planEnforcement,
 };
 
-function isNodeChange(event: RowEvent): boolean {
-  if (event.table !== "nodes" || event.after === null) return false;
-  return event.before === null || !samePlace(event.before, event.after);
+function keysOf(event: RowEvent, view: StateView): readonly string[] {
+  if (event.after === null) return [];
+  if (event.table === "nodes")
+    return event.before && samePlace(event.before, event.after) ? [] : [event.id];
+  if (event.table !== "services" || event.before?.spec === event.after.spec) return [];
+  // A task may have stayed only because its node met the constraints of the spec before.
+  return view.tasksOfService(event.id).flatMap(task => {
+    const node = nodeOf(view, task.nodeId);
+    return node && isBound(task) && !meetsConstraints(view, task, node) ? node.id : [];
+  });
 }
 
 function planEnforcement(view: StateView, nodeId: string): Plan {

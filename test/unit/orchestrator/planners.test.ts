@@ -6,6 +6,7 @@ import { SeededRng } from "../../../src/base/rng.ts";
 import { NS_PER_S } from "../../../src/base/units.ts";
 import type { NamedSpec, UpdateConfig } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
+import { withConstraint } from "../../../src/model/service/edit-spec.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
@@ -526,4 +527,23 @@ t.test("the addresses of plain containers leave no rows when their host is given
   clock.advance(25 * 3_600_000);
   while (plan() > 0) t.ok(store.view.table("tasks").size <= 1);
   t.equal(store.view.table("tasks").size, 0);
+});
+
+t.test("a task leaves a node that has changed while its constraint was lifted", async t => {
+  const sim = new SimCluster(1);
+  const free = spec("v1", 1);
+  const bound = withConstraint(free, "node.labels.off!=1");
+  sim.addNodes(1);
+  sim.addService("web", bound);
+  for (let i = 0; i < 10; i++) {
+    sim.settle();
+    sim.step(1);
+  }
+  sim.updateService("web", free);
+  sim.setLabel("n1", "off", "1");
+  sim.settle();
+  t.match(sim.store.view.tasksOfNode("n1"), [{ desiredState: "running" }]);
+  sim.updateService("web", bound);
+  sim.settle();
+  t.match(sim.store.view.tasksOfNode("n1"), [{ desiredState: "shutdown" }]);
 });
