@@ -128,6 +128,8 @@ export class ProjectCluster extends SimCluster {
   }
 
   #answer(nodeId: string, question: NodeQuestion): unknown {
+    if (question.kind === "get-image")
+      return { lack: this.missing.has(question.image) ? "not found" : "" };
     if (question.kind === "host-paths") {
       const own = this.paths.get(nodeId) ?? [];
       if (question.creates) this.paths.set(nodeId, [...own, ...question.paths]);

@@ -42,6 +42,7 @@ import { operation } from "../operation.ts";
 import { readSpec } from "../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../views.ts";
 import { createOnce } from "./creation.ts";
+import { fetchEarlierImage } from "./earlier-images.ts";
 import { lookForRequirements } from "./host-requirements.ts";
 import { dataWarnings } from "./volume-reports.ts";
 
@@ -132,6 +133,8 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const isBack = isRollback(args.rollback);
   const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
   await lookForRequirements(ctx, given);
+  if (previous !== null)
+    await fetchEarlierImage(ctx, rollbackOf(findService(ctx.view, args.ref), ctx.nowMs).spec);
   const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
     const service = findService(ctx.view, args.ref);
     const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);

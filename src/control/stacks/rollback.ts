@@ -14,6 +14,7 @@ import {
 } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { linesOf, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
+import { fetchEarlierImage } from "../ops/earlier-images.ts";
 import { againIfStale, idsFrom } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 
@@ -62,7 +63,10 @@ function targetOf(ctx: OperationContext, { name, to }: RollbackArgs): Release {
 }
 
 /** Gives all services of a stack the specs of an earlier release, in one transaction. */
-export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promise<RollbackOutcome> {
+export async function rollBackStack(
+  ctx: OperationContext,
+  args: RollbackArgs,
+): Promise<RollbackOutcome> {
   const { view, nowMs, person, by } = ctx;
   const { name: stack, isPlan } = args;
   const target = targetOf(ctx, args);
@@ -97,5 +101,7 @@ export function rollBackStack(ctx: OperationContext, args: RollbackArgs): Promis
     await ctx.submit([...writes, ...history.changes]);
     return { release: history.number, returnsTo, changes };
   };
-  return withLocks(ctx, stack, specsToRestore(view, target), () => againIfStale(attempt));
+  const specs = specsToRestore(view, target);
+  if (!isPlan) await Promise.all(specs.map(spec => fetchEarlierImage(ctx, spec)));
+  return withLocks(ctx, stack, specs, () => againIfStale(attempt));
 }

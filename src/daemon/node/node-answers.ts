@@ -24,7 +24,7 @@ import type { UsageMeter } from "../../worker/usage-meter.ts";
 export interface NodeAnswersDeps {
   readonly clock: Clock;
   readonly engine: DockerEngine;
-  readonly executor: Pick<DockerExecutor, "lookFor">;
+  readonly executor: Pick<DockerExecutor, "lookFor" | "getImage">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
   readonly bucket: Pick<BucketWork, "answers">;
@@ -53,6 +53,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
     "host-paths": lookAtPaths,
     requirements: question => deps.executor.lookFor(question),
+    "get-image": (question, signal) => deps.executor.getImage(question, signal),
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),
     "edge-traffic": () => deps.edge.recentTraffic(),

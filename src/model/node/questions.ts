@@ -194,6 +194,14 @@ const KINDS = {
     timeoutMs: 10_000,
     decode: value => ({ images: names(fieldsOf(value)["images"], IMAGES_PAGE) }),
   }),
+  /** The node pulls the image unless it has it. `lack` says why it still has not. */
+  "get-image": kind<
+    { readonly image: string; readonly registryAuth: string },
+    { readonly lack: string }
+  >({
+    timeoutMs: 11_000,
+    decode: value => ({ lack: textOf(fieldsOf(value)["lack"]) }),
+  }),
   /** The node removes as many of these as its disk needs, the longest unused first. */
   "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({
     timeoutMs: 120_000,

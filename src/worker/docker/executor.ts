@@ -191,6 +191,10 @@ export class DockerExecutor implements Executor {
     return { missing: await this.#requirements.lookFor(names) };
   }
 
+  async getImage({ image, registryAuth }: Question<"get-image">, signal: AbortSignal) {
+    return { lack: await this.#images.lackOf(image, registryAuth, signal) };
+  }
+
   async list(signal: AbortSignal): Promise<readonly FoundContainer[]> {
     const filters = { label: [`${CLUSTER_LABEL}=${this.#clusterId}`] };
     const items = await this.#engine.docker(signal).listContainers({ all: true, filters });

@@ -1,5 +1,6 @@
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
@@ -68,6 +69,18 @@ export class ImagePuller {
       this.#running.set(key, running);
     }
     await withSignal(running, signal);
+  }
+
+  /** Pulls an image that is missing. Returns why it still is, or nothing. A slow pull continues. */
+  async lackOf(image: string, registryAuth: string, signal: AbortSignal): Promise<string> {
+    if ((await this.#find(image, signal)) !== null) return "";
+    return withDeadline(this.#deps.clock, "the pull", REGISTRY_PATIENCE_MS, signal, inner =>
+      this.pull(image, registryAuth, inner),
+    ).then(
+      () => "",
+      (error: unknown) =>
+        isSwarmError(error, "deadline_exceeded") ? "it is still being pulled" : errorMessage(error),
+    );
   }
 
   async #get(image: string, registryAuth: string): Promise<void> {

@@ -277,3 +277,27 @@ t.test("a public port of a database is a note", async t => {
     /^note: shop_db publishes port 15432 \(PostgreSQL\) on every address of the hosts$/,
   );
 });
+
+t.test("a rollback that needs the place of a task is refused without its image", async t => {
+  const cluster = new ProjectCluster();
+  const Ports = [{ PublishedPort: 80, TargetPort: 80, PublishMode: "host" } as const];
+  for (const image of ["web:1", "web:2"]) {
+    const spec = {
+      ...projectSpec("web", { image }),
+      Mode: { Global: {} },
+      EndpointSpec: { Ports },
+    };
+    await cluster.up({}, { Services: [spec] });
+    cluster.pass(30);
+  }
+  cluster.missing.add("web:1");
+  const lacks = /lacks the image web:1 of shop_web: not found/;
+  t.match(await refused(cluster.rollBack()), lacks);
+  const { id: ref = "", version = 0, spec } = cluster.store.view.serviceByName("shop_web") ?? {};
+  const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "previous" };
+  t.match(await refused(cluster.call("service.update", { ref, version, spec, ...rest })), lacks);
+  t.same(cluster.pass().runs(), Array(3).fill("web web:2"));
+  cluster.missing.clear();
+  await cluster.rollBack();
+  t.same(cluster.pass().runs(), Array(3).fill("web web:1"));
+});

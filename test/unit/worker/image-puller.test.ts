@@ -164,3 +164,20 @@ t.test("a failed pull is logged once for all tasks", async t => {
   await pull("app:1");
   t.equal(warnings.length, 2);
 });
+
+t.test("a node says why it lacks an image", async t => {
+  const { engine, clock, puller, asked } = await rig(t);
+  const lackOf = (image: string) => puller.lackOf(image, "", new AbortController().signal);
+  answerPull(engine, { status: "done" });
+  t.equal(await lackOf("web:1"), "");
+  engine.json(PULL, { message: "manifest unknown" }, 404);
+  t.match(await lackOf("web:1"), /manifest unknown/);
+  engine.json(LOOK("web:1"), {});
+  t.equal(await lackOf("web:1"), "", "its own image needs no registry");
+  asked();
+  engine.on(PULL, () => undefined);
+  const slow = lackOf("web:2");
+  await eventually(() => engine.requests.includes(PULL), { what: "the pull" });
+  clock.advance(REGISTRY_PATIENCE_MS);
+  t.equal(await slow, "it is still being pulled");
+});
