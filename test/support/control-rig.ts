@@ -343,6 +343,7 @@ export interface ApiRig {
   /** The lines for the audit log. */
   readonly logged: RequestLine[];
   readonly socketPath: string;
+  readonly clusterSocketPath: string;
   close(): Promise<void>;
 }
 
@@ -355,10 +356,11 @@ export async function apiRig(
 ): Promise<ApiRig> {
   const dir = mkdtempSync(join(tmpdir(), "swarmd-api-"));
   const socketPath = join(dir, "swarmd.sock");
+  const clusterSocketPath = join(dir, "cluster.sock");
   const rng = new SeededRng(7);
   const logged: ApiRig["logged"] = [];
   const server = new ApiServer(
-    { socketPath, engineSocketPath, apiAddr, productVersion: "0.1.0" },
+    { socketPath, clusterSocketPath, engineSocketPath, apiAddr, productVersion: "0.1.0" },
     {
       lifecycle: rig.lifecycle,
       manager: () => rig.lifecycle.manager(),
@@ -383,5 +385,5 @@ export async function apiRig(
     await server.close();
     rmSync(dir, { recursive: true, force: true });
   };
-  return { server, logged, socketPath, close };
+  return { server, logged, socketPath, clusterSocketPath, close };
 }

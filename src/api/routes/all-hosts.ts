@@ -6,6 +6,7 @@ import { containersOfHosts, type HostContainers } from "../engine/host-container
 import type { Exchange } from "../exchange.ts";
 import { boolParam, countParam, filtersParam } from "../http/query.ts";
 import type { ApiRoute } from "../route.ts";
+import { passWithClusterIds } from "./containers.ts";
 import { infoOf } from "./system.ts";
 
 /**
@@ -17,6 +18,10 @@ type Json = Readonly<Record<string, unknown>>;
 
 /** Says on which host a container is. Clients no longer show names with a slash. */
 const HOST_LABEL = "swarmd.node";
+/** Follows a node's id in that of its row, so that `docker inspect NODE_ID` still finds the node. */
+const SILENT_SUFFIX = "-unknown";
+/** Clients expect these objects in every container. */
+const NO_SETTINGS = { HostConfig: {}, NetworkSettings: { Networks: {} }, Mounts: [] } as const;
 const NANO = 1e9;
 
 async function allNodes(exchange: Exchange): Promise<readonly Node[]> {
@@ -38,7 +43,7 @@ function withHost({ node, containers }: HostContainers): readonly Json[] {
 /** Docker's client shows no warnings with a list, so a host that does not answer gets a row. */
 function silentRow({ node, problem }: HostContainers): Json {
   return {
-    Id: node.id,
+    Id: `${node.id}${SILENT_SUFFIX}`,
     Names: [`/${hostnameOf(node)}`],
     Image: "unknown",
     Command: "",
@@ -47,7 +52,25 @@ function silentRow({ node, problem }: HostContainers): Json {
     Status: `No answer from this node: ${problem}`,
     Ports: [],
     Labels: { [HOST_LABEL]: hostnameOf(node) },
+    ...NO_SETTINGS,
   };
+}
+
+/** Many clients inspect all that they list. That also works if the host has come back in between. */
+async function inspect(exchange: Exchange): Promise<void> {
+  const ref = exchange.param("ref");
+  const nodes = ref.endsWith(SILENT_SUFFIX) ? await allNodes(exchange) : [];
+  const node = nodes.find(({ id }) => ref === `${id}${SILENT_SUFFIX}`);
+  if (node === undefined) return passWithClusterIds(exchange);
+  exchange.reply(200, {
+    Id: ref,
+    Name: `/${hostnameOf(node)}`,
+    Image: null,
+    Created: new Date(node.createdAtMs).toISOString(),
+    State: { Status: "unknown", Running: false, Error: "No answer from this node" },
+    Config: { Image: "unknown", Tty: false, Labels: { [HOST_LABEL]: hostnameOf(node) } },
+    ...NO_SETTINGS,
+  });
 }
 
 /** `before` and `since` name a container, which only one Engine knows. Returns the times of creation. */
@@ -131,6 +154,7 @@ const refuseChange = refusing(
 
 export const ALL_HOSTS_ROUTES: readonly ApiRoute[] = [
   { method: "GET", pattern: "/containers/json", access: "admin", handler: list },
+  { method: "GET", pattern: "/containers/{ref}/json", access: "admin", handler: inspect },
   { method: "GET", pattern: "/info", access: "admin", handler: info },
   {
     method: "POST",

@@ -36,7 +36,7 @@ function pass(exchange: Exchange, answer: EngineAnswer, body: string): void {
   response.end(bytes);
 }
 
-async function show(exchange: Exchange): Promise<void> {
+export async function passWithClusterIds(exchange: Exchange): Promise<void> {
   await passSeen(exchange, text => text);
 }
 
@@ -57,7 +57,7 @@ async function passSeen(exchange: Exchange, select: (json: string) => string): P
 async function list(exchange: Exchange): Promise<void> {
   const { request, query, deps, signal, limited } = exchange;
   const mustTranslate = /"(?:network|is-task)"/.test(query.get("filters") ?? "");
-  if (!mustTranslate && limited === null) return show(exchange);
+  if (!mustTranslate && limited === null) return passWithClusterIds(exchange);
   const filters = filtersParam(query);
   let url = request.url ?? "";
   const networks = valuesOf(filters, "network");
@@ -257,7 +257,12 @@ function objectAt(value: Json | null, key: string): Json {
 
 export const CONTAINER_ROUTES = [
   { method: "GET", pattern: "/containers/json", access: "view", handler: list },
-  { method: "GET", pattern: "/containers/{ref}/json", access: "admin", handler: show },
+  {
+    method: "GET",
+    pattern: "/containers/{ref}/json",
+    access: "admin",
+    handler: passWithClusterIds,
+  },
   { method: "POST", pattern: "/containers/create", access: "admin", handler: create },
   { method: "POST", pattern: "/containers/{ref}/start", access: "admin", handler: start },
   { method: "POST", pattern: "/containers/{ref}/restart", access: "admin", handler: start },
