@@ -92,7 +92,9 @@ export async function follow<T>(
 
 /** Whether the same question may be answered soon: a daemon restarts, or a leader is elected. */
 function isPassing(error: unknown): boolean {
-  if (error instanceof ApiError) return error.status === UNAVAILABLE;
+  // As in Docker, the lack of a leader has status 500.
+  if (error instanceof ApiError)
+    return error.status === UNAVAILABLE || error.refusal === "no-leader";
   return error instanceof NoDaemonError || isBrokenOff(error);
 }
 

@@ -9,6 +9,7 @@ import { plainSwitches } from "../../cli/argv.ts";
 import { ApiClient, ApiError } from "../../cli/client.ts";
 import type { CliContext } from "../../cli/context.ts";
 import { visible } from "../../cli/format/visible.ts";
+import { REFUSAL_HEADER } from "../../src/model/api/answer-notes.ts";
 
 /** Runs the command line against a daemon that answers from a table. */
 
@@ -42,6 +43,8 @@ export async function fakeDaemon(
     const answer: unknown = typeof entry === "function" ? await entry() : entry;
     response.statusCode = answer === undefined ? 404 : 200;
     if (answer instanceof ApiError) response.statusCode = answer.status;
+    if (answer instanceof ApiError && answer.refusal !== null)
+      response.setHeader(REFUSAL_HEADER, answer.refusal);
     response.end(JSON.stringify(answer ?? { message: `no such thing: ${path}` }));
   });
   await new Promise<void>(resolve => server.listen(socket, resolve));

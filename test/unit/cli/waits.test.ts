@@ -5,6 +5,8 @@ import { ApiError } from "../../../cli/client.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import { CliError } from "../../../cli/errors.ts";
 import { addCommands } from "../../../cli/program.ts";
+import { toHttpError } from "../../../src/api/errors.ts";
+import { noLeader } from "../../../src/control/core/errors.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 /** Each command that waits meets Ctrl-C, the death of the leader, slow work and its timeout. */
@@ -147,11 +149,14 @@ interface Events {
   readonly killLeader: () => void;
   /** The manager is back, and refuses everything until `finish`. */
   readonly restart: () => Promise<unknown>;
+  /** The manager knows no leader until `finish`. */
+  readonly elect: () => void;
   /** As by Ctrl-Z, for an hour. */
   readonly suspend: () => void;
   readonly finish: () => void;
 }
 
+const NO_LEADER = toHttpError(noLeader());
 const FOLDER = t.testdir({ "compose.yaml": FILE });
 /** Each sleep takes this long, so that a minute has few looks. */
 const SLEEP_MS = 4_000;
@@ -166,14 +171,18 @@ async function run(
   const answers: Record<string, unknown> = { ...ALWAYS, ...open };
   const { socket, server } = await fakeDaemon(t, answers);
   const [interrupt, output] = [new AbortController(), new AbortController()];
+  const refuse = (status: number, message: string): void => {
+    for (const route of Object.keys(answers)) answers[route] = new ApiError(status, message);
+  };
   const events: Events = {
     interrupt: () => interrupt.abort(),
     closeOutput: () => output.abort(),
     killLeader: () => server.close().closeAllConnections(),
     restart: () => {
-      for (const route of Object.keys(answers)) answers[route] = new ApiError(503, "no leader");
+      refuse(503, "the manager is starting");
       return once(server.listen(socket), "listening");
     },
+    elect: () => refuse(NO_LEADER.status, NO_LEADER.message),
     suspend: () => {
       suspendedMs += 3_600_000;
     },
@@ -208,8 +217,8 @@ for (const [full, work] of COMMANDS) {
     const interrupted = failure(await run(t, line, work, "interrupt"));
     t.match(interrupted, /interrupted\n/, "Ctrl-C");
     t.match(interrupted, afterwards);
-    const elected = await run(t, line, work, "killLeader", "restart", "finish");
-    t.match(elected, { error: null, sleeps: 3 }, "it outlasts the leader");
+    const elected = await run(t, line, work, "killLeader", "restart", "elect", "finish");
+    t.match(elected, { error: null, sleeps: 4 }, "it outlasts the leader");
     const lost = failure(await run(t, line, work, "killLeader"));
     t.match(lost, /Cannot connect/, "no manager returns");
     t.match(lost, afterwards);
