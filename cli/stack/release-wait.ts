@@ -76,7 +76,7 @@ async function tellFailure(
 ): Promise<void> {
   const { service = "", reason = "", jobs = [] } = release.failure ?? {};
   context.warn(`${unscoped(stack, service)} has failed: ${reason}`);
-  for (const line of await lastLines(context, service)) context.warn(`  | ${line}`);
+  for (const line of await lastLines(context, service, release)) context.warn(`  | ${line}`);
   if (release.state !== "rolled back") return;
   if (jobs.length > 0) {
     const names = jobs.map(job => unscoped(stack, job)).join(", ");
@@ -85,15 +85,32 @@ async function tellFailure(
   context.warn(`Returning to release ${release.returnsTo}`);
 }
 
-/** The end of the log of the task that has failed last. None if the rollback has removed its service. */
-async function lastLines(context: CliContext, service: string): Promise<readonly string[]> {
+/**
+ * The task whose log explains the failure. One that is unhealthy or exits with 0 has not failed, and the
+ * newest may be of the rollback. Earlier tasks count only if the release has made none.
+ */
+export function taskToBlame<T extends Pick<ApiTask, "CreatedAt" | "Status">>(
+  tasks: readonly T[],
+  releasedAtMs: number,
+): T | undefined {
+  const all = [...tasks].sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const own = all.filter(({ CreatedAt }) => Date.parse(CreatedAt) >= releasedAtMs);
+  const isFaulty = ({ Status }: T): boolean =>
+    Status.State === "failed" || Status.Health !== undefined;
+  return (own.length > 0 ? own : all).findLast(isFaulty) ?? own[0];
+}
+
+/** The end of that task's log. None if the rollback has removed its service. */
+async function lastLines(
+  context: CliContext,
+  service: string,
+  { atMs }: ReleaseView,
+): Promise<readonly string[]> {
   const client = context.client();
   const signal = AbortSignal.timeout(LOG_TIMEOUT_MS);
   try {
     const filters = JSON.stringify({ service: [service] });
-    const [task] = (await client.get<ApiTask[]>("/tasks", { filters }))
-      .filter(({ Status }) => Status.State === "failed")
-      .sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
+    const task = taskToBlame(await client.get<ApiTask[]>("/tasks", { filters }), atMs);
     if (task === undefined) return [];
     const query = { stdout: 1, stderr: 1, tail: LOG_LINES };
     const answer = await client.open("GET", `/tasks/${task.ID}/logs`, { query, signal });
