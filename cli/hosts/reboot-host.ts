@@ -1,9 +1,10 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
 import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../src/model/state/reboot.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending } from "../follow.ts";
+import { follow, Pending, type Wait } from "../follow.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
 import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
@@ -46,27 +47,31 @@ export async function examineHost(
 export async function rebootHost(
   context: CliContext,
   node: ApiNode,
-  timeout: string,
+  { timeout, isLast }: { readonly timeout: string; readonly isLast: boolean },
 ): Promise<void> {
   const name = nameOf(node);
   const tell = (step: string): void => context.out(`${name}: ${step}\n`);
-  const until = (missing: () => Promise<string>): Promise<void> =>
-    waitFor(context, timeout, missing);
   const earlier = turnOf({ labels: node.Spec.Labels ?? {} });
   const { boot } = await withHost(context, node, examineHost);
-  const turn = earlier ?? { availability: node.Spec.Availability, boot };
-  // What did not work before is not caused by the reboot.
-  const broken = earlier === null ? await shortServices(context) : [];
+  const turn = earlier ?? {
+    availability: node.Spec.Availability,
+    boot,
+    broken: (await shortServices(context)).map(({ id }) => id),
+  };
   if (boot === turn.boot) {
     tell("replacing its tasks");
     await vacate(context, node, turn, timeout);
     tell("rebooting");
     await withHost(context, node, host => host.run(REBOOT));
   }
-  await until(() => whyNotBack(context, node, turn));
+  await waitFor(context, { timeout }, () => whyNotBack(context, node, turn));
   await endTurn(context, node, turn, [REBOOT_LABEL, REBOOT_DUE_LABEL]);
-  await until(async () => {
-    const short = (await shortServices(context)).filter(service => !broken.includes(service));
+  // Nothing is left to continue after the last host, so the same command would reboot all again.
+  const afterwards = isLast ? "All reboots are done: do not repeat the command" : AGAIN;
+  await waitFor(context, { timeout, afterwards }, async () => {
+    const short = (await shortServices(context))
+      .filter(({ id }) => !turn.broken.includes(id))
+      .map(service => service.name);
     return short.length === 0 ? "" : `${short.join(", ")} must have all tasks: see swarmd status`;
   });
   tell("ready");
@@ -94,7 +99,7 @@ async function vacate(
   try {
     const replicas = await replicasOn(context, node);
     if (node.Spec.Availability !== "drain") await become("pause");
-    await waitFor(context, timeout, async () => {
+    await waitFor(context, { timeout }, async () => {
       const { waiting, fault } = await handOver();
       if (fault !== "") throw new CliError(`${nameOf(node)} is not rebooted, because ${fault}`);
       return waiting.length === 0 ? "" : `${waiting.join(", ")} must run on another node`;
@@ -145,12 +150,13 @@ async function whyNotBack(context: CliContext, node: ApiNode, turn: Turn): Promi
   return isUp ? "" : `${name} must be ready`;
 }
 
-/** The names of the services that lack tasks, without jobs. */
-async function shortServices(context: CliContext): Promise<readonly string[]> {
+/** The services that lack tasks, without jobs. */
+async function shortServices(
+  context: CliContext,
+): Promise<readonly Pick<NamedVerdict, "id" | "name">[]> {
   const client = context.client();
   const verdicts = await patiently(context, () => verdictsOf(client));
-  if (verdicts !== null)
-    return verdicts.flatMap(one => (one.missing > 0 || one.state === "looping" ? one.name : []));
+  if (verdicts !== null) return verdicts.filter(one => one.missing > 0 || one.state === "looping");
   // COMPAT(0.3): it counts a service that has done its work, too.
   const services = await patiently(context, () =>
     client.get<ApiService[]>("/services", { status: true }),
@@ -160,16 +166,16 @@ async function shortServices(context: CliContext): Promise<readonly string[]> {
       ({ JobStatus, ServiceStatus: tasks }) =>
         !JobStatus && tasks && tasks.RunningTasks < tasks.DesiredTasks,
     )
-    .map(({ Spec }) => Spec.Name);
+    .map(({ ID, Spec }) => ({ id: ID, name: Spec.Name }));
 }
 
 /** Waits until `missing` returns nothing. */
 function waitFor(
   context: CliContext,
-  timeout: string,
+  wait: Partial<Wait>,
   missing: () => Promise<string>,
 ): Promise<void> {
-  return follow(context, { afterwards: AGAIN, timeout, everyMs: POLL_MS }, async () => {
+  return follow(context, { afterwards: AGAIN, everyMs: POLL_MS, ...wait }, async () => {
     const reason = await missing();
     return reason === "" ? undefined : new Pending(reason);
   });

@@ -60,9 +60,10 @@ export async function rebootHosts(
     refuse(rebootRefusal(next, hosts));
     const nodes = hosts.map(({ node }) => node);
     hosts = await withOtherManager(context, next.node, nodes, async asked => {
-      await rebootHost(asked, next.node, flags.timeout);
+      const isLast = left.size === 1;
+      await rebootHost(asked, next.node, { timeout: flags.timeout, isLast });
       // The last host has come back without its tasks.
-      if (left.size === 1) await offerRebalance(asked, asked.client(), "move");
+      if (isLast) await offerRebalance(asked, asked.client(), "move");
       return listHosts(asked);
     });
     left.delete(next.id);

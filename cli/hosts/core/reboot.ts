@@ -17,16 +17,18 @@ export interface Turn {
   readonly availability: string;
   /** Another value on the host means that it has rebooted. */
   readonly boot: string;
+  /** The ids of the services that lacked tasks before. The reboot does not wait for them. */
+  readonly broken: readonly string[];
 }
 
-export function turnText({ availability, boot }: Turn): string {
-  return `${availability} ${boot}`;
+export function turnText({ availability, boot, broken }: Turn): string {
+  return [availability, boot, ...broken].join(" ");
 }
 
 export function turnOf({ labels }: Pick<RebootNode, "labels">): Turn | null {
-  const [, availability, boot] =
-    /^(active|pause|drain) (\S+)$/.exec(labels[REBOOT_LABEL] ?? "") ?? [];
-  return availability === undefined || boot === undefined ? null : { availability, boot };
+  const [availability = "", boot = "", ...broken] = labels[REBOOT_LABEL]?.split(" ") ?? [];
+  const isValid = ["active", "pause", "drain"].includes(availability) && boot !== "";
+  return isValid ? { availability, boot, broken } : null;
 }
 
 /** The commands that have still to reboot the node: each is `all`, or the names of its hosts. */

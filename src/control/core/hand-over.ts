@@ -27,8 +27,9 @@ export function handOverOf(view: StateView, nodeId: string): HandOver {
     const successors = others.filter(one => one.slot === task.slot && one.createdAtMs >= markedMs);
     const heir = successors.find(({ desiredState }) => isWanted(desiredState));
     if (heir !== undefined && isServing(view, heir) && !isLeaving) continue;
-    // An earlier move has left this task behind.
-    if (isTerminal(task.status.state) && heir === undefined) continue;
+    // An earlier move has left this task behind. What its replica has done since is another matter.
+    const hadMoved = successors.some(one => one.runningSinceMs > 0 && one.runningSinceMs < sinceMs);
+    if (isTerminal(task.status.state) && (heir === undefined || hadMoved)) continue;
     const failed = successors.find(endedByItself);
     if (failed !== undefined)
       return { waiting, fault: `a replacement failed: ${problemOf(view, failed)}` };
