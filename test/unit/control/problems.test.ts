@@ -236,6 +236,7 @@ t.test("managers", async t => {
     "urgent: Host m2 is unreachable: the cluster cannot lose another manager",
   ]);
   t.match(cluster.lines({ managers: managers(["m1", "m2"]) })[0], /no leader: .*managers: m1; m2/);
+  t.notMatch(cluster.lines({ managers: managers(["m1", "m2"]) }).join(), "cannot lose another");
   t.match(cluster.problems({ managers: managers([], ["m1", "m2"]) }), [
     { level: "warning", kind: "managers", command: "swarmd node promote w1" },
   ]);

@@ -1,6 +1,13 @@
 import t from "tap";
-import { nextToReboot, type RebootNode, rebootRefusal } from "../../../cli/hosts/core/reboot.ts";
+import {
+  nextToReboot,
+  type RebootNode,
+  rebootRefusal,
+  turnOf,
+  turnText,
+} from "../../../cli/hosts/core/reboot.ts";
 import { handOverOf } from "../../../src/control/core/hand-over.ts";
+import { hostProblems } from "../../../src/control/core/problems/hosts.ts";
 import { REBOOT_LABEL } from "../../../src/model/state/reboot.ts";
 import type { Availability } from "../../../src/model/state/rows.ts";
 import { PoolCluster } from "../../support/pool-cluster.ts";
@@ -85,6 +92,45 @@ t.test("a replacement that fails stops the reboot, and the old task stays", asyn
   become(pool, "n1", "active");
   pool.rest();
   t.equal(pool.nodesOf("web").length, 2);
+});
+
+t.test(
+  "the crash of a replica that left the host at an earlier reboot stops no later one",
+  async t => {
+    const pool = new PoolCluster(1, 2);
+    const { store } = pool.sim;
+    pool.put("web");
+    pool.rest();
+    const [home = ""] = pool.nodesOf("web");
+    for (const availability of ["pause", "active", "pause"] as const) {
+      become(pool, home, availability);
+      pool.rest();
+    }
+    store.put({
+      op: "taskStatus",
+      id: pool.tasksOf("web")[0]?.id ?? "",
+      status: aStatus("failed"),
+    });
+    pool.sim.settle();
+    t.same(handOverOf(store.view, home), { waiting: [], fault: "" });
+  },
+);
+
+t.test("a host that an interrupted reboot has left drained is a problem", async t => {
+  const pool = new PoolCluster(1, 1);
+  const managers = [{ nodeId: "n1", leader: true, voter: true, reachable: true }];
+  const problems = () => hostProblems(pool.sim.store.view, { managers, backups: [] }, []);
+  become(pool, "n1", "drain");
+  t.match(problems(), [{ level: "warning", command: /^swarmd host reboot / }]);
+  become(pool, "n1", "active");
+  t.same(problems(), []);
+});
+
+t.test("a reboot that is continued knows which services did not work before it", async t => {
+  const turn = { availability: "active", boot: "1", broken: ["s1", "s2"] };
+  t.same(turnOf({ labels: { [REBOOT_LABEL]: turnText(turn) } }), turn);
+  t.same(turnOf({ labels: TURN }), { ...turn, broken: [] });
+  t.equal(turnOf({ labels: { [REBOOT_LABEL]: "next week" } }), null);
 });
 
 t.test("the order of hosts, and the quorum", async t => {

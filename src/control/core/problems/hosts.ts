@@ -2,6 +2,7 @@ import { listed } from "../../../base/text.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { inodePercent, isUnderPressure, spacePercent } from "../../../model/state/disk.ts";
+import { isRebooting } from "../../../model/state/reboot.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -34,13 +35,13 @@ export function hostProblems(
 ): readonly Problem[] {
   const voters = managers.filter(({ voter }) => voter);
   const away = new Set(voters.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId));
-  const isAtLimit = voters.length - away.size - 1 <= voters.length / 2;
+  const isAtLimit = voters.length - away.size === Math.floor(voters.length / 2) + 1;
   const affected = ofServices.filter(({ cause }) => cause === "down").map(({ owner }) => owner);
   const problems = [quorumProblem(view, managers), fewManagers(view, voters.length)];
   for (const node of view.table("nodes").all()) {
     const isAway = away.has(node.id);
     if (node.status.state === "ready" && !isAway) {
-      problems.push(engineProblem(view, node), diskProblem(view, node));
+      problems.push(engineProblem(view, node), diskProblem(view, node), openReboot(view, node));
       continue;
     }
     const effects = [
@@ -107,6 +108,22 @@ function absence(view: StateView, { id, spec, status }: Node, effects: readonly 
     detail: [status.message, ...effects].filter(text => text !== "").join("; "),
     command: `swarmd node ps ${name}`,
     link: `#/hosts/${id}`,
+    owner: "",
+  };
+}
+
+/** Only the command ends a reboot. If it was interrupted, the node stays drained. */
+function openReboot(view: StateView, node: Node): Problem | null {
+  if (!isRebooting(node)) return null;
+  const name = hostOf(view, node.id);
+  return {
+    key: `reboot/${node.id}`,
+    kind: "drained-host",
+    level: "warning",
+    text: `The reboot of ${name} is not complete`,
+    detail: "the host starts no tasks. If the command no longer runs, repeat it",
+    command: `swarmd host reboot ${name}`,
+    link: `#/hosts/${node.id}`,
     owner: "",
   };
 }

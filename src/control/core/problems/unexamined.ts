@@ -28,6 +28,7 @@ export function isUnexamined(
     case "engine":
       return isAway(id) || nodes.get(id)?.description?.isEngineLost === true;
     case "disk":
+    case "reboot":
       return isAway(id);
     case "network":
       return isAway(id) || (nodes.get(id)?.unreachableFrom ?? []).some(isAway);
