@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import {
   chmod,
   cp,
-  mkdir,
   mkdtemp,
   readdir,
   readFile,
@@ -31,6 +30,10 @@ export const DEBIAN_LAYOUT: Layout = {
   },
 };
 const DEBIAN_NAMES = { x64: "amd64", arm64: "arm64" } as const;
+const CONFFILES = {
+  "swarmd.yaml": "/etc/swarmd/swarmd.yaml",
+  "needrestart.conf": "/etc/needrestart/conf.d/swarmd.conf",
+};
 const SCRIPTS = ["postinst", "prerm", "postrm"];
 
 /** Debian sorts `~rc.1` before the release, as npm sorts `-rc.1`. */
@@ -51,8 +54,9 @@ export async function makeDebianPackage(
   if (existsSync(join(docs, "LICENSE"))) {
     await rename(join(docs, "LICENSE"), join(docs, "copyright"));
   }
-  await mkdir(join(root, "etc/swarmd"), { recursive: true });
-  await cp(template("debian/swarmd.yaml"), join(root, "etc/swarmd/swarmd.yaml"));
+  for (const [name, path] of Object.entries(CONFFILES)) {
+    await cp(template(`debian/${name}`), join(root, path));
+  }
   const control = await mkdtemp(join(tmpdir(), "swarmd-control-"));
   try {
     await writeControl(control, architecture, await bytesBelow(root));
@@ -116,7 +120,7 @@ async function writeControl(
     await cp(template(`debian/${script}`), join(folder, script));
     await chmod(join(folder, script), 0o755);
   }
-  await writeFile(join(folder, "conffiles"), "/etc/swarmd/swarmd.yaml\n");
+  await writeFile(join(folder, "conffiles"), `${Object.values(CONFFILES).join("\n")}\n`);
   const fields = await readFile(template("debian/control"), "utf8");
   await writeFile(
     join(folder, "control"),

@@ -13,8 +13,9 @@ else head -n 1 ${LOCK}; fi`;
 }
 
 /**
- * Fresh hosts run apt by themselves in their first minutes, so it waits for its locks. An interrupted
- * installation is completed first. needrestart would restart the Engine and other services.
+ * Fresh hosts run apt by themselves in their first minutes, so it waits for its locks. apt's own option
+ * for that leaves out those of lists and downloads. An interrupted installation is completed first.
+ * needrestart would restart the Engine and other services.
  *
  * Old lists name files that mirrors have deleted, so they are always updated. That fails if any one
  * source is broken, and the installation may still work.
@@ -22,19 +23,21 @@ else head -n 1 ${LOCK}; fi`;
  * `available` needs a version to install: apt also knows names that other packages only mention.
  */
 const APT = `
-export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+export LANGUAGE= DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 if command -v cloud-init >/dev/null; then timeout 600 cloud-init status --wait >/dev/null 2>&1 || :; fi
 unlocked() {
   tries=0
   until said=$("$@" 2>&1); do
     tries=$((tries + 1))
-    if [ "$tries" -gt 300 ] || [ "$said" = "\${said#* lock}" ]; then echo "$said" >&2; return 1; fi
+    if [ "$tries" -gt 900 ] || ! echo "$said" | grep -qE 'Could not get lock|locked by another'; then
+      echo "$said" >&2; return 1
+    fi
     sleep 2
   done
+  echo "$said" >&2
 }
 install() {
-  apt-get -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold -y -q \\
-    install --no-install-recommends "$@" 1>&2
+  unlocked apt-get -o Dpkg::Options::=--force-confold -y -q install --no-install-recommends "$@"
 }
 available() { apt-cache show --no-all-versions "$1" 2>/dev/null | grep -q '^Version:'; }
 unlocked dpkg --configure -a --force-confold
@@ -58,13 +61,36 @@ export const START_ENGINE = "systemctl enable --now docker 1>&2\n";
 
 export const START_SWARMD = "systemctl enable --now swarmd 1>&2\n";
 
-/** Installs the package at this path, and deletes it. */
+/**
+ * Ubuntu 22.04 has restic 0.12, which cannot read compressed repositories. The package of 24.04 replaces
+ * it, from the host's own mirror and with apt's check of signatures. Its lists are temporary, so that no
+ * other package of that release can follow.
+ */
+const NEWER_RESTIC = `
+newer_restic() (
+  mirror=$(apt-cache madison restic | awk '$6 == "jammy/universe" { print $5; exit }')
+  [ -n "$mirror" ] && dir=$(mktemp -d) && cd "$dir" || exit
+  trap 'rm -rf "$dir"' EXIT
+  chmod 755 . && mkdir -p lists/partial none
+  printf 'deb %s %s universe\\n' "$mirror" noble "$mirror" noble-updates >sources.list
+  set -- -q -o "Dir::Etc::SourceList=$dir/sources.list" -o "Dir::Etc::SourceParts=$dir/none" \\
+    -o "Dir::State::Lists=$dir/lists" -o "Dir::Cache=$dir" -o Acquire::Languages=none
+  apt-get "$@" update && apt-get "$@" download restic && install ./restic_*.deb
+)
+is_restic_old() { restic version 2>/dev/null | grep -qE '^restic 0\\.([0-9]|1[0-3])\\.'; }
+if is_restic_old && { ! newer_restic 1>&2 || is_restic_old; }; then
+  echo 'Warning: its restic is too old for backups. Put 0.14 or newer into /usr/local/bin'
+fi
+`;
+
+/** Installs the package at this path, and deletes it. Prints only warnings. */
 export function installPackage(path: string): string {
   return `set -e
 ${APT}
 if available wireguard-tools; then install wireguard-tools; fi
 if available rsync; then install rsync; fi
 if available restic && ! command -v restic >/dev/null; then install restic; fi
+${NEWER_RESTIC}
 # swarmd starts the proxy itself when host names are served.
 if available haproxy && ! command -v haproxy >/dev/null; then
   install haproxy

@@ -29,6 +29,19 @@ cp -r /root/.ssh /home/${name}/
 chown -R ${name}: /home/${name}/.ssh`;
 }
 
+/** A suite of a mirror, with two packages whose programs print their version. */
+function ubuntuSuite(suite: string, version: string): string {
+  return `lists=dists/${suite}/universe/binary-$(dpkg --print-architecture)
+mkdir -p "/srv/ubuntu/$lists" && cd /srv/ubuntu
+for name in restic other; do
+  mkdir -p $name/DEBIAN $name/usr/bin
+  printf '#!/bin/sh\\necho %s ${version}\\n' $name >$name/usr/bin/$name && chmod -R 755 $name
+  printf 'Package: %s\\nVersion: ${version}\\nArchitecture: all\\n' $name >$name/DEBIAN/control
+  dpkg-deb --build $name "$lists"
+done
+apt-ftparchive packages "$lists" >"$lists/Packages"`;
+}
+
 /** sshd drops connections while two others are not authenticated. */
 const FEW_STARTS = "MaxStartups 2:100:2";
 
@@ -117,6 +130,19 @@ echo 'APT::Get::Simulate "true";' >/etc/apt/apt.conf.d/simulate`);
 mkdir -p /sys/module/apparmor/parameters
 echo Y >/sys/module/apparmor/parameters/enabled`);
     t.match(await installed(INSTALL_ENGINE), /^Inst apparmor /m);
+  });
+
+  await t.test("on Ubuntu 22.04, restic comes from the next release, and nothing else", async t => {
+    await fish.sh(`set -e
+${ubuntuSuite("jammy", "0.12.1")}
+echo 'deb file:/srv/ubuntu jammy universe' >/etc/apt/sources.list
+printf '%s "true";\\n' Acquire::AllowInsecureRepositories APT::Get::AllowUnauthenticated \\
+  >/etc/apt/apt.conf.d/unsigned`);
+    const install = (): Promise<string> => fish.sh(installPackage("other"));
+    t.match(await install(), /^Warning: its restic is too old/, "the mirror has no other release");
+    await fish.sh(`${ubuntuSuite("noble", "0.16.3")}\n${ubuntuSuite("noble-updates", "0.16.4")}`);
+    t.equal(await install(), "");
+    t.equal(await fish.sh("restic version; other"), "restic 0.16.4\nother 0.12.1\n");
   });
 
   await t.test("those that cannot be used are named with the reason", async t => {
