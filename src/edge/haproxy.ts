@@ -31,7 +31,7 @@ export interface HaproxyDeps {
 interface Loaded {
   readonly pid: number;
   readonly installedMs: number;
-  readonly thumbprint: string;
+  readonly config: string;
   readonly plan: SitePlan;
 }
 
@@ -83,7 +83,9 @@ export class Haproxy {
     const loaded = (await this.isCurrent()) ? this.#loaded : null;
     this.#loaded = null;
     const plan = planSites(settings, sites, this.#refused);
-    if (loaded?.thumbprint !== settings.thumbprint || !(await this.#change(loaded.plan, plan))) {
+    // Also before a reload: the old process keeps its connections, which must get the new rules.
+    const isChanged = loaded !== null && (await this.#change(loaded.plan, plan));
+    if (!isChanged || loaded.config !== configText(this.#host, settings)) {
       await this.#load(settings, sites);
       return;
     }
@@ -125,12 +127,11 @@ export class Haproxy {
 
   /** Leaves out a certificate that HAProxy refuses, so that it concerns only its own name. */
   async #load(settings: EdgeSettings, sites: readonly Site[]): Promise<void> {
-    const { thumbprint } = settings;
     const installedMs = await this.#process.installedMs();
     this.#refused.clear();
     for (;;) {
       const plan = planSites(settings, sites, this.#refused);
-      const config = configText(this.#host, thumbprint);
+      const config = configText(this.#host, settings);
       await this.#files.writeAll(
         new Map([...siteFiles(this.#host.dir, plan), [CONFIG_FILE, config]]),
       );
@@ -143,7 +144,7 @@ export class Haproxy {
         this.#refused.set(host, pem);
         continue;
       }
-      this.#loaded = { pid: await this.#process.load(), installedMs, thumbprint, plan };
+      this.#loaded = { pid: await this.#process.load(), installedMs, config, plan };
       this.#logger.info("the edge serves host names", { names: sites.length });
       return;
     }

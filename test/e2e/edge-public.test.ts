@@ -203,8 +203,13 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
     );
     const health = `http://${m1.addr}${HEALTH_PATH}`;
     await answers(health, /^ok\n 200$/, "--haproxy-protocol");
-    await get(`https://${ANY}/`, "--haproxy-protocol", "-H", "X-Forwarded-For: 192.0.2.7");
-    t.match(await must(m2, "edge", "logs", ANY), / m1 192\.0\.2\.7 GET \/ 401 /);
+    // The first trusted proxy causes a reload, which empties the log.
+    const log = await until("the log has the visitor", async () => {
+      await get(`https://${ANY}/`, "--haproxy-protocol", "-H", "X-Forwarded-For: 192.0.2.7");
+      const lines = await must(m2, "edge", "logs", ANY);
+      return lines.includes("192.0.2.7") ? lines : null;
+    });
+    t.match(log, / m1 192\.0\.2\.7 GET \/ 401 /);
     await must(m1, "node", "update", "--availability", "drain", "m1");
     await answers(health, / 503$/, "--haproxy-protocol");
   });

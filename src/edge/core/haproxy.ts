@@ -1,3 +1,4 @@
+import type { EdgeSettings } from "../../model/state/edge.ts";
 import { NO_VALUE } from "./maps.ts";
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
 import { RequestRules, route } from "./request-rules.ts";
@@ -34,6 +35,11 @@ const FILES_PER_VISITOR = 5;
 const OTHER_FILES = 200;
 /** One in this many connections to the back may be idle. */
 const IDLE_SHARE = 10;
+/**
+ * A proxy in front must be the one that closes an idle connection, or its next request may fail.
+ * Cloudflare does so after 900 s. HAProxy cannot choose this time by the client's address.
+ */
+const [IDLE, IDLE_BEHIND_PROXY] = ["60s", "920s"];
 
 /**
  * Linux gives a source address 28,232 ports for connections to one port. Each further address allows
@@ -84,14 +90,15 @@ const BACKENDS = {
   },
 } as const;
 
-export function configText(host: ProxyHost, thumbprint: string): string {
+export function configText(host: ProxyHost, settings: EdgeSettings): string {
+  const idleTime = settings.front?.trusted.length ? IDLE_BEHIND_PROXY : IDLE;
   const affordable = Math.floor((host.maxOpenFiles - OTHER_FILES) / FILES_PER_VISITOR);
   const visitors = Math.min(VISITORS_MAX, affordable);
   const plainVisitors = Math.floor(visitors / 2);
-  const rules = new RequestRules(host.dir, thumbprint);
+  const rules = new RequestRules(host.dir, settings.thumbprint);
   const tls = ` ssl crt-list ${host.dir}/${CERTIFICATE_LIST} strict-sni alpn h2,http/1.1`;
   return [
-    ...commonLines(host.dir, 2 * visitors + plainVisitors),
+    ...commonLines(host.dir, 2 * visitors + plainVisitors, idleTime),
     ...front(host, { port: 80, options: "", visitors: plainVisitors }, rules.front("http")),
     ...front(host, { port: 443, options: tls, visitors }, rules.front("https")),
     ...wayToBack("to-back", "  option http-server-close", ""),
@@ -109,7 +116,7 @@ function since26(...lines: readonly string[]): readonly string[] {
   return [".if version_atleast(2.6)", ...lines, ".endif"];
 }
 
-function commonLines(dir: string, maxConnections: number): readonly string[] {
+function commonLines(dir: string, maxConnections: number, idleTime: string): readonly string[] {
   return [
     "global",
     `  stats socket ${dir}/${ADMIN_SOCKET} mode 600 level admin expose-fd listeners`,
@@ -126,9 +133,10 @@ function commonLines(dir: string, maxConnections: number): readonly string[] {
     ...LOG_SECTION,
     "defaults",
     "  mode http",
-    "  timeout client 60s",
+    // It limits idle connections too.
+    `  timeout client ${idleTime}`,
     "  timeout http-request 10s",
-    "  timeout http-keep-alive 60s",
+    `  timeout http-keep-alive ${idleTime}`,
     "  timeout connect 3s",
     "  timeout server 10m",
     "  timeout tunnel 1h",

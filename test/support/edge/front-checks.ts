@@ -58,7 +58,8 @@ rig.set(BARE, "", shop);
 rig.set(OFFICE, PEM, { ...(await echoAt("office", 2)), allow: [`${BALANCER}/32`, `${FORGED}/32`] });
 await answers(`https://${SHOP}/`, "shop");
 await eventually(() => rig.processes().length === 2, { what: "a master and its worker run" });
-const firstProcesses = rig.processes();
+const withoutProxy = rig.processes().at(-1)?.pid;
+let behindProxy = rig.processes();
 
 let changes = 0;
 /** Returns when the proxy has the settings: a later change has arrived. */
@@ -91,6 +92,13 @@ async function seenAs(url: string, options: RequestOptions): Promise<string> {
 t.test("a balancer ends TLS", async t => {
   await answers(`https://${SHOP}/`, 308, { port: ENDS_TLS });
   await setFront({});
+  await eventually(
+    () => {
+      behindProxy = rig.processes();
+      return behindProxy.length === 2 && behindProxy.every(({ pid }) => pid !== withoutProxy);
+    },
+    { what: "a worker with the longer time for idle connections has replaced the first" },
+  );
   for (const name of [SHOP, BARE]) {
     t.equal(await seenAs(`https://${name}/x`, { ...forger, port: ENDS_TLS }), `${VISITOR} https`);
     t.equal(
@@ -176,10 +184,10 @@ t.test("without certificates, only a proxy's word leads to HTTPS", async t => {
 });
 
 t.test("a drained host fails the health check, and serves on", async t => {
-  rig.setAccount("thumb", { isDrained: true });
+  rig.setAccount("thumb", { isDrained: true, front: { ...NO_FRONT, trusted: ["127.0.1.0/24"] } });
   await answers(`http://192.0.2.1${HEALTH_PATH}`, 503);
   t.equal((await visit(`https://${SHOP}/`)).status, 200);
-  t.same(rig.processes(), firstProcesses, "no setting has needed a reload");
+  t.same(rig.processes(), behindProxy, "no further setting has needed a reload");
   await rig.proxy.clear();
   await rig.end();
 });

@@ -1,7 +1,7 @@
 import t from "tap";
 import { configText } from "../../../src/edge/core/haproxy.ts";
 import { planSites, siteCommands, siteFiles } from "../../../src/edge/core/site-plan.ts";
-import { EDGE_ID, type Site } from "../../../src/model/state/edge.ts";
+import { EDGE_ID, NO_FRONT, type Site } from "../../../src/model/state/edge.ts";
 
 const DIR = "/run/swarmd/edge";
 const HOST = { dir: DIR, hasIpv6: true, maxOpenFiles: 1_048_576 };
@@ -33,7 +33,7 @@ t.test("the proxy gets routes and certificates", async t => {
       ["trusted", "flags", "allowed", "logins", "pages"].map(name => [`${name}.map`, ""]),
     ),
   });
-  t.match(configText(HOST, "thumb"), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
+  t.match(configText(HOST, SETTINGS), /lf-string "%\[path,field\(4,\/\)\]\.thumb"/);
 });
 
 t.test("a certificate that the installed version refuses is left out", async t => {
@@ -43,12 +43,21 @@ t.test("a certificate that the installed version refuses is left out", async t =
 });
 
 t.test("the configuration fits the host", async t => {
-  const text = (host: object) => configText({ ...HOST, ...host }, "thumb");
+  const text = (host: object) => configText({ ...HOST, ...host }, SETTINGS);
   t.match(text({}), "bind [::]:443");
   t.notMatch(text({ hasIpv6: false }), "[::]");
   const total = (maxOpenFiles: number) => Number(/maxconn (\d+)/.exec(text({ maxOpenFiles }))?.[1]);
   t.equal(total(1_048_576), 125_000);
   t.ok(2 * total(1_024) + 100 < 1_024, "HAProxy wants two files for each connection");
+});
+
+t.test("idle connections outlast those of a trusted proxy", async t => {
+  const limits = (trusted: readonly string[]) =>
+    configText(HOST, { ...SETTINGS, front: { ...NO_FRONT, trusted } }).match(
+      /(?<=timeout (client|http-keep-alive) )\d+s/g,
+    );
+  t.same(limits([]), ["60s", "60s"]);
+  t.same(limits(["192.0.2.1/32"]), ["920s", "920s"]);
 });
 
 t.test("no command is longer than HAProxy's buffer", async t => {
