@@ -3,11 +3,12 @@ import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import type {
-  Answerers,
-  NodeQuestion,
-  Question,
-  QuestionName,
+import {
+  type Answerers,
+  type NodeQuestion,
+  QUESTIONS,
+  type Question,
+  type QuestionName,
 } from "../../model/node/questions.ts";
 import type { Answer, Ask } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
 import { Semaphore } from "../semaphore.ts";
@@ -26,7 +27,7 @@ export function answerBy(answerers: Answerers): AnswerSource {
 
 /** Questions that are handled at the same time. Further ones wait; managers limit their number. */
 const MAX_AT_ONCE = 16;
-/** No manager waits longer. */
+/** No manager waits longer, unless the kind of question says so. */
 const LIMIT_MS = 20_000;
 
 /** Answers the questions of one session, and stops when it ends. */
@@ -48,8 +49,9 @@ export class Answers {
     const { signal } = this.#ended;
     try {
       const question = JSON.parse(questionJson) as NodeQuestion;
+      const limitMs = Math.max(LIMIT_MS, QUESTIONS[question.kind]?.timeoutMs ?? 0);
       const answer = await this.#slots.use(signal, () =>
-        withDeadline(this.#clock, "the answer", LIMIT_MS, signal, inner =>
+        withDeadline(this.#clock, "the answer", limitMs, signal, inner =>
           withSignal(this.#source(question, inner), inner),
         ),
       );

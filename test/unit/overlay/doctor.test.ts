@@ -395,6 +395,18 @@ t.test("a node answers all questions, and not too many at once", async t => {
   t.match(await Promise.all(all), Array(40).fill({ answerJson: '{"fine":true}', error: "" }));
 });
 
+t.test("a slow node works on a question for as long as the manager waits", async t => {
+  const clock = new VirtualClock();
+  const { promise, resolve } = newDeferred<object>();
+  const questionJson = JSON.stringify({ kind: "probe-open" });
+  const answer = new Answers(() => promise, { clock }).to({ id: "q", questionJson });
+  await settle();
+  clock.advance(59_000);
+  await settle();
+  resolve({});
+  t.equal((await answer).error, "");
+});
+
 t.test("questions without an answer make way for others", async t => {
   const clock = new VirtualClock();
   const answers = new Answers(
