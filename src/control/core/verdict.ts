@@ -29,6 +29,8 @@ export const RECENT_MS = 10 * MS_PER_MINUTE;
 /** Programs often crash once or twice while their database starts. */
 const LOOP_CRASHES = 3;
 const RECOVERY_MS = 30_000;
+/** A step may listen for a moment, as a database does while it is set up. */
+const STEP_MS = 10 * MS_PER_MINUTE;
 
 interface Outcome extends Pick<ServiceVerdict, "state" | "reason"> {
   /** Of a `short` service: a task is unhealthy, or has missed the deadline for its start. */
@@ -85,8 +87,18 @@ export function works({ state }: Pick<ServiceVerdict, "state">): boolean {
 /** The last task of the slot if it has done its work. Its successor may wait for the next interval. */
 function workOf({ view, nowMs }: ServiceDraft, { tasks }: Slot): Task | null {
   const last = tasks.findLast(({ startAfterMs }) => startAfterMs <= nowMs);
-  const isComplete = last?.status.state === "complete";
+  const isComplete = last?.status.state === "complete" && !isStoppedServer(view, last);
   return isComplete && lifetimeOf(specOfTask(view, last)?.spec) !== "always" ? last : null;
+}
+
+/** A database that somebody stops exits with 0 too. Unlike a long step, it has taken clients. */
+export function isStoppedServer(view: StateView, task: Task): boolean {
+  const { state, listening } = task.status;
+  if (state !== "complete" || ranMs(task) < STEP_MS) return false;
+  const spec = specOfTask(view, task)?.spec;
+  const { isJob, stateful, ports, hostRoutes } = readService(spec);
+  const isServer = stateful || listening !== undefined || ports.length + hostRoutes.length > 0;
+  return isServer && !isJob && lifetimeOf(spec) === "once";
 }
 
 /** A loop ends with an update, or when the task has clearly outlasted those that crashed. */
@@ -138,6 +150,8 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       state: "looping",
       reason: `${problemOf(view, crash)}, ${LOOP_CRASHES} times in a row`,
     };
+  if (replicas.some(own => own.slice(-1).some(last => isStoppedServer(view, last))))
+    return { state: "failed", reason: "exited with 0; its restart policy does not start it again" };
   const live = tasks.filter(isLive);
   const unfit = live.find(({ status }) => status.health !== undefined);
   if (unfit) return { state: "short", reason: problemOf(view, unfit), isOverdue: true };

@@ -203,16 +203,21 @@ t.test("a global service that has given up on a host is missing there", async t 
 });
 
 t.test("a step that has completed and is not restarted is not missing", async t => {
-  const ended = (ranMs: number): readonly string[] => {
+  const ended = (ranMs: number, status = {}): readonly string[] => {
     const cluster = new Cluster({ spec: aSpec("web", ONCE) });
     const runningSinceMs = cluster.clock.nowMs() - ranMs;
     return cluster
-      .addFailed({ status: aStatus("complete"), runningSinceMs })
+      .addFailed({ status: aStatus("complete", status), runningSinceMs })
       .after(3)
       .lines();
   };
   t.same(ended(5_000), []);
-  t.match(ended(3_600_000), [/^urgent: web has 0 of 1 task/], "a server that was stopped is");
+  t.same(ended(3_600_000), []);
+  t.match(
+    ended(3_600_000, { listening: [5432] }),
+    [/^urgent: web has 0 of 1 task/],
+    "a server that was stopped is",
+  );
 });
 
 t.test("a host that is away is the cause of what its services lack", async t => {

@@ -436,3 +436,17 @@ t.test("a one-off job waits for its client, is no release, and is removed later"
   cluster.clock.advance(3_600_000);
   t.equal(cluster.pass(5).store.view.serviceByName("shop_run"), undefined);
 });
+
+t.test("a deployment starts a server that was stopped, but no long step again", async t => {
+  const cluster = new ProjectCluster();
+  const services = { db: { restart: "on-failure" }, load: { restart: "on-failure" } } as const;
+  await cluster.up(services);
+  cluster.pass(15).clock.advance(3_600_000);
+  for (const { id, serviceName } of cluster.store.view.table("tasks").unordered()) {
+    const status = aStatus("complete", serviceName === "shop_db" ? { listening: [5432] } : {});
+    cluster.store.put({ op: "taskStatus", id, status });
+  }
+  await cluster.pass(1).up(services);
+  t.same(cluster.pass(15).runs(), ["db app:1"]);
+  t.match(await cluster.history(), [/deployed/, /deployed/]);
+});

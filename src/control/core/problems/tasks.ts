@@ -1,20 +1,16 @@
 import { groupBy } from "../../../base/group-by.ts";
-import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isSilent } from "../../../model/state/serving.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
-import { endedByItself, ranMs } from "../../../orchestrator/core/restart-delay.ts";
+import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
 import { isJob, isStuck } from "../status.ts";
-import { RECENT_MS, SHORT_MS, type Verdict, verdictOf } from "../verdict.ts";
+import { RECENT_MS, type Verdict, verdictOf } from "../verdict.ts";
 
 /** What a problem of a service has besides its key, link and owner. */
 export type Finding = Omit<Problem, "key" | "link" | "owner">;
-
-/** A task that exits with 0 after a longer time may be a server that somebody has stopped. */
-const STEP_MS = 10 * MS_PER_MINUTE;
 
 /** The one most important thing that is wrong with the tasks of a service. */
 export function taskFinding(view: StateView, service: Service, nowMs: number): Finding | null {
@@ -23,7 +19,7 @@ export function taskFinding(view: StateView, service: Service, nowMs: number): F
     .tasksOfService(service.id)
     .filter(task => hasFailed(task) && nowMs - task.endedAtMs < RECENT_MS);
   if (verdict.loops.length === 0)
-    return shortage(view, service, verdict, nowMs) ?? recentFailures(service, failed);
+    return shortage(view, service, verdict) ?? recentFailures(service, failed);
   const name = service.spec.Name;
   return {
     kind: "crash-loop",
@@ -54,12 +50,7 @@ export function lastFailure(tasks: readonly Task[]): string {
   return err || (exitCode === 0 ? "" : `exit code ${exitCode}`);
 }
 
-function shortage(
-  view: StateView,
-  service: Service,
-  verdict: Verdict,
-  nowMs: number,
-): Finding | null {
+function shortage(view: StateView, service: Service, verdict: Verdict): Finding | null {
   const tasks = view.tasksOfService(service.id);
   const name = service.spec.Name;
   const command = `swarmd ps ${name}`;
@@ -69,19 +60,15 @@ function shortage(
     const text = `${plural(stuck.length, "task")} of ${name} without a host`;
     return { kind: "tasks", level: "note", text, detail: stuck[0]?.status.err ?? "", command };
   }
-  const { running, wanted, missing, lacking, done, isShort } = verdict;
-  const isStopped = done.some(
-    task => ranMs(task) >= STEP_MS && nowMs - task.endedAtMs >= SHORT_MS && lacking.length === 0,
-  );
-  if (missing === 0 && !isStopped) return null;
+  const { running, wanted, missing, lacking, isShort } = verdict;
+  if (missing === 0) return null;
   const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
   const detail = service.startWait?.reason || reason || lastFailure(tasks);
-  const isLasting = isShort || isStopped;
-  if (!isLasting && detail === "") return null;
+  if (!isShort && detail === "") return null;
   const cause = causeOf(view, tasks, lacking);
   return {
     kind: "tasks",
-    level: isLasting ? (running === 0 ? "urgent" : "warning") : "note",
+    level: isShort ? (running === 0 ? "urgent" : "warning") : "note",
     text: `${name} has ${running} of ${plural(wanted, "task")}`,
     detail: detail || (lacking[0]?.status.message ?? ""),
     command,

@@ -10,6 +10,7 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
 import type { Moment } from "../service-rows.ts";
+import { isStoppedServer } from "../verdict.ts";
 import { standingOf } from "./standing.ts";
 
 /** The releases of a stack, and how its services differ from them. */
@@ -51,7 +52,7 @@ export function isStep(view: StateView, { id, spec }: Service): boolean {
   if (startsFirst && !isCompose) return false;
   const tasks = view.tasksOfService(id);
   const [last] = tasks.toSorted((a, b) => b.createdAtMs - a.createdAtMs);
-  return last?.status.state === "complete";
+  return last?.status.state === "complete" && !isStoppedServer(view, last);
 }
 
 /** One line for each service that differs between two lists. */
