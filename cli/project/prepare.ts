@@ -1,3 +1,4 @@
+import { remembered } from "../../src/base/lookups.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
@@ -75,9 +76,7 @@ function lookOnce(directory: string): Look {
   const known = new Map<string, PathFacts>();
   return (path, covered = [], purpose = "read") => {
     const key = JSON.stringify([path, covered, purpose]);
-    const facts = known.get(key) ?? lookAt(path, directory, covered, purpose);
-    known.set(key, facts);
-    return facts;
+    return remembered(known, key, () => lookAt(path, directory, covered, purpose));
   };
 }
 

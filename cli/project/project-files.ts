@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
+import { remembered } from "../../src/base/lookups.ts";
 import { decodeText } from "../../src/base/text.ts";
 import { composeError } from "../compose/core/errors.ts";
 import type { Variables } from "../compose/core/interpolate.ts";
@@ -54,9 +55,7 @@ export class ProjectFiles implements CombineDeps {
       throw composeError(`extends and include name files more than ${USES_MAX} times`);
     const text = this.composeFiles.get(path) ?? this.readText(path);
     this.composeFiles.set(path, text);
-    const parsed = this.#parsed.get(path) ?? readYamlFile(text, this.#deps);
-    this.#parsed.set(path, parsed);
-    return parsed;
+    return remembered(this.#parsed, path, () => readYamlFile(text, this.#deps));
   }
 
   withEnvFiles(variables: Variables, paths: readonly string[], directory: string): Variables {

@@ -1,3 +1,4 @@
+import { remembered } from "../../src/base/lookups.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { ApiError } from "../client.ts";
@@ -28,9 +29,7 @@ export class PathVolumes {
 
   /** Undefined if there is no such volume. Its host reads all files that it has sent there. */
   withContent(name: string): Promise<PathVolumeView | undefined> {
-    const view = this.#read.get(name) ?? this.#ask(name).then(views => views?.[0]);
-    this.#read.set(name, view);
-    return view;
+    return remembered(this.#read, name, () => this.#ask(name).then(views => views?.[0]));
   }
 
   async #ask(content: string): Promise<readonly PathVolumeView[] | null> {

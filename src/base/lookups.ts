@@ -1,15 +1,24 @@
 import { addTo } from "./group-by.ts";
 
+/** The value of the key. `make` gives the first one, which the map then keeps. */
+export function remembered<K, V>(
+  map: { get(key: K): V | undefined; set(key: K, value: NoInfer<V>): unknown },
+  key: K,
+  make: () => NoInfer<V>,
+): V {
+  const known = map.get(key);
+  if (known !== undefined) return known;
+  const made = make();
+  map.set(key, made);
+  return made;
+}
+
 /** Searches in lists whose keys never change. The first one indexes a list, so later ones are quick. */
 
 const sets = new WeakMap<readonly unknown[], ReadonlySet<unknown>>();
 
 export function isIn<T>(list: readonly T[], item: T): boolean {
-  let set = sets.get(list);
-  if (set === undefined) {
-    set = new Set(list);
-    sets.set(list, set);
-  }
+  const set = remembered(sets, list, () => new Set(list));
   return set.has(item);
 }
 
@@ -22,13 +31,11 @@ export function lookupBy<T, K>(
 ): (list: readonly T[], key: K) => readonly T[] {
   const indexes = new WeakMap<readonly T[], ReadonlyMap<K, readonly number[]>>();
   return (list, key) => {
-    let index = indexes.get(list);
-    if (index === undefined) {
+    const index = remembered(indexes, list, () => {
       const positions = new Map<K, number[]>();
       for (const [at, item] of list.entries()) addTo(positions, keyOf(item), at);
-      index = positions;
-      indexes.set(list, index);
-    }
+      return positions;
+    });
     return (index.get(key) ?? []).flatMap(at => list.slice(at, at + 1));
   };
 }

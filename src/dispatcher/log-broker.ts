@@ -1,5 +1,6 @@
 import { BoundedQueue, newDeferred } from "../base/async.ts";
 import { SwarmError } from "../base/errors.ts";
+import { addTo } from "../base/group-by.ts";
 import type { IdSource } from "../base/ids.ts";
 import { BIG_NS_PER_MS } from "../base/units.ts";
 import { textOf } from "../model/api/untrusted.ts";
@@ -237,9 +238,7 @@ export class LogBroker {
   ): void {
     const byNode = new Map<string, string[]>();
     for (const task of tasks) {
-      const ids = byNode.get(task.nodeId) ?? [];
-      ids.push(task.id);
-      byNode.set(task.nodeId, ids);
+      addTo(byNode, task.nodeId, task.id);
     }
     for (const [nodeId, taskIds] of byNode) {
       const session = this.#deps.session(nodeId);

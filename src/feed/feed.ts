@@ -1,5 +1,6 @@
 import type { Clock } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
+import { remembered } from "../base/lookups.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { StateStore, WatchEvent } from "../state/ports.ts";
 import { changesOf, snapshotOf } from "./core/changes.ts";
@@ -106,14 +107,12 @@ export class Feed {
   }
 
   readonly #textOf = (commit: Commit): string => {
-    const known = this.#texts.get(commit);
-    if (known !== undefined) return known;
-    const { index, nowMs, by } = commit;
-    const text = changesOf(commit)
-      .map(change => line({ ...change, index, atMs: nowMs, by }))
-      .join("");
-    this.#texts.set(commit, text);
-    return text;
+    return remembered(this.#texts, commit, () => {
+      const { index, nowMs, by } = commit;
+      return changesOf(commit)
+        .map(change => line({ ...change, index, atMs: nowMs, by }))
+        .join("");
+    });
   };
 
   /** The commits after that index. Null if some of them were dropped already. */

@@ -1,5 +1,6 @@
 import { getSystemErrorName, promisify } from "node:util";
 import { SwarmError } from "../base/errors.ts";
+import { addTo } from "../base/group-by.ts";
 import { familyOf, ipText } from "../model/text/ip.ts";
 
 /**
@@ -44,9 +45,7 @@ export async function readInterfaces(): Promise<HostInterfaces> {
   loaded.last = entries;
   const byName = new Map<string, InterfaceAddress[]>();
   for (const entry of await entries) {
-    const addresses = byName.get(entry.name) ?? [];
-    addresses.push(addressOf(entry));
-    byName.set(entry.name, addresses);
+    addTo(byName, entry.name, addressOf(entry));
   }
   return Object.fromEntries(byName);
 }

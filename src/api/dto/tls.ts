@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { remembered } from "../../base/lookups.ts";
 import type { Roots } from "../../control/views.ts";
 import { subjectDer } from "../../pki/certificate.ts";
 
@@ -15,12 +16,10 @@ const ROOTS = new Map<string, TlsInfo | null>();
 const ISSUED = new Map<string, boolean>();
 
 function remember<V>(cache: Map<string, V>, key: string, make: () => V): V {
-  const known = cache.get(key);
-  if (known !== undefined) return known;
-  if (cache.size >= MAX_CACHED) cache.clear();
-  const made = make();
-  cache.set(key, made);
-  return made;
+  return remembered(cache, key, () => {
+    if (cache.size >= MAX_CACHED) cache.clear();
+    return make();
+  });
 }
 
 /** The root that the cluster trusts, with its subject and its public key (DER in base64). */

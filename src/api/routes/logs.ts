@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { remembered } from "../../base/lookups.ts";
 import { BIG_NS_PER_MS, BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { LogRequest } from "../../control/ports.ts";
@@ -116,9 +117,7 @@ async function send(
   const detailsOf = (line: LogMessage): string => {
     if (Object.keys(line.attrs).length > 0) return detailsText(line, serviceId);
     // Most lines of a task have the same details.
-    const known = origins.get(line.taskId) ?? detailsText(line, serviceId);
-    origins.set(line.taskId, known);
-    return known;
+    return remembered(origins, line.taskId, () => detailsText(line, serviceId));
   };
   const textOf = (line: LogMessage): Buffer => {
     const prefix =

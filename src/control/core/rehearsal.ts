@@ -1,6 +1,7 @@
 import { assert } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { RngIdSource } from "../../base/ids.ts";
+import { remembered } from "../../base/lookups.ts";
 import { SeededRng } from "../../base/rng.ts";
 import type {
   PlannedNode,
@@ -347,11 +348,8 @@ function plannedNodes(
   const remaining = after.filter(task => isWanted(task.desiredState) && isPlaced(task));
   const stay = new Set(remaining.map(({ id }) => id));
   const nodes = new Map<string, { kept: number; added: number; removed: number }>();
-  const of = ({ nodeId }: Task): { kept: number; added: number; removed: number } => {
-    const found = nodes.get(nodeId) ?? { kept: 0, added: 0, removed: 0 };
-    nodes.set(nodeId, found);
-    return found;
-  };
+  const of = ({ nodeId }: Task): { kept: number; added: number; removed: number } =>
+    remembered(nodes, nodeId, () => ({ kept: 0, added: 0, removed: 0 }));
   for (const task of before.filter(isAlive)) {
     if (stay.has(task.id)) of(task).kept += 1;
     else of(task).removed += 1;

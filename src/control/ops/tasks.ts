@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { Role } from "../../model/access/person.ts";
 import { roleOn } from "../../model/access/projects.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -64,11 +65,7 @@ class UpToDate {
     const { serviceId } = task;
     const service = this.#view.table("services").get(serviceId);
     if (service?.jobIteration !== task.jobIteration) return false;
-    let check = this.#checks.get(serviceId);
-    if (check === undefined) {
-      check = new DirtyCheck(this.#view, service);
-      this.#checks.set(serviceId, check);
-    }
+    const check = remembered(this.#checks, serviceId, () => new DirtyCheck(this.#view, service));
     return !check.isDirty(task);
   }
 }
@@ -86,16 +83,14 @@ class SiteProblems {
 
   of(task: Task): Pick<TaskView, "siteProblem"> {
     if (!isServing(this.#view, task)) return {};
-    let text = this.#known.get(task.serviceId);
-    if (text === undefined) {
+    const text = remembered(this.#known, task.serviceId, () => {
       const service = this.#view.table("services").get(task.serviceId);
       const sites = service === undefined ? [] : this.#sites.ofService(service);
-      text = sites
+      return sites
         .filter(({ problem }) => problem !== "")
         .map(({ host, path, problem }) => `https://${host}${path}: ${problem}`)
         .join("; ");
-      this.#known.set(task.serviceId, text);
-    }
+    });
     return text === "" ? {} : { siteProblem: text };
   }
 }

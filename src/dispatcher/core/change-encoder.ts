@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { AssignedTask, AssignmentChange } from "../../model/node/assignment.ts";
 
@@ -27,11 +28,6 @@ export class ChangeEncoder {
   }
 
   #item(item: object): string {
-    let json = this.#items.get(item);
-    if (json === undefined) {
-      json = JSON.stringify(item);
-      this.#items.set(item, json);
-    }
-    return json;
+    return remembered(this.#items, item, () => JSON.stringify(item));
   }
 }

@@ -1,5 +1,6 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { addTo } from "../../base/group-by.ts";
+import { remembered } from "../../base/lookups.ts";
 import {
   compileConstraints,
   type NodeTest,
@@ -139,14 +140,11 @@ export class EdgeSites {
   /** The salt comes from the secret's random id, so that every leader sends the same. */
   #loginsOf(secret: Secret | undefined): SiteLogins {
     if (secret === undefined) return CLOSED;
-    let logins = this.#logins.get(secret);
-    if (logins === undefined) {
+    return remembered(this.#logins, secret, () => {
       const salt = this.#digest(secret.id).slice(0, SALT_CHARS);
       const hashes = readUsers(secret).logins.map(login => this.#digest(`${salt}:${login}`));
-      logins = { salt, hashes };
-      this.#logins.set(secret, logins);
-    }
-    return logins;
+      return { salt, hashes };
+    });
   }
 }
 

@@ -1,4 +1,5 @@
 import { addTo, groupBy } from "../../base/group-by.ts";
+import { remembered } from "../../base/lookups.ts";
 import type { PortConfig } from "../../model/api/service-spec.ts";
 import { summarize, type TableSummary } from "../../model/node/data-path.ts";
 import { knownHostname } from "../../model/service/container-hostname.ts";
@@ -227,12 +228,7 @@ export class NetworkTables {
   }
 
   #itemsOf({ networkId }: { readonly networkId: string }): Items {
-    let items = this.#items.get(networkId);
-    if (items === undefined) {
-      items = new Map();
-      this.#items.set(networkId, items);
-    }
-    return items;
+    return remembered(this.#items, networkId, () => new Map());
   }
 
   /**

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { OverlayChange } from "../../model/state/overlay.ts";
 import type { NetworkNews } from "./network-tables.ts";
 
@@ -73,11 +74,7 @@ export class PendingNodeUpdates {
   addNetwork({ hosts, changes, mesh }: NetworkNews): void {
     for (const change of hosts) this.#hosts.add(change);
     for (const [networkId, ofNetwork] of changes) {
-      let items = this.#networks.get(networkId);
-      if (items === undefined) {
-        items = new Items();
-        this.#networks.set(networkId, items);
-      }
+      const items = remembered(this.#networks, networkId, () => new Items());
       for (const change of ofNetwork) items.add(change);
     }
     this.#mesh ||= mesh;

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { Sites } from "../../control/core/sites.ts";
 import { wantedNames } from "../../edge/core/orders.ts";
@@ -40,11 +41,11 @@ function countTasks(view: StateView): ClusterCounts {
     const { state } = task.status;
     add(byState, state);
     if (task.serviceId === "") continue;
-    let service = byService.get(task.serviceId);
-    if (service === undefined) {
-      service = { name: task.serviceName, tasks: new TaskCounts(), others: new Map() };
-      byService.set(task.serviceId, service);
-    }
+    const service = remembered(byService, task.serviceId, () => ({
+      name: task.serviceName,
+      tasks: new TaskCounts(),
+      others: new Map(),
+    }));
     const isUnknown = isSilent(view.table("nodes").get(task.nodeId)?.status.state);
     service.tasks.add(task, isUnknown);
     if (!isUnknown && state !== "running") add(service.others, state);

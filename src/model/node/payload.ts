@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { remembered } from "../../base/lookups.ts";
 import type { Config, Secret } from "../state/rows.ts";
 import type { TemplateBudget } from "../text/go-template/budget.ts";
 import { FunctionFault, type TemplateFunction } from "../text/go-template/functions.ts";
@@ -53,11 +54,7 @@ export class Payloads {
 
   /** Throws invalid_argument for a template that cannot be evaluated. */
   dataOf({ spec }: PayloadFile): Uint8Array {
-    const known = this.#expanded.get(spec);
-    if (known !== undefined) return known;
-    const data = this.#expand(spec);
-    this.#expanded.set(spec, data);
-    return data;
+    return remembered(this.#expanded, spec, () => this.#expand(spec));
   }
 
   #expand(spec: PayloadSpec): Uint8Array {
@@ -73,9 +70,7 @@ export class Payloads {
   }
 
   #decode(spec: PayloadSpec): Uint8Array {
-    const data = this.#decoded.get(spec) ?? this.#context.decode(spec.Data ?? "");
-    this.#decoded.set(spec, data);
-    return data;
+    return remembered(this.#decoded, spec, () => this.#context.decode(spec.Data ?? ""));
   }
 
   #environment(): ReadonlyMap<string, string> {

@@ -1,4 +1,5 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { remembered } from "../../base/lookups.ts";
 import type { Labels } from "../api/service-spec.ts";
 import { FORMER_ID_LABEL } from "../state/old-swarm.ts";
 import type { Node } from "../state/rows.ts";
@@ -68,11 +69,7 @@ export function compileConstraints(constraints: readonly Constraint[]): NodeTest
   const test: NodeTest = node => tests.every(meets => meets(node));
   if (tests.length < REMEMBERED_FROM) return test;
   const results = new WeakMap<Node, boolean>();
-  return node => {
-    const result = results.get(node) ?? test(node);
-    results.set(node, result);
-    return result;
-  };
+  return node => remembered(results, node, () => test(node));
 }
 
 /** The test for stored constraints. If one cannot be parsed, no node satisfies them. */

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { expandName, type PlaceholderFacts, placeholderContext } from "../text/template.ts";
 import type { DockerSettings } from "./docker-settings.ts";
@@ -99,13 +100,10 @@ export function volumeNames(
   const key = hasTemplates
     ? `${serviceId}/${slot}/${taskId}/${readsNode ? JSON.stringify(node) : ""}`
     : "";
-  let found = names.get(key);
-  if (found === undefined) {
+  return remembered(names, key, () => {
     if (names.size * mounts.length > KNOWN_NAMES_MAX && readsNode) names.clear();
-    found = expandedNames(service, serviceId, place, mounts);
-    names.set(key, found);
-  }
-  return found;
+    return expandedNames(service, serviceId, place, mounts);
+  });
 }
 
 function expandedNames(

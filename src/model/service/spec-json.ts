@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import { CONTAINER_SPEC, NETWORK_ATTACHMENT, PRIVILEGES, TASK_SPEC } from "../api/api-shapes.ts";
 import type {
   ContainerSpec,
@@ -43,16 +44,8 @@ function isPrinted(shape: Shape | undefined, value: unknown): boolean {
 const SERVICE_SPECS = new WeakMap<ServiceSpec, object>();
 const TASK_SPECS = new WeakMap<TaskSpec, object>();
 
-function cached<K extends object>(cache: WeakMap<K, object>, key: K, make: () => object): object {
-  const known = cache.get(key);
-  if (known !== undefined) return known;
-  const made = make();
-  cache.set(key, made);
-  return made;
-}
-
 export function serviceSpecDto(spec: ServiceSpec): object {
-  return cached(SERVICE_SPECS, spec, () => buildServiceSpec(spec));
+  return remembered(SERVICE_SPECS, spec, () => buildServiceSpec(spec));
 }
 
 function buildServiceSpec(spec: ServiceSpec): object {
@@ -74,7 +67,7 @@ function buildServiceSpec(spec: ServiceSpec): object {
 
 /** In Docker's answers, the spec of a task has no Runtime. */
 export function taskSpecDto({ TaskTemplate: template = {} }: ServiceSpec): object {
-  return cached(TASK_SPECS, template, () => ({
+  return remembered(TASK_SPECS, template, () => ({
     ...taskSpecFields(template),
     ForceUpdate: template.ForceUpdate ?? 0,
   }));

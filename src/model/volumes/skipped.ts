@@ -1,4 +1,4 @@
-import { isIn } from "../../base/lookups.ts";
+import { isIn, remembered } from "../../base/lookups.ts";
 import { volumeNames } from "../service/local-volumes.ts";
 import { readService, type ServiceSettings } from "../service/read-service.ts";
 import type { Mounting } from "./users.ts";
@@ -8,14 +8,12 @@ const known = new WeakMap<Mounting["spec"], ServiceSettings>();
 
 /** Whether the service's labels exclude this volume of the slot from backups. */
 export function isSkipped({ id, spec }: Mounting, slot: number, name: string): boolean {
-  let skipping = known.get(spec);
-  if (skipping === undefined) {
+  const skipping = remembered(known, spec, () => {
     const settings = readService(spec);
     const mounts = settings.mounts.filter(({ Target = "" }) =>
       isIn(settings.backup.skipped, Target),
     );
-    skipping = { ...settings, mounts };
-    known.set(spec, skipping);
-  }
+    return { ...settings, mounts };
+  });
   return isIn(volumeNames(skipping, id, { slot: String(slot), globalDrivers: [] }), name);
 }

@@ -1,4 +1,4 @@
-import { isIn } from "../../base/lookups.ts";
+import { isIn, remembered } from "../../base/lookups.ts";
 import { hasSlotVolumes, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
 import { mostSlotsOf } from "../service/replicas.ts";
@@ -35,12 +35,7 @@ const known = new WeakMap<Service["spec"], ReadonlyMap<string, number | null>>()
 
 /** The names that a service mounts, each with its slot, or with null if all slots mount it. */
 export function mountedNames(service: Mounting): ReadonlyMap<string, number | null> {
-  let names = known.get(service.spec);
-  if (names === undefined) {
-    names = readNames(service);
-    known.set(service.spec, names);
-  }
-  return names;
+  return remembered(known, service.spec, () => readNames(service));
 }
 
 function readNames(service: Mounting): ReadonlyMap<string, number | null> {

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { samePlacement, sameTasks } from "../../model/service/spec-equality.ts";
@@ -36,12 +37,10 @@ export class DirtyCheck {
   }
 
   #differenceOf(task: Task): Difference {
-    const known = this.#differences.get(task.specVersion);
-    if (known !== undefined) return known;
-    const old = specOfTask(this.#view, task);
-    const difference = old === undefined ? "task" : compareSpecs(old.spec, this.service.spec);
-    this.#differences.set(task.specVersion, difference);
-    return difference;
+    return remembered(this.#differences, task.specVersion, () => {
+      const old = specOfTask(this.#view, task);
+      return old === undefined ? "task" : compareSpecs(old.spec, this.service.spec);
+    });
   }
 
   #fits(task: Task): boolean {

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { replicasOf } from "../../model/service/replicas.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
@@ -183,9 +184,7 @@ function countSlots(
   const countOf = (task: TaskPart): Count => {
     const ofService = isGlobal ? task.nodeId : String(task.slot);
     const key = main !== null ? (task.mainTaskId ?? "") : ofService;
-    const found = slots.get(key) ?? { before: 0, after: 0, hasPair: false };
-    slots.set(key, found);
-    return found;
+    return remembered(slots, key, () => ({ before: 0, after: 0, hasPair: false }));
   };
   const addPlanned = (task: TaskPart): void => {
     countOf(task).after += 1;

@@ -1,4 +1,4 @@
-import { isIn } from "../../base/lookups.ts";
+import { isIn, remembered } from "../../base/lookups.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
@@ -127,11 +127,7 @@ function planRecords(view: StateView, id: string): Plan {
   if (!stateful && (!isAllowed || !mayHaveLocalVolumes(service.spec))) return EMPTY_PLAN;
   if (isGlobal || data === "disposable") return { ...EMPTY_PLAN, changes: forget(view, service) };
   const known = new Map<Service, Runs>();
-  const runsBy = (user: Service): Runs => {
-    const found = known.get(user) ?? runsOf(view, user);
-    known.set(user, found);
-    return found;
-  };
+  const runsBy = (user: Service): Runs => remembered(known, user, () => runsOf(view, user));
   const runs = runsBy(service);
   const changes = [...new Set([...runs.keys(), ...mountedNames(service).keys()])].flatMap(name => {
     const nodes = runs.get(name) ?? new Map<string, Task>();

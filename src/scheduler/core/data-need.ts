@@ -1,5 +1,5 @@
 import { addTo, groupBy } from "../../base/group-by.ts";
-import { isIn } from "../../base/lookups.ts";
+import { isIn, remembered } from "../../base/lookups.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
@@ -108,9 +108,7 @@ export class DataNeeds {
   }
 
   #isKept(name: string): boolean {
-    const kept = this.#kept.get(name) ?? isKept(this.#view, name);
-    this.#kept.set(name, kept);
-    return kept;
+    return remembered(this.#kept, name, () => isKept(this.#view, name));
   }
 
   #homes(

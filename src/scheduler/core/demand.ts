@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type {
   GenericResourceSpec,
   PlatformSpec,
@@ -86,12 +87,7 @@ export const NO_DEMAND: Demand = newDemand(undefined);
 
 /** What a service's tasks require of their nodes. Reservations count, limits do not. */
 export function demandOf(spec: ServiceSpec): Demand {
-  let demand = known.get(spec);
-  if (demand === undefined) {
-    demand = newDemand(spec);
-    known.set(spec, demand);
-  }
-  return demand;
+  return remembered(known, spec, () => newDemand(spec));
 }
 
 const ARCHITECTURE_ALIASES: ReadonlyMap<string, string> = new Map([

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import { SortedSet } from "../../base/sorted-set.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -99,11 +100,11 @@ export class ServiceQueue {
   }
 
   #setOf({ specVersion, nodeId }: Task): SortedSet<Task> {
-    let version = this.#versions.get(specVersion);
-    if (version === undefined) {
-      version = { specVersion, free: newTasks(), bound: newTasks() };
-      this.#versions.set(specVersion, version);
-    }
+    const version = remembered(this.#versions, specVersion, () => ({
+      specVersion,
+      free: newTasks(),
+      bound: newTasks(),
+    }));
     return nodeId === "" ? version.free : version.bound;
   }
 }

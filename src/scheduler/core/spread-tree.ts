@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import { Heap, type HeapItem } from "./heap.ts";
 import { type Candidate, type Compare, comparatorFor, randomComparator } from "./rank.ts";
@@ -48,11 +49,7 @@ export class SpreadTree<T extends Item> implements HeapItem {
   }
 
   #child(value: string): SpreadTree<T> {
-    const known = this.#children.get(value);
-    if (known !== undefined) return known;
-    const child = new SpreadTree<T>(this.#strategy, this);
-    this.#children.set(value, child);
-    return child;
+    return remembered(this.#children, value, () => new SpreadTree<T>(this.#strategy, this));
   }
 
   /**

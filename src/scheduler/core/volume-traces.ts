@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -58,9 +59,7 @@ export class VolumeTraces {
   }
 
   #ofService(id: string): ServiceTraces {
-    const traces = this.#services.get(id) ?? tracesOf(this.#view, id);
-    this.#services.set(id, traces);
-    return traces;
+    return remembered(this.#services, id, () => tracesOf(this.#view, id));
   }
 }
 

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import { TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import { canonicalJson } from "./canonical.ts";
@@ -48,13 +49,11 @@ export class Digester {
   }
 
   #rowHash(table: TableName, row: RowMeta): string {
-    const known = this.#rowHashes.get(row);
-    if (known !== undefined) return known;
-    const hash = new Hash64();
-    hash.add(table);
-    hash.add(canonicalJson(row));
-    const hex = hash.hex();
-    this.#rowHashes.set(row, hex);
-    return hex;
+    return remembered(this.#rowHashes, row, () => {
+      const hash = new Hash64();
+      hash.add(table);
+      hash.add(canonicalJson(row));
+      return hash.hex();
+    });
   }
 }

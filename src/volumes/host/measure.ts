@@ -4,6 +4,7 @@ import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { remembered } from "../../base/lookups.ts";
 import { type EngineVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type {
@@ -101,9 +102,7 @@ export class VolumeMeter {
   }
 
   #sizeOf(dir: string): Promise<VolumeSize | null> {
-    const size = this.#sizes.get(dir) ?? this.#measure(dir);
-    this.#sizes.set(dir, size);
-    return size;
+    return remembered(this.#sizes, dir, () => this.#measure(dir));
   }
 
   async #measure(dir: string): Promise<VolumeSize | null> {

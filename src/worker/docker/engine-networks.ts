@@ -1,5 +1,6 @@
 import { withSignal } from "../../base/async.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { remembered } from "../../base/lookups.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import {
   byFamily,
@@ -56,13 +57,11 @@ export class EngineNetworks {
 
   /** Returns the Engine's id of the network. Creates the network if it is missing. */
   ensure(network: OverlayNetwork, signal: AbortSignal): Promise<string> {
-    let making = this.#making.get(network.id);
-    if (making === undefined) {
+    const making = remembered(this.#making, network.id, () => {
       // Other callers may wait for the network, so no caller may abort it.
       const own = new AbortController().signal;
-      making = this.#ensure(network, own).finally(() => this.#making.delete(network.id));
-      this.#making.set(network.id, making);
-    }
+      return this.#ensure(network, own).finally(() => this.#making.delete(network.id));
+    });
     return withSignal(making, signal);
   }
 

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { remembered } from "../../base/lookups.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { pullImage } from "../../engine/pull-image.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
@@ -62,12 +63,10 @@ export class ImagePuller {
    */
   async pull(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
     const key = `${image} ${registryAuth}`;
-    let running = this.#running.get(key);
-    if (running === undefined) {
+    const running = remembered(this.#running, key, () => {
       // The pull continues even if its first task is gone, because other tasks may wait for it.
-      running = this.#get(image, registryAuth).finally(() => this.#running.delete(key));
-      this.#running.set(key, running);
-    }
+      return this.#get(image, registryAuth).finally(() => this.#running.delete(key));
+    });
     await withSignal(running, signal);
   }
 

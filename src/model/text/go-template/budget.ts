@@ -1,3 +1,4 @@
+import { remembered } from "../../../base/lookups.ts";
 import { isStruct, type Value } from "./values.ts";
 
 /** The error of templates that are too much work. */
@@ -50,11 +51,9 @@ export class TemplateBudget {
   #lengthOf(value: Value): number {
     if (typeof value === "string") return value.length;
     if (typeof value !== "object" || value === null) return 1;
-    const known = this.#lengths.get(value);
-    if (known !== undefined) return known;
-    const items = Object.entries(isStruct(value) ? value.fields : value);
-    const length = items.reduce((sum, [key, item]) => sum + key.length + this.#lengthOf(item), 1);
-    this.#lengths.set(value, length);
-    return length;
+    return remembered(this.#lengths, value, () => {
+      const items = Object.entries(isStruct(value) ? value.fields : value);
+      return items.reduce((sum, [key, item]) => sum + key.length + this.#lengthOf(item), 1);
+    });
   }
 }
