@@ -6,10 +6,9 @@ import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function list(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
-  const control = exchange.control();
   const [nodes, managers] = await Promise.all([
-    control.call("node.list", { filters }, exchange.signal),
-    control.call("manager.list", {}, exchange.signal),
+    exchange.run("node.list", { filters }),
+    exchange.run("manager.list", {}),
   ]);
   const byNode = new Map(managers.map(manager => [manager.nodeId, manager]));
   await replyList(exchange.response, nodes, view =>
@@ -19,9 +18,8 @@ async function list(exchange: Exchange): Promise<void> {
 
 async function inspect(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
-  const control = exchange.control();
-  const view = await control.call("node.get", { ref }, exchange.signal);
-  const managers = await control.call("manager.list", {}, exchange.signal);
+  const view = await exchange.run("node.get", { ref });
+  const managers = await exchange.run("manager.list", {});
   const manager = managers.find(({ nodeId }) => nodeId === view.node.id) ?? null;
   exchange.reply(200, nodeDto(view, manager));
 }
@@ -32,8 +30,7 @@ async function update(exchange: Exchange): Promise<void> {
     spec: await exchange.jsonObject("swarm.NodeSpec"),
     version: versionParam(exchange.query, badVersion("node")),
   };
-  const control = exchange.control();
-  await control.call("node.update", args, exchange.signal);
+  await exchange.run("node.update", args);
   exchange.replyEmpty(200);
 }
 

@@ -1,14 +1,13 @@
 import { SECRET_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
 import { configDto, secretDto } from "../dto/secret.ts";
-import type { Exchange } from "../exchange.ts";
+import type { Exchange, Handler } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
 import { boolParam, filtersParam, versionParam } from "../http/query.ts";
 import { type ApiRoute, operationRoute } from "../route.ts";
 
 async function listSecrets(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
-  const control = exchange.control();
-  const secrets = await control.call("secret.list", { filters }, exchange.signal);
+  const secrets = await exchange.run("secret.list", { filters });
   await replyList(exchange.response, secrets, secretDto);
 }
 
@@ -18,35 +17,9 @@ async function inspectSecret(exchange: Exchange): Promise<void> {
   exchange.reply(200, secretDto(secret));
 }
 
-async function createSecret(exchange: Exchange): Promise<void> {
-  const spec = await exchange.jsonObject("swarm.SecretSpec");
-  const control = exchange.control();
-  const args = { id: exchange.deps.ids.newId(), spec };
-  const { id } = await control.call("secret.create", args, exchange.signal);
-  exchange.reply(201, { ID: id });
-}
-
-async function updateSecret(exchange: Exchange): Promise<void> {
-  const args = {
-    ref: exchange.param("ref"),
-    spec: await exchange.jsonObject("swarm.SecretSpec"),
-    version: versionParam(exchange.query, () => "invalid secret version"),
-  };
-  const control = exchange.control();
-  await control.call("secret.update", args, exchange.signal);
-  exchange.replyEmpty(200);
-}
-
-async function removeSecret(exchange: Exchange): Promise<void> {
-  const ref = exchange.param("ref");
-  await exchange.run("secret.remove", { ref });
-  exchange.replyEmpty(204);
-}
-
 async function listConfigs(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
-  const control = exchange.control();
-  const configs = await control.call("config.list", { filters }, exchange.signal);
+  const configs = await exchange.run("config.list", { filters });
   await replyList(exchange.response, configs, configDto);
 }
 
@@ -56,29 +29,27 @@ async function inspectConfig(exchange: Exchange): Promise<void> {
   exchange.reply(200, configDto(config));
 }
 
-async function createConfig(exchange: Exchange): Promise<void> {
-  const spec = await exchange.jsonObject("swarm.ConfigSpec");
-  const control = exchange.control();
-  const args = { id: exchange.deps.ids.newId(), spec };
-  const { id } = await control.call("config.create", args, exchange.signal);
-  exchange.reply(201, { ID: id });
-}
-
-async function updateConfig(exchange: Exchange): Promise<void> {
-  const args = {
-    ref: exchange.param("ref"),
-    spec: await exchange.jsonObject("swarm.ConfigSpec"),
-    version: versionParam(exchange.query, () => "invalid config version"),
+function writeRoutes(noun: "secret" | "config", goType: string) {
+  const create: Handler = async exchange => {
+    const spec = await exchange.jsonObject(goType);
+    const { id } = await exchange.run(`${noun}.create`, { id: exchange.deps.ids.newId(), spec });
+    exchange.reply(201, { ID: id });
   };
-  const control = exchange.control();
-  await control.call("config.update", args, exchange.signal);
-  exchange.replyEmpty(200);
-}
-
-async function removeConfig(exchange: Exchange): Promise<void> {
-  const ref = exchange.param("ref");
-  await exchange.run("config.remove", { ref });
-  exchange.replyEmpty(204);
+  const update: Handler = async exchange => {
+    const spec = await exchange.jsonObject(goType);
+    const version = versionParam(exchange.query, () => `invalid ${noun} version`);
+    await exchange.run(`${noun}.update`, { ref: exchange.param("ref"), spec, version });
+    exchange.replyEmpty(200);
+  };
+  const remove: Handler = async exchange => {
+    await exchange.run(`${noun}.remove`, { ref: exchange.param("ref") });
+    exchange.replyEmpty(204);
+  };
+  return [
+    { method: "POST", pattern: `/${noun}s/create`, access: "operations", handler: create },
+    { method: "POST", pattern: `/${noun}s/{ref}/update`, access: "operations", handler: update },
+    { method: "DELETE", pattern: `/${noun}s/{ref}`, access: "operations", handler: remove },
+  ] as const;
 }
 
 /** `secrets` and `configs` have the same route for new versions. */
@@ -111,7 +82,6 @@ export const SECRET_ROUTES = [
     isLogged: true,
     handler: listSecrets,
   },
-  { method: "POST", pattern: "/secrets/create", access: "operations", handler: createSecret },
   {
     method: "GET",
     pattern: "/secrets/{ref}",
@@ -119,11 +89,8 @@ export const SECRET_ROUTES = [
     isLogged: true,
     handler: inspectSecret,
   },
-  { method: "POST", pattern: "/secrets/{ref}/update", access: "operations", handler: updateSecret },
-  { method: "DELETE", pattern: "/secrets/{ref}", access: "operations", handler: removeSecret },
   { method: "GET", pattern: "/configs", access: "operations", handler: listConfigs },
-  { method: "POST", pattern: "/configs/create", access: "operations", handler: createConfig },
   { method: "GET", pattern: "/configs/{ref}", access: "operations", handler: inspectConfig },
-  { method: "POST", pattern: "/configs/{ref}/update", access: "operations", handler: updateConfig },
-  { method: "DELETE", pattern: "/configs/{ref}", access: "operations", handler: removeConfig },
+  ...writeRoutes("secret", "swarm.SecretSpec"),
+  ...writeRoutes("config", "swarm.ConfigSpec"),
 ] as const satisfies readonly ApiRoute[];

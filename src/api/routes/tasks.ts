@@ -6,8 +6,7 @@ import type { ApiRoute } from "../route.ts";
 
 async function list(exchange: Exchange): Promise<void> {
   const filters = filtersParam(exchange.query);
-  const control = exchange.control();
-  const tasks = await control.call("task.list", { filters }, exchange.signal);
+  const tasks = await exchange.run("task.list", { filters });
   await replyList(exchange.response, tasks, taskDto);
 }
 

@@ -1,5 +1,3 @@
-import { readService } from "../../model/service/read-service.ts";
-import type { Change } from "../../model/state/change.ts";
 import type { Config, Secret } from "../../model/state/rows.ts";
 import {
   normalizeConfigSpec,
@@ -21,10 +19,34 @@ import { outOfSequence, rpcError } from "../core/errors.ts";
 import { configTest, secretTest } from "../core/filters.ts";
 import { findConfig, findSecret } from "../core/lookup.ts";
 import { refuseInUse, usersOf } from "../core/references.ts";
-import { pruneVersions } from "../core/versions.ts";
+import { type ObjectTable, objectIdsOf, pruneVersions } from "../core/versions.ts";
 import { operation } from "../operation.ts";
-import type { Create, Filters, None, Ref, Versioned } from "../views.ts";
+import type { Create, Filters, Ref, Versioned } from "../views.ts";
 import { createOnce } from "./creation.ts";
+
+/** In all else, secrets and configs are written alike. */
+export const OBJECT_KINDS = {
+  secrets: {
+    noun: "secret",
+    normalize: normalizeSecretSpec,
+    validate: validateSecretSpec,
+    find: findSecret,
+    on: ofSecret,
+  },
+  configs: {
+    noun: "config",
+    normalize: normalizeConfigSpec,
+    validate: validateConfigSpec,
+    find: findConfig,
+    on: ofConfig,
+  },
+} as const;
+
+export function readObject(table: ObjectTable, sent: unknown): Secret["spec"] {
+  const spec = OBJECT_KINDS[table].normalize(sent);
+  OBJECT_KINDS[table].validate(spec);
+  return spec;
+}
 
 /** Only nodes whose tasks need a secret get its data. */
 function withoutData(secret: Secret): Secret {
@@ -44,40 +66,6 @@ function getSecret(ctx: OperationContext, args: Ref): Secret {
   return withoutData(findSecret(ctx.view, args.ref));
 }
 
-async function createSecret(ctx: OperationContext, args: Create): Promise<{ readonly id: string }> {
-  const spec = normalizeSecretSpec(args.spec);
-  validateSecretSpec(spec);
-  const { id } = args;
-  await createOnce(ctx, { table: "secrets", id, name: spec.Name }, () => [
-    { op: "create", table: "secrets", row: { id, spec } },
-  ]);
-  return { id };
-}
-
-async function updateSecret(ctx: OperationContext, args: Versioned): Promise<None> {
-  const sent = normalizeSecretSpec(args.spec);
-  const secret = findSecret(ctx.view, args.ref);
-  checkOnlyLabels(secret, sent);
-  if (secret.version !== args.version) throw outOfSequence();
-  const spec = { ...secret.spec, Labels: sent.Labels ?? {} };
-  const { id, version: ifVersion } = secret;
-  await ctx.submit([{ op: "patch", table: "secrets", id, fields: { spec }, ifVersion }]);
-  return {};
-}
-
-async function removeSecret(ctx: OperationContext, args: Ref): Promise<None> {
-  const { id, spec } = findSecret(ctx.view, args.ref);
-  await ctx.exclusive([`secret/${id}`], async () => {
-    const users = usersOf(ctx.view, of => readService(of).secrets.some(ref => ref.SecretID === id));
-    refuseInUse("secret", spec.Name, users);
-    await ctx.submit([
-      { op: "delete", table: "secrets", id },
-      ...pruneVersions(ctx.view, "secrets", spec.Name),
-    ]);
-  });
-  return {};
-}
-
 function listConfigs(
   ctx: OperationContext,
   args: { readonly filters: Filters },
@@ -89,46 +77,74 @@ function getConfig(ctx: OperationContext, args: Ref): Config {
   return findConfig(ctx.view, args.ref);
 }
 
-async function createConfig(ctx: OperationContext, args: Create): Promise<{ readonly id: string }> {
-  const spec = normalizeConfigSpec(args.spec);
-  validateConfigSpec(spec);
-  const { id } = args;
-  await createOnce(ctx, { table: "configs", id, name: spec.Name }, () => [
-    { op: "create", table: "configs", row: { id, spec } },
-  ]);
-  return { id };
-}
-
-async function updateConfig(ctx: OperationContext, args: Versioned): Promise<None> {
-  const sent = normalizeConfigSpec(args.spec);
-  const config = findConfig(ctx.view, args.ref);
-  checkOnlyLabels(config, sent);
-  if (config.version !== args.version) throw outOfSequence();
-  const spec = { ...config.spec, Labels: sent.Labels ?? {} };
-  const { id, version: ifVersion } = config;
-  const change: Change = { op: "patch", table: "configs", id, fields: { spec }, ifVersion };
-  await ctx.submit([change]);
-  return {};
-}
-
-async function removeConfig(ctx: OperationContext, args: Ref): Promise<None> {
-  const { id, spec } = findConfig(ctx.view, args.ref);
-  await ctx.exclusive([`config/${id}`], async () => {
-    const users = usersOf(ctx.view, of => readService(of).configs.some(ref => ref.ConfigID === id));
-    refuseInUse("config", spec.Name, users);
-    await ctx.submit([
-      { op: "delete", table: "configs", id },
-      ...pruneVersions(ctx.view, "configs", spec.Name),
-    ]);
-  });
-  return {};
-}
-
 /** Name and data cannot be changed (SwarmKit controlapi UpdateSecret, UpdateConfig). */
 function checkOnlyLabels(row: Secret | Config, sent: Secret["spec"] | Config["spec"]): void {
   const dataChanges = (sent.Data ?? "") !== "" && sent.Data !== row.spec.Data;
   if (sent.Name === row.spec.Name && !dataChanges) return;
   throw rpcError("invalid_argument", "only updates to Labels are allowed", "only-labels");
+}
+
+function creation(table: ObjectTable) {
+  const { noun, normalize } = OBJECT_KINDS[table];
+  return operation<Create, { readonly id: string }>({
+    kind: "write",
+    repeatable: true,
+    access: { role: "deploy", on: (_asked, { spec }) => created(noun, normalize(spec)) },
+    run: async (ctx, { id, spec: sent }) => {
+      const row = { id, spec: readObject(table, sent) };
+      await createOnce(ctx, { table, id, name: row.spec.Name }, () => [
+        { op: "create", table, row },
+      ]);
+      return { id };
+    },
+  });
+}
+
+function update(table: ObjectTable) {
+  const { normalize, find, on } = OBJECT_KINDS[table];
+  return operation<Versioned>({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "operate",
+      on,
+      check: (asked, args) => {
+        const { Name, Labels } = find(asked.view, args.ref).spec;
+        checkLabels(asked, Name, Labels, normalize(args.spec).Labels);
+        return args;
+      },
+    },
+    run: async (ctx, args) => {
+      const sent = normalize(args.spec);
+      const row = find(ctx.view, args.ref);
+      checkOnlyLabels(row, sent);
+      if (row.version !== args.version) throw outOfSequence();
+      const fields = { spec: { ...row.spec, Labels: sent.Labels ?? {} } };
+      await ctx.submit([{ op: "patch", table, id: row.id, fields, ifVersion: row.version }]);
+      return {};
+    },
+  });
+}
+
+function removal(table: ObjectTable) {
+  const { noun, find, on } = OBJECT_KINDS[table];
+  return operation<Ref>({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on },
+    run: async (ctx, { ref }) => {
+      const { id, spec } = find(ctx.view, ref);
+      await ctx.exclusive([`${noun}/${id}`], async () => {
+        const users = usersOf(ctx.view, of => objectIdsOf(of).includes(id));
+        refuseInUse(noun, spec.Name, users);
+        await ctx.submit([
+          { op: "delete", table, id },
+          ...pruneVersions(ctx.view, table, spec.Name),
+        ]);
+      });
+      return {};
+    },
+  });
 }
 
 export const SECRET_OPERATIONS = {
@@ -138,35 +154,9 @@ export const SECRET_OPERATIONS = {
     run: listSecrets,
   }),
   "secret.get": operation({ kind: "read", access: { role: "view", on: ofSecret }, run: getSecret }),
-  "secret.create": operation({
-    kind: "write",
-    repeatable: true,
-    access: {
-      role: "deploy",
-      on: (_asked, { spec }) => created("secret", normalizeSecretSpec(spec)),
-    },
-    run: createSecret,
-  }),
-  "secret.update": operation({
-    kind: "write",
-    repeatable: false,
-    access: {
-      role: "operate",
-      on: ofSecret,
-      check: (asked, args) => {
-        const { Name, Labels } = findSecret(asked.view, args.ref).spec;
-        checkLabels(asked, Name, Labels, normalizeSecretSpec(args.spec).Labels);
-        return args;
-      },
-    },
-    run: updateSecret,
-  }),
-  "secret.remove": operation({
-    kind: "write",
-    repeatable: false,
-    access: { role: "deploy", on: ofSecret },
-    run: removeSecret,
-  }),
+  "secret.create": creation("secrets"),
+  "secret.update": update("secrets"),
+  "secret.remove": removal("secrets"),
   "config.list": operation({
     kind: "read",
     access: {
@@ -182,33 +172,7 @@ export const SECRET_OPERATIONS = {
     access: { role: "view", on: ofConfig, show: shownConfig },
     run: getConfig,
   }),
-  "config.create": operation({
-    kind: "write",
-    repeatable: true,
-    access: {
-      role: "deploy",
-      on: (_asked, { spec }) => created("config", normalizeConfigSpec(spec)),
-    },
-    run: createConfig,
-  }),
-  "config.update": operation({
-    kind: "write",
-    repeatable: false,
-    access: {
-      role: "operate",
-      on: ofConfig,
-      check: (asked, args) => {
-        const { Name, Labels } = findConfig(asked.view, args.ref).spec;
-        checkLabels(asked, Name, Labels, normalizeConfigSpec(args.spec).Labels);
-        return args;
-      },
-    },
-    run: updateConfig,
-  }),
-  "config.remove": operation({
-    kind: "write",
-    repeatable: false,
-    access: { role: "deploy", on: ofConfig },
-    run: removeConfig,
-  }),
+  "config.create": creation("configs"),
+  "config.update": update("configs"),
+  "config.remove": removal("configs"),
 };

@@ -1,12 +1,5 @@
 import { withObjectIds } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
-import type { Secret } from "../../model/state/rows.ts";
-import {
-  normalizeConfigSpec,
-  normalizeSecretSpec,
-  validateConfigSpec,
-  validateSecretSpec,
-} from "../../model/validation/objects.ts";
 import { powersIn } from "../access/powers.ts";
 import { checkOperation } from "../access/rules.ts";
 import { created, ofService } from "../access/subjects.ts";
@@ -18,6 +11,7 @@ import { type ObjectTable, objectIdsOf, objectNamed, revise } from "../core/vers
 import { operation } from "../operation.ts";
 import { againIfStale, trialOf } from "../trial.ts";
 import type { Create } from "../views.ts";
+import { OBJECT_KINDS, readObject } from "./secrets.ts";
 
 interface ReviseArgs extends Create {
   readonly table: ObjectTable;
@@ -33,22 +27,16 @@ export interface Revised {
   readonly services: readonly string[];
 }
 
-function readObject({ table, spec: sent }: ReviseArgs): Secret["spec"] {
-  const spec = table === "secrets" ? normalizeSecretSpec(sent) : normalizeConfigSpec(sent);
-  (table === "secrets" ? validateSecretSpec : validateConfigSpec)(spec);
-  return spec;
-}
-
 async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Revised> {
   const { view } = ctx;
   const { table, rolls } = args;
-  const spec = readObject(args);
+  const spec = readObject(args.table, args.spec);
   const versions = (): readonly string[] =>
     view
       .table(table)
       .unordered()
       .flatMap(row => ((row.versionOf ?? row.spec.Name) === spec.Name ? row.id : []));
-  const noun = table === "secrets" ? "secret" : "config";
+  const { noun } = OBJECT_KINDS[table];
   const attempt = async (): Promise<Revised> => {
     const { id, changes } = revise(view, table, spec, args.id);
     const isNew = objectNamed(view, table, spec.Name)?.id !== id;
@@ -85,8 +73,8 @@ export const VERSION_OPERATIONS = {
     access: {
       role: "deploy",
       on: ({ view }, args) => {
-        const spec = readObject(args);
-        const noun = args.table === "secrets" ? "secret" : "config";
+        const spec = readObject(args.table, args.spec);
+        const { noun } = OBJECT_KINDS[args.table];
         // A service with host privileges would get this content with its next deployment.
         const users = usersOf(view, of => {
           const { secrets, configs } = readService(of);
