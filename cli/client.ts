@@ -20,6 +20,7 @@ import {
   readRefusal,
   WARNING_HEADER,
 } from "../src/model/api/answer-notes.ts";
+import { fieldsOf, jsonOf } from "../src/model/api/untrusted.ts";
 import type { ClientTls, TcpAddress } from "./access/tls.ts";
 import { CliError } from "./errors.ts";
 import { managersHint, ownCommands, socketRemedy, thisMachine } from "./remedies.ts";
@@ -77,12 +78,12 @@ export class ApiError extends CliError {
   }
 }
 
-/** Resolves with null instead of failing if the daemon answers "not found". */
-export async function orNull<T>(answer: Promise<T>): Promise<T | null> {
+/** Null if the daemon answers with one of these statuses. */
+export async function orNull<T>(answer: Promise<T>, statuses = [404]): Promise<T | null> {
   try {
     return await answer;
   } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return null;
+    if (error instanceof ApiError && statuses.includes(error.status)) return null;
     throw error;
   }
 }
@@ -349,15 +350,10 @@ function reasonOf(code: string): string {
 }
 
 function messageOf(text: string): string | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value === "object" && value !== null && "message" in value) {
-      return String(value.message);
-    }
-  } catch {
-    return text.trim() === "" ? null : text.trim();
-  }
-  return null;
+  const value = jsonOf(text);
+  if (value === undefined) return text.trim() || null;
+  const { message } = fieldsOf(value);
+  return message === undefined ? null : String(message);
 }
 
 /** Makes Docker's `filters` parameter from `--filter key=value` flags. */

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { Argument, type Command } from "commander";
+import { errorMessage } from "../../src/base/errors.ts";
 import type { EdgeView, SiteView } from "../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
 import { errorShare, TRAFFIC_MINUTES } from "../../src/model/node/edge-traffic.ts";
@@ -163,7 +164,7 @@ function readText(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    throw new CliError(error instanceof Error ? error.message : String(error));
+    throw new CliError(errorMessage(error));
   }
 }
 

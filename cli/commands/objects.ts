@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { errorMessage } from "../../src/base/errors.ts";
 import { collect } from "../argv.ts";
 import { eachOf } from "../changes.ts";
 import { filtersQuery } from "../client.ts";
@@ -66,7 +67,7 @@ async function payload(
   try {
     return readBytes(file);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new CliError(`Error reading content from "${file}" for the ${noun}: ${why}`);
   }
 }

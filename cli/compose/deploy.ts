@@ -1,4 +1,5 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
+import { errorMessage } from "../../src/base/errors.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
@@ -252,7 +253,7 @@ class Deployment {
       try {
         await api.remove(`/services/${ID}`);
       } catch (error) {
-        warn(`Failed to remove service ${ID}: ${error instanceof Error ? error.message : error}`);
+        warn(`Failed to remove service ${ID}: ${errorMessage(error)}`);
       }
     }
   }

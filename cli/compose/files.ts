@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { isSwarmError } from "../../src/base/errors.ts";
+import { ifValid } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
 import { dotenvAdvice, pathAdvice } from "./core/compose-advice.ts";
 import { composeError } from "./core/errors.ts";
@@ -81,12 +81,7 @@ export async function loadStackFiles(
 
 /** Empty if there is none that can be read: a stack does not need it. */
 function dotenvIn(directory: string, deps: StackFileDeps): string {
-  try {
-    return textAt(resolve(directory, ".env"), deps);
-  } catch (error) {
-    if (isSwarmError(error)) return "";
-    throw error;
-  }
+  return ifValid(() => textAt(resolve(directory, ".env"), deps)) ?? "";
 }
 
 function textAt(path: string, deps: StackFileDeps): string {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { pack } from "tar-fs";
+import { errorMessage } from "../../src/base/errors.ts";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -53,7 +54,7 @@ export async function writeDebugArchive(
     try {
       await writeFile(join(folder, name), `${await read()}\n`);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       reasons.set(why, [...(reasons.get(why) ?? []), name]);
     }
   };

@@ -1,7 +1,7 @@
 import { remembered } from "../../src/base/lookups.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
-import { ApiError } from "../client.ts";
+import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { type PathMemory, pathMemory } from "./core/path-memory.ts";
 import type { Project } from "./core/project.ts";
@@ -34,12 +34,8 @@ export class PathVolumes {
 
   async #ask(content: string): Promise<readonly PathVolumeView[] | null> {
     const input = { params: { name: this.#project.name }, query: { content } };
-    try {
-      return await this.#context.client().own("GET /swarmd/v1/stacks/{name}/paths", input);
-    } catch (error) {
-      // COMPAT(0.3): its managers have neither this route nor its operation.
-      if (error instanceof ApiError && [404, 501].includes(error.status)) return null;
-      throw error;
-    }
+    // COMPAT(0.3): its managers have neither this route nor its operation.
+    const paths = this.#context.client().own("GET /swarmd/v1/stacks/{name}/paths", input);
+    return orNull(paths, [404, 501]);
   }
 }

@@ -1,3 +1,4 @@
+import { errorMessage } from "../../src/base/errors.ts";
 import { csvPairs } from "../../src/model/text/csv-pairs.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -50,7 +51,7 @@ export function readPem(path: string): string {
   try {
     return readBytes(path).toString("utf8");
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new CliError(`cannot read ${path}: ${why}`, EXIT_USAGE);
   }
 }

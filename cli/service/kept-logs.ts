@@ -34,13 +34,8 @@ const NOT_IMPLEMENTED = 501;
 
 /** COMPAT(0.2): a manager of release 0.2 knows no kept logs. */
 async function keptLogsOf(client: ApiClient, service: string): Promise<readonly LogOnNode[]> {
-  try {
-    const params = { service };
-    return (await orNull(client.own("GET /swarmd/v1/kept-logs/{service}", { params }))) ?? [];
-  } catch (error) {
-    if (error instanceof ApiError && error.status === NOT_IMPLEMENTED) return [];
-    throw error;
-  }
+  const logs = client.own("GET /swarmd/v1/kept-logs/{service}", { params: { service } });
+  return (await orNull(logs, [404, NOT_IMPLEMENTED])) ?? [];
 }
 
 async function printKept(

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { type WebSocket, WebSocketServer } from "ws";
-import { isSwarmError } from "../../src/base/errors.ts";
+import { errorMessage, isSwarmError } from "../../src/base/errors.ts";
 import { readBytes } from "../../src/base/read-bytes.ts";
 import { type ApiClient, ApiError, type RequestOptions } from "../client.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -242,7 +242,7 @@ function bodyHeaders({ headers }: IncomingMessage): Record<string, string> {
 }
 
 function refusalOf(error: unknown): { readonly status: number; readonly message: string } {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = errorMessage(error);
   const message = text.replace(DAEMON_PREFIX, "");
   if (error instanceof ApiError || error instanceof Refusal)
     return { status: error.status, message };

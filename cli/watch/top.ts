@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { emitKeypressEvents } from "node:readline";
 import { aborted } from "../../src/base/async.ts";
+import { errorMessage } from "../../src/base/errors.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
 import { needsAttention, type Problem } from "../../src/model/answers/problem.ts";
@@ -244,7 +245,7 @@ class Top {
     } catch (error) {
       // An exit code of the shell is no error of this program.
       isRead = error instanceof ExitCode;
-      if (!isRead) this.#context.warn(error instanceof Error ? error.message : String(error));
+      if (!isRead) this.#context.warn(errorMessage(error));
     }
     if (!isRead) await this.#anyKey();
     this.#enter();

@@ -95,12 +95,32 @@ export function errnoOf(error: unknown): string {
   return typeof code === "string" ? code : "";
 }
 
-/** Null if the container does not exist. */
-export async function orNull<T>(promise: Promise<T>): Promise<T | null> {
+/** Null if the work fails with this code: by default, because its object does not exist. */
+export async function orNull<T>(
+  work: Promise<T>,
+  code: ErrorCode = "not_found",
+): Promise<T | null> {
   try {
-    return await promise;
+    return await work;
   } catch (error) {
-    if (isSwarmError(error, "not_found")) return null;
+    if (isSwarmError(error, code)) return null;
+    throw error;
+  }
+}
+
+/** Null if the system call fails with one of these: by default, because nothing is at its path. */
+export function orMissing<T>(call: Promise<T>, errnos = ["ENOENT"]): Promise<T | null> {
+  return call.catch((error: unknown) =>
+    errnos.includes(errnoOf(error)) ? null : Promise.reject(error),
+  );
+}
+
+/** Null if `read` refuses its input with a SwarmError. */
+export function ifValid<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (isSwarmError(error)) return null;
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-import { isSwarmError } from "../base/errors.ts";
+import { ifValid } from "../base/errors.ts";
 import { bucketView } from "../bucket/core/standing.ts";
 import type { Problem } from "../model/answers/problem.ts";
 import type { Traffic } from "../model/node/edge-traffic.ts";
@@ -48,10 +48,5 @@ function certificateSpans(view: StateView): readonly CertificateSpan[] {
 
 /** Null for a node without a certificate, or one that reports nonsense. */
 function readValidity(pem: string): Validity | null {
-  try {
-    return pem === "" ? null : validityOf(parseCertificate(pem, "the certificate"));
-  } catch (error) {
-    if (isSwarmError(error)) return null;
-    throw error;
-  }
+  return pem === "" ? null : ifValid(() => validityOf(parseCertificate(pem, "the certificate")));
 }

@@ -1,5 +1,5 @@
 import { SwarmError } from "../base/errors.ts";
-import { fieldsOf, textMapOf, textOf } from "../model/api/untrusted.ts";
+import { fieldsOf, jsonOf, textMapOf, textOf } from "../model/api/untrusted.ts";
 import type { LogMessage, TaskStatusUpdate } from "../model/node/assignment.ts";
 import { readNodeDescription, readTaskStatus } from "../model/node/node-report.ts";
 import type { NodeDescription } from "../model/state/rows.ts";
@@ -32,18 +32,9 @@ function parseObject(json: string, what: string, maxBytes: number): object {
     const text = `${what} has ${bytes} bytes, at most ${maxBytes} are allowed`;
     throw new SwarmError("invalid_argument", text);
   }
-  const value = parsed(json);
+  const value = jsonOf(json);
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
   throw new SwarmError("invalid_argument", `${what} is not a JSON object`);
-}
-
-/** Undefined for invalid JSON. */
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    return undefined;
-  }
 }
 
 export function decodeDescription(json: string): NodeDescription {
@@ -99,5 +90,5 @@ export function decodeAnswer(answer: Omit<Answer, "id">): unknown {
   if (Buffer.byteLength(answerJson) > ANSWER_MAX_BYTES) {
     throw new SwarmError("resource_exhausted", "the node's response is too large");
   }
-  return parsed(answerJson);
+  return jsonOf(answerJson);
 }

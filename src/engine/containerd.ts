@@ -9,7 +9,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import type { Clock } from "../base/clock.ts";
-import { isSwarmError, SwarmError } from "../base/errors.ts";
+import { orNull, SwarmError } from "../base/errors.ts";
 import { ContentClient, type Info } from "../rpc/gen/containerd/content.ts";
 import { IntrospectionClient } from "../rpc/gen/containerd/introspection.ts";
 
@@ -55,12 +55,7 @@ export class ContainerdContent {
 
   /** Null if the Engine does not have the blob. */
   async info(digest: string): Promise<BlobInfo | null> {
-    try {
-      return (await this.#call(this.#content, this.#content.info, { digest })).info ?? null;
-    } catch (error) {
-      if (isSwarmError(error, "not_found")) return null;
-      throw error;
-    }
+    return (await orNull(this.#call(this.#content, this.#content.info, { digest })))?.info ?? null;
   }
 
   /** The folder whose files are the blobs, with names as in `sha256/DIGEST`. */

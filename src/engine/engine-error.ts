@@ -1,4 +1,5 @@
 import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
+import { fieldsOf, jsonOf } from "../model/api/untrusted.ts";
 
 /** Errors that mean "not now": the Engine is busy with the container, or shutting down. */
 const LATER = [
@@ -52,13 +53,9 @@ export function refusalError(status: number, body: string): SwarmError {
 }
 
 function messageOf(body: string): string {
-  try {
-    const { message } = JSON.parse(body) as { readonly message?: unknown };
-    return typeof message === "string" ? message : body;
-  } catch {
-    // A proxy in front of the Engine answers in plain text.
-    return body;
-  }
+  const { message } = fieldsOf(jsonOf(body));
+  // A proxy in front of the Engine answers in plain text.
+  return typeof message === "string" ? message : body;
 }
 
 /**

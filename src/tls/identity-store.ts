@@ -1,6 +1,6 @@
 import { lstat, readdir, readlink, symlink } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf, isSwarmError, SwarmError } from "../base/errors.ts";
+import { isSwarmError, orMissing, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import {
   checkBundle,
@@ -238,13 +238,7 @@ async function currentGeneration(dir: string): Promise<string | null> {
 
 /** Returns null if nothing exists at the path, and "" if it is no link. */
 async function linkTarget(path: string): Promise<string | null> {
-  try {
-    const stat = await lstat(path);
-    return stat.isSymbolicLink() ? await readlink(path) : "";
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return null;
-    throw error;
-  }
+  return orMissing(lstat(path).then(stat => (stat.isSymbolicLink() ? readlink(path) : "")));
 }
 
 async function generations(dir: string): Promise<readonly string[]> {

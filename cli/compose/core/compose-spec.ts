@@ -1,3 +1,4 @@
+import { ifValid } from "../../../src/base/errors.ts";
 import { parsePortRange } from "../../../src/model/service/port-spec.ts";
 import { parseSize } from "../../../src/model/text/quantities.ts";
 import { checkDependsOn } from "./depends-on.ts";
@@ -104,11 +105,7 @@ function tmpfs(value: unknown): unknown {
 }
 
 function isSize(value: unknown): value is string {
-  try {
-    return typeof value === "string" && parseSize(value) >= 0;
-  } catch {
-    return false;
-  }
+  return typeof value === "string" && ifValid(() => parseSize(value) >= 0) === true;
 }
 
 function dependencies(

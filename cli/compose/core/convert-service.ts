@@ -1,3 +1,4 @@
+import { errorMessage } from "../../../src/base/errors.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { type ApiObject, mapping, omitEmpty, told } from "./api-object.ts";
 import { companionLabel, mainServiceOf } from "./companions.ts";
@@ -296,7 +297,7 @@ function inService<T>(name: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    throw composeError(`service ${name}: ${error instanceof Error ? error.message : error}`);
+    throw composeError(`service ${name}: ${errorMessage(error)}`);
   }
 }
 

@@ -1,3 +1,4 @@
+import { errorMessage } from "../../../src/base/errors.ts";
 import { splitShell } from "../../../src/base/shell-words.ts";
 import { parseDuration, parseSize, shortFloat32 } from "../../../src/model/text/quantities.ts";
 import { readDependsOn } from "./depends-on.ts";
@@ -56,7 +57,7 @@ function named<T>(name: string, read: () => T): T {
   try {
     return read();
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw composeError(
       `decoding failed due to the following error(s):\n\nerror decoding '${name}': ${why}`,
     );

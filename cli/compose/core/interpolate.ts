@@ -1,3 +1,4 @@
+import { errorMessage } from "../../../src/base/errors.ts";
 import { type Dict, dictOf, isDict } from "./dict.ts";
 import { composeError, quoted } from "./errors.ts";
 import type { Faults, Path } from "./faults.ts";
@@ -205,7 +206,7 @@ function interpolateText(text: string, { shown }: Place, variables: Variables): 
   try {
     return cast(value);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw composeError(
       `error while interpolating ${shown}: failed to cast to expected type: ${why}`,
     );

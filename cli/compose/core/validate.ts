@@ -1,3 +1,4 @@
+import { ifValid } from "../../../src/base/errors.ts";
 import { isDuration } from "../../../src/model/text/quantities.ts";
 import { type Dict, isDict } from "./dict.ts";
 import { composeError } from "./errors.ts";
@@ -180,12 +181,7 @@ function checkText(schema: Rule, text: string, place: Place): void {
 }
 
 function isPorts(text: string): boolean {
-  try {
-    parsePortMappings(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return ifValid(() => parsePortMappings(text)) !== null;
 }
 
 function fieldOf(path: readonly string[]): string {

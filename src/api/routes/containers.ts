@@ -3,6 +3,7 @@ import { valuesOf } from "../../control/core/filters.ts";
 import type { EngineAnswer } from "../../engine/engine-client.ts";
 import type { Person } from "../../model/access/person.ts";
 import { roleOn } from "../../model/access/projects.ts";
+import { jsonOf } from "../../model/api/untrusted.ts";
 import { type AttachedNetwork, withoutNdots } from "../../model/node/name-resolution.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";
@@ -242,12 +243,8 @@ async function forwardTo(exchange: Exchange, networkRef: string, body?: Buffer):
 type Json = Readonly<Record<string, unknown>>;
 
 function parsedOrNull(raw: Buffer): Json | null {
-  try {
-    const parsed: unknown = JSON.parse(raw.toString("utf8"));
-    return typeof parsed === "object" && parsed !== null ? (parsed as Json) : null;
-  } catch {
-    return null;
-  }
+  const parsed = jsonOf(raw.toString("utf8"));
+  return typeof parsed === "object" ? (parsed as Json | null) : null;
 }
 
 function objectAt(value: Json | null, key: string): Json {

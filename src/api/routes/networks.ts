@@ -1,4 +1,4 @@
-import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import { newOrderedId } from "../../base/ids.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
 import type { ControlClient } from "../../control/operations.ts";
@@ -64,12 +64,7 @@ async function listForPeople(exchange: Exchange): Promise<void> {
 async function clusterNetworks(exchange: Exchange): Promise<readonly NetworkView[] | null> {
   const control = exchange.controlOrNull();
   if (control === null) return null;
-  try {
-    return await control.call("network.list", {}, exchange.signal);
-  } catch (error) {
-    if (isSwarmError(error, "unavailable")) return null;
-    throw error;
-  }
+  return orNull(control.call("network.list", {}, exchange.signal), "unavailable");
 }
 
 /** The Engine would compare these filters with its own values for a network of the cluster. */

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { orMissing, SwarmError } from "../../base/errors.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import { syncDir } from "../../files/durable.ts";
 import { type BucketFiles, CONTENT } from "./files.ts";
@@ -36,7 +36,7 @@ export class DirectoryFiles implements BucketFiles {
     for (const path of paths.map(one => join(this.#root, one))) {
       await this.#inTime(async () => {
         const dir = dirname(path);
-        if ((await namesIn(dir)) === null) {
+        if ((await orMissing(readdir(dir))) === null) {
           // Its parent is missing if the bucket is no longer mounted.
           await mkdir(dir, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
             if (error.code !== "EEXIST") throw error;
@@ -58,12 +58,4 @@ export class DirectoryFiles implements BucketFiles {
       withSignal(work(), signal),
     );
   }
-}
-
-/** Null if the directory does not exist. */
-function namesIn(dir: string): Promise<readonly string[] | null> {
-  return readdir(dir).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return null;
-    throw error;
-  });
 }

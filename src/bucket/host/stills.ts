@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { errnoOf, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { isSwarmError, orMissing, orNull, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { formatBytes } from "../../model/service/resources.ts";
@@ -110,10 +110,7 @@ export class Stills {
     const to = await folderOf(engine, Name, signal);
     const origin = await originOf(from);
     const notePath = join(dirname(to), "flushed");
-    const note = await readFile(notePath, "utf8").catch((error: unknown) => {
-      if (errnoOf(error) === "ENOENT") return "";
-      throw error;
-    });
+    const note = (await orMissing(readFile(notePath, "utf8"))) ?? "";
     const isClone = willPause && (await canClone(dirname(to), signal));
     if (isClone) {
       this.#cloned.add(name);

@@ -1,3 +1,4 @@
+import { errorMessage } from "../../base/errors.ts";
 import { FOREIGN_LABELS, toolIn } from "../../model/service/foreign-labels.ts";
 import { HostRoutes, whyNoTraefik } from "../../model/service/host-routes.ts";
 import {
@@ -88,7 +89,7 @@ function checkSchedules(view: StateView): void {
     try {
       readDueTimes(schedule.expression, schedule.timezone);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       throw rpcError("failed_precondition", `service ${spec.Name}: ${why}`);
     }
   }

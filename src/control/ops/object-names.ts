@@ -1,4 +1,4 @@
-import { isSwarmError } from "../../base/errors.ts";
+import { ifValid } from "../../base/errors.ts";
 import { taskName } from "../../model/service/task-context.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -38,12 +38,7 @@ function nameObject(
   { view }: OperationContext,
   { kind, ref }: Ref & { readonly kind: string },
 ): string {
-  try {
-    return NAMES.get(kind)?.(view, ref) || ref;
-  } catch (error) {
-    if (isSwarmError(error)) return ref;
-    throw error;
-  }
+  return ifValid(() => NAMES.get(kind)?.(view, ref)) || ref;
 }
 
 export const OBJECT_NAME_OPERATIONS = {

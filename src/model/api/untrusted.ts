@@ -11,6 +11,15 @@ const TEXT_MAX_BYTES = 4_096;
 const TIME_MAX_MS = 253_402_300_799_999;
 const UTF8_BYTES_PER_CHAR = 3;
 
+/** Undefined if the text is not JSON. */
+export function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
 /** The fields of an object. Other values have none. */
 export function fieldsOf(value: unknown): Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value) ? { ...value } : {};

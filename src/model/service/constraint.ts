@@ -1,4 +1,4 @@
-import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { ifValid, SwarmError } from "../../base/errors.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { Labels } from "../api/service-spec.ts";
 import { FORMER_ID_LABEL } from "../state/old-swarm.ts";
@@ -79,12 +79,7 @@ export function testOf(constraints: readonly Constraint[] | null): NodeTest {
 
 /** The constraints of a stored spec; null if one cannot be parsed. */
 export function readConstraints(expressions: readonly string[]): readonly Constraint[] | null {
-  try {
-    return parseConstraints(expressions);
-  } catch (error) {
-    if (isSwarmError(error, "invalid_argument")) return null;
-    throw error;
-  }
+  return ifValid(() => parseConstraints(expressions));
 }
 
 /** Makes a function from the constraint, to check many nodes. */

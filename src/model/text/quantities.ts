@@ -1,3 +1,4 @@
+import { ifValid } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
 import { badRequest } from "../api/validate-errors.ts";
 
@@ -36,12 +37,7 @@ export function parseDuration(text: string): number {
 }
 
 export function isDuration(text: string): boolean {
-  try {
-    parseDuration(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return ifValid(() => parseDuration(text)) !== null;
 }
 
 /** Writes a duration like Go: "1h0m0s", "1.5s", "20ms". */

@@ -1,4 +1,4 @@
-import { isSwarmError } from "../../base/errors.ts";
+import { ifValid } from "../../base/errors.ts";
 import { badRequest } from "../api/validate-errors.ts";
 
 /** A reference to an image, normalized as Docker does (distribution reference grammar). */
@@ -76,13 +76,7 @@ export function isOfRegistry(image: string): boolean {
 
 /** Whether `text` names an image. */
 export function isImageReference(text: string): boolean {
-  try {
-    parseImageReference(text);
-    return true;
-  } catch (error) {
-    if (isSwarmError(error, "invalid_argument")) return false;
-    throw error;
-  }
+  return ifValid(() => parseImageReference(text)) !== null;
 }
 
 export function registryOf(image: string): string {

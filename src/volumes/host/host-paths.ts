@@ -1,5 +1,5 @@
 import { mkdir, stat } from "node:fs/promises";
-import { errnoOf } from "../../base/errors.ts";
+import { orMissing } from "../../base/errors.ts";
 import type { AnswerTo, Question } from "../../model/node/questions.ts";
 import { isEmptyFolder } from "./folders.ts";
 
@@ -14,10 +14,7 @@ export async function lookAtPaths({
   const [present, filled]: [string[], string[]] = [[], []];
   for (const path of paths) {
     if (creates) await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
-    const found = await stat(path).catch((error: unknown) => {
-      if (["ENOENT", "ENOTDIR"].includes(errnoOf(error))) return null;
-      throw error;
-    });
+    const found = await orMissing(stat(path), ["ENOENT", "ENOTDIR"]);
     if (found === null) continue;
     present.push(path);
     if (!found.isDirectory() || !(await isEmptyFolder(path))) filled.push(path);

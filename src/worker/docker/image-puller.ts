@@ -1,7 +1,7 @@
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
-import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { errorMessage, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
@@ -138,12 +138,7 @@ export class ImagePuller {
 
   /** Null if this node does not have the image. */
   async #find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
-    try {
-      return await this.#deps.engine.docker(signal).getImage(encodeURI(image)).inspect();
-    } catch (error) {
-      if (isSwarmError(error, "not_found")) return null;
-      throw error;
-    }
+    return orNull(this.#deps.engine.docker(signal).getImage(encodeURI(image)).inspect());
   }
 }
 

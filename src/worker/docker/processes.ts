@@ -1,7 +1,6 @@
 import { readFile, readlink } from "node:fs/promises";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, orMissing } from "../../base/errors.ts";
 import { type Protocol, portsInTable } from "../core/start-up.ts";
-import { orMissing } from "../project-files/new-files.ts";
 
 /** What the kernel tells about the processes of containers, without the Engine. */
 

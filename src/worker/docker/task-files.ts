@@ -1,6 +1,6 @@
 import { chmod, chown, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf, SwarmError } from "../../base/errors.ts";
+import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
 import type { FileMount } from "../core/container-config.ts";
 import type { TaskFile } from "../core/task-work.ts";
 import type { MemoryFolder } from "./memory-folder.ts";
@@ -76,12 +76,7 @@ export class TaskFileStore {
 
 /** The folder does not exist before the first file. */
 async function foldersIn(root: string): Promise<readonly string[]> {
-  try {
-    return await readdir(root);
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return [];
-    throw error;
-  }
+  return (await orMissing(readdir(root))) ?? [];
 }
 
 /** Without root, the file keeps this user, which a rootless Engine shows as root. */

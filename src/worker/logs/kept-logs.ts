@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
-import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
+import { errorMessage, orMissing, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { BIG_NS_PER_MS, MS_PER_HOUR } from "../../base/units.ts";
 import { fieldsOf, timeOf } from "../../model/api/untrusted.ts";
@@ -136,10 +136,7 @@ export class KeptLogs {
 
   /** The files are not synced, so a loss of power may have left a part of them. */
   async #load(): Promise<void> {
-    const names = await readdir(this.#dir).catch((error: unknown) => {
-      if (errnoOf(error) === "ENOENT") return [];
-      throw error;
-    });
+    const names = (await orMissing(readdir(this.#dir))) ?? [];
     for (const taskId of new Set(names.map(name => name.replace(/\.\w+$/, "")))) {
       const log = await readFile(join(this.#dir, `${taskId}.json`), "utf8")
         .then(readStoredLog)

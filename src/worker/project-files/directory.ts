@@ -1,11 +1,11 @@
 import { type BigIntStats, constants } from "node:fs";
 import { type FileHandle, lstat, open } from "node:fs/promises";
-import { assert, errnoOf } from "../../base/errors.ts";
-import { AS_DIRECTORY, orMissing } from "./new-files.ts";
+import { assert, orMissing } from "../../base/errors.ts";
+import { AS_DIRECTORY } from "./new-files.ts";
 
 /** Linux: a handle that does not open the file itself, which may be a device or a pipe. */
 const O_PATH = 0o10000000;
-const NO_DIRECTORY = new Set(["ENOENT", "ENOTDIR", "ELOOP"]);
+const NO_DIRECTORY = ["ENOENT", "ENOTDIR", "ELOOP"];
 
 function pathOf({ fd }: FileHandle): string {
   return `/proc/self/fd/${fd}`;
@@ -44,10 +44,7 @@ export class Directory {
   async below<T>(path: string, work: (dir: Directory) => Promise<T>): Promise<T | null> {
     if (path === "") return work(this);
     const [name = "", ...rest] = path.split("/");
-    const handle = await open(this.at(name), AS_DIRECTORY).catch((error: unknown) => {
-      if (NO_DIRECTORY.has(errnoOf(error))) return null;
-      throw error;
-    });
+    const handle = await orMissing(open(this.at(name), AS_DIRECTORY), NO_DIRECTORY);
     if (handle === null) return null;
     return new Directory(handle).below(rest.join("/"), work).finally(() => handle.close());
   }

@@ -1,9 +1,9 @@
 import { link, lstat, mkdir, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { errnoOf, SwarmError } from "../../base/errors.ts";
+import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
 import { type FillManifest, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
-import { orMissing, PRIVATE_DIRECTORY } from "./new-files.ts";
+import { PRIVATE_DIRECTORY } from "./new-files.ts";
 
 /**
  * The path that containers mount for the single file of the volume in that directory. The Engine follows

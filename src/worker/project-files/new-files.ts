@@ -63,13 +63,3 @@ export async function setOwnership(file: FileHandle, { uid, gid, mode }: Ownersh
 function unlessRootless(error: unknown): void {
   if (errnoOf(error) !== "EPERM" || process.getuid?.() === 0) throw error;
 }
-
-/** Null if nothing is at the path that the call needs. */
-export async function orMissing<T>(call: Promise<T>): Promise<T | null> {
-  try {
-    return await call;
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return null;
-    throw error;
-  }
-}

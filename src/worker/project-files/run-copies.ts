@@ -12,7 +12,7 @@ import {
   unlink,
 } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
-import { errnoOf, SwarmError } from "../../base/errors.ts";
+import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
 import { syncDir } from "../../files/durable.ts";
 import { parentOf } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
@@ -21,7 +21,6 @@ import {
   createFile,
   hashOf,
   type Ownership,
-  orMissing,
   PRIVATE_DIRECTORY,
 } from "./new-files.ts";
 import { OWN_PREFIX } from "./volume-manifest.ts";

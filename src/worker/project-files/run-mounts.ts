@@ -1,11 +1,10 @@
 import { lstat, realpath } from "node:fs/promises";
 import { join, posix } from "node:path";
-import { SwarmError } from "../../base/errors.ts";
+import { orMissing, SwarmError } from "../../base/errors.ts";
 import type { Mount } from "../../model/api/service-spec.ts";
 import { isAtOrBelow, parentOf } from "../../model/volumes/fill-plan.ts";
 import { type RunFacts, runLayers } from "../core/run-layers.ts";
 import { Directory } from "./directory.ts";
-import { orMissing } from "./new-files.ts";
 
 export interface RunPlaces {
   /** The directories of the volume and of the task's copy, without links. */

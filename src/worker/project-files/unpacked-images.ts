@@ -1,5 +1,6 @@
 import { lstat, mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { orMissing } from "../../base/errors.ts";
 import { syncDir } from "../../files/durable.ts";
 import type { FileEntry } from "../../model/node/file-entry.ts";
 import { nameOnNode } from "../../model/service/options/cluster-image.ts";
@@ -7,7 +8,7 @@ import { FILES_PATH } from "../../model/service/options/project-files.ts";
 import type { FileTree } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
 import type { ImageReader } from "./image-reader.ts";
-import { createFile, hashOf, orMissing, PRIVATE_DIRECTORY } from "./new-files.ts";
+import { createFile, hashOf, PRIVATE_DIRECTORY } from "./new-files.ts";
 import { Turns } from "./turns.ts";
 import { ROOT, unpack } from "./unpack.ts";
 

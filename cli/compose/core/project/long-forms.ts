@@ -1,4 +1,4 @@
-import { isSwarmError } from "../../../../src/base/errors.ts";
+import { ifValid } from "../../../../src/base/errors.ts";
 import { omitEmpty } from "../api-object.ts";
 import { changed, type Dict, dictOf, eachOf, isDict, mapValues, textOf, without } from "../dict.ts";
 import type { Faults } from "../faults.ts";
@@ -87,14 +87,11 @@ function port(value: unknown): readonly unknown[] {
       omitEmpty({ mode: "ingress", protocol: "tcp", ...value, published: textOf(published) }),
     ];
   }
-  try {
-    return parsePortMappings(textOf(value)).map(({ address, target, hostPort, protocol }) =>
-      omitEmpty({ mode: "ingress", host_ip: address, target, published: hostPort, protocol }),
-    );
-  } catch (error) {
-    if (isSwarmError(error)) return [value];
-    throw error;
-  }
+  const mappings = ifValid(() => parsePortMappings(textOf(value)));
+  if (mappings === null) return [value];
+  return mappings.map(({ address, target, hostPort, protocol }) =>
+    omitEmpty({ mode: "ingress", host_ip: address, target, published: hostPort, protocol }),
+  );
 }
 
 function shortMount(text: string): Dict {

@@ -1,3 +1,4 @@
+import { ifValid } from "../../../base/errors.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import { parseSize } from "../../text/quantities.ts";
@@ -43,12 +44,8 @@ interface ContainerOption {
 export const RUNTIME_REQUIREMENT = "runtime ";
 
 function size(text: string): HostOptions | null {
-  try {
-    const ShmSize = parseSize(text);
-    return ShmSize > 0 && Number.isSafeInteger(ShmSize) ? { ShmSize } : null;
-  } catch {
-    return null;
-  }
+  const ShmSize = ifValid(() => parseSize(text)) ?? 0;
+  return ShmSize > 0 && Number.isSafeInteger(ShmSize) ? { ShmSize } : null;
 }
 
 const TMPFS = /^(\/[^:;]*)(?::([\w=,.%-]+))?$/;
