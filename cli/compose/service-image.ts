@@ -1,4 +1,5 @@
 import { platformsOf, withRawImage, withRawPlatforms } from "../../src/model/api/raw-spec.ts";
+import { noDigestText } from "../../src/model/text/reference.ts";
 import type { StackApi } from "./api.ts";
 import type { ApiObject } from "./core/api-object.ts";
 import { dictOf } from "./core/dict.ts";
@@ -6,14 +7,6 @@ import { hasDigest, taggedImage } from "./core/names.ts";
 
 export function authHeader(auth: string | null): Readonly<Record<string, string>> {
   return auth === null ? {} : { "X-Registry-Auth": auth };
-}
-
-function noDigest(image: string): string {
-  return (
-    `image ${image} could not be accessed on a registry to record\nits digest. ` +
-    `Each node will access ${image} independently,\npossibly leading to different nodes running ` +
-    "different\nversions of the image.\n"
-  );
 }
 
 /** Adds the image's digest, if the registry should be asked and answers. */
@@ -33,7 +26,7 @@ export async function withDigest(
     // The registry does not answer or refuses. The nodes may still have the image.
     if (!(error instanceof Error)) throw error;
   }
-  if (found === null) return { ready: withRawImage(spec, tagged), warning: noDigest(tagged) };
+  if (found === null) return { ready: withRawImage(spec, tagged), warning: noDigestText(tagged) };
   const digest = String(dictOf(dictOf(found)["Descriptor"])["digest"] ?? "");
   const pinned = hasDigest(tagged) || digest === "" ? tagged : `${tagged}@${digest}`;
   const platforms = platformsOf(dictOf(found)["Platforms"]);

@@ -1,10 +1,11 @@
 import { isIP } from "node:net";
-import { SwarmError } from "../base/errors.ts";
+import type { SwarmError } from "../base/errors.ts";
 import { isId } from "../base/ids.ts";
 import { mergeSwarmSpec } from "../control/core/swarm-spec.ts";
 import { SWARM_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { BOOL, STRING, STRINGS, struct, UINT32 } from "../model/api/shape.ts";
-import { oddlyInternal } from "../model/api/validate-errors.ts";
+import type { Fields } from "../model/api/untrusted.ts";
+import { badRequest, oddlyInternal } from "../model/api/validate-errors.ts";
 import {
   DEFAULT_CLUSTER_PORT,
   DEFAULT_DATA_PATH_PORT,
@@ -16,8 +17,6 @@ import type { Availability } from "../model/state/rows.ts";
 import { normalizeSwarmSpec, validateSwarmSpec } from "../model/validation/cluster.ts";
 import { decodeJson } from "../model/validation/decode.ts";
 import type { InitRequest, JoinRequest } from "./ports.ts";
-
-type Json = Readonly<Record<string, unknown>>;
 
 const MIN_DATA_PATH_PORT = 1_024;
 const MAX_DATA_PATH_PORT = 49_151;
@@ -46,39 +45,35 @@ const JOIN_REQUEST_SHAPE = struct("swarm.JoinRequest", {
   JoinToken: STRING,
 });
 
-function invalid(text: string): SwarmError {
-  return new SwarmError("invalid_argument", text);
-}
-
-function text(body: Json, name: string): string {
+function text(body: Fields, name: string): string {
   return String(body[name] ?? "");
 }
 
-function count(body: Json, name: string): number {
+function count(body: Fields, name: string): number {
   return Number(body[name] ?? 0);
 }
 
-function texts(body: Json, name: string): readonly string[] {
+function texts(body: Fields, name: string): readonly string[] {
   const value = body[name];
   return Array.isArray(value) ? value : [];
 }
 
 /** Checks the types of a SwarmInitRequest, before everything else. The spec is read later. */
-export function decodeInitRequest(value: unknown): Json {
-  return (decodeJson(INIT_REQUEST_SHAPE, value) ?? {}) as Json;
+export function decodeInitRequest(value: unknown): Fields {
+  return (decodeJson(INIT_REQUEST_SHAPE, value) ?? {}) as Fields;
 }
 
-export function decodeJoinRequest(value: unknown): Json {
-  return (decodeJson(JOIN_REQUEST_SHAPE, value) ?? {}) as Json;
+export function decodeJoinRequest(value: unknown): Fields {
+  return (decodeJson(JOIN_REQUEST_SHAPE, value) ?? {}) as Fields;
 }
 
 /** Checks an address: an IP address, an interface or a name, each with an optional port. */
 function address(field: string, value: string): string {
-  if (value === "") throw invalid(`invalid ${field} "": invalid empty address`);
+  if (value === "") throw badRequest(`invalid ${field} "": invalid empty address`);
   return value;
 }
 
-function availability(body: Json, refuse: (text: string) => SwarmError): Availability {
+function availability(body: Fields, refuse: (text: string) => SwarmError): Availability {
   const value = text(body, "Availability").toLowerCase();
   if (value === "") return "active";
   const known = AVAILABILITIES.find(candidate => candidate === value);
@@ -86,15 +81,15 @@ function availability(body: Json, refuse: (text: string) => SwarmError): Availab
   return known;
 }
 
-function fromSwarm(body: Json): Pick<InitRequest, "fromSwarm"> {
+function fromSwarm(body: Fields): Pick<InitRequest, "fromSwarm"> {
   const id = text(body, "FromSwarm");
   if (id !== "" && !isId(id))
-    throw invalid(`invalid FromSwarm "${id}": it must be the id of a swarm`);
+    throw badRequest(`invalid FromSwarm "${id}": it must be the id of a swarm`);
   return id === "" ? {} : { fromSwarm: id };
 }
 
 /** Checks a SwarmInitRequest, with Docker's order and texts, and completes its spec. */
-export function readInitRequest(body: Json): InitRequest {
+export function readInitRequest(body: Fields): InitRequest {
   const listenAddr = address("ListenAddr", text(body, "ListenAddr"));
   const spec = mergeSwarmSpec(DEFAULT_SWARM_SPEC, normalizeSwarmSpec(body["Spec"]));
   const pool = texts(body, "DefaultAddrPool");
@@ -106,7 +101,7 @@ export function readInitRequest(body: Json): InitRequest {
     throw oddlyInternal(`Datapath port number is not in valid range (${range}) : ${dataPathPort}`);
   }
   if (dataPathPort === ENCRYPTED_PORT) {
-    throw invalid(
+    throw badRequest(
       `data path port ${dataPathPort} is reserved for encrypted networks: choose another one, such as 4791`,
     );
   }
@@ -145,17 +140,17 @@ function checkPool(pool: readonly string[], subnetSize: number): void {
 }
 
 /** Checks a SwarmJoinRequest. Adds the cluster port to remote addresses without a port. */
-export function readJoinRequest(body: Json): JoinRequest {
+export function readJoinRequest(body: Fields): JoinRequest {
   const listenAddr = address("ListenAddr", text(body, "ListenAddr"));
   const remoteAddrs = texts(body, "RemoteAddrs");
-  if (remoteAddrs.length === 0) throw invalid("at least 1 RemoteAddr is required to join");
+  if (remoteAddrs.length === 0) throw badRequest("at least 1 RemoteAddr is required to join");
   return {
     listenAddr,
     advertiseAddr: text(body, "AdvertiseAddr"),
     dataPathAddr: text(body, "DataPathAddr"),
     remoteAddrs: remoteAddrs.map(addr => withPort(address("remoteAddr", addr))),
     joinToken: text(body, "JoinToken"),
-    availability: availability(body, invalid),
+    availability: availability(body, badRequest),
     ...fromSwarm(body),
   };
 }

@@ -22,3 +22,10 @@ export interface LineListener {
 export interface LinePrograms {
   start(command: readonly string[], listener: LineListener): LineProgram;
 }
+
+const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/** Programs are also found outside the daemon's own path, and their output is not translated. */
+export function programEnv(ownPath = ""): Readonly<Record<string, string>> {
+  return { PATH: `${ownPath}:${SYSTEM_PATH}`, LC_ALL: "C" };
+}

@@ -63,3 +63,8 @@ export function listed(items: readonly string[]): string {
   const shown = items.slice(0, LISTED_MAX).join("; ");
   return more > 0 ? `${shown}; and ${more} more` : shown;
 }
+
+/** The order of Go's sort.Strings: by code unit, independent of the language. */
+export function compareText(a = "", b = ""): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}

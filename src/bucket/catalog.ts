@@ -1,5 +1,5 @@
 import type { Clock } from "../base/clock.ts";
-import { SwarmError } from "../base/errors.ts";
+import type { SwarmError } from "../base/errors.ts";
 import type { ListedBackup } from "../model/answers/bucket-views.ts";
 import type { Snapshot } from "../model/node/backup-work.ts";
 import {
@@ -25,12 +25,9 @@ import type { BucketFiles } from "./files/files.ts";
 import { openFiles } from "./files/open.ts";
 import { quickly } from "./quickly.ts";
 import { BackupRepository, type Contents } from "./repository.ts";
+import { failure } from "./restic.ts";
 
 const ANSWER_LIMIT_MS = 25_000;
-
-function failure(text: string): SwarmError {
-  return new SwarmError("failed_precondition", text);
-}
 
 /** The row of the bucket, which may not be stored yet. */
 type Claim = Omit<Bucket, "version" | "updatedAtMs">;

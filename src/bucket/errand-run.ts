@@ -1,5 +1,5 @@
 import { sleep } from "../base/clock.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errorMessage } from "../base/errors.ts";
 import { MS_PER_DAY } from "../base/units.ts";
 import type { BackupResult } from "../model/node/backup-work.ts";
 import {
@@ -18,6 +18,7 @@ import type { ClusterBackup } from "./cluster-backup.ts";
 import type { Errand } from "./core/agenda.ts";
 import { writerOf } from "./core/marks.ts";
 import { commandsBefore, policyOf, sampleBytes } from "./core/policy.ts";
+import { failure } from "./restic.ts";
 
 export interface ErrandRunDeps extends MoverDeps {
   readonly cluster: Pick<ClusterBackup, "backUp" | "verify">;
@@ -189,8 +190,4 @@ export class ErrandRun {
 /** Empty if the work succeeds. */
 function problemOf(work: Promise<unknown>): Promise<string> {
   return work.then(() => "", errorMessage);
-}
-
-function failure(text: string): SwarmError {
-  return new SwarmError("failed_precondition", text);
 }

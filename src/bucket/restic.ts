@@ -45,7 +45,7 @@ export async function checkRestic(signal: AbortSignal): Promise<number> {
   );
 }
 
-function failure(text: string): SwarmError {
+export function failure(text: string): SwarmError {
   return new SwarmError("failed_precondition", text);
 }
 

@@ -1,11 +1,4 @@
-import type {
-  handleBidiStreamingCall,
-  handleClientStreamingCall,
-  handleServerStreamingCall,
-  handleUnaryCall,
-  MethodDefinition,
-  UntypedHandleCall,
-} from "@grpc/grpc-js";
+import type { MethodDefinition, sendUnaryData, UntypedHandleCall } from "@grpc/grpc-js";
 import { SwarmError } from "../base/errors.ts";
 import type { CallContext, CallScope, GrpcCall } from "./call.ts";
 import { DirectBidi, toDirectHandler } from "./direct-bidi.ts";
@@ -71,6 +64,10 @@ interface GrpcWritableCall extends GrpcCall {
   off(event: "drain", listener: () => void): unknown;
 }
 
+/** The kind of its method says which of these a call is. */
+type AnyCall = GrpcWritableCall & GrpcReadable & { readonly request: unknown };
+type Answer = (call: AnyCall, context: CallContext) => unknown;
+
 /** Makes a handler for grpc-js. It converts errors and creates the call's context. */
 export function toGrpcHandler(
   method: Pick<MethodDefinition<unknown, unknown>, "requestStream" | "responseStream">,
@@ -78,16 +75,13 @@ export function toGrpcHandler(
   scope: CallScope,
 ): UntypedHandleCall {
   if (handler instanceof DirectBidi) return toDirectHandler(handler, scope);
-  if (method.responseStream) {
-    return method.requestStream ? bidi(handler, scope) : serverStream(handler, scope);
-  }
-  return method.requestStream ? clientStream(handler, scope) : unary(handler, scope);
-}
-
-function unary(handler: AnyHandler, scope: CallScope): handleUnaryCall<unknown, unknown> {
-  return (call, callback) => {
-    const { context, done } = scope.open(call, false);
-    void settle(async () => handler(call.request, context), call, scope)
+  const answer: Answer = (call, context) =>
+    handler(method.requestStream ? readAll(call, context.signal) : call.request, context);
+  if (method.responseStream) return (call: unknown) => stream(answer, call as AnyCall, scope);
+  return (given: unknown, callback: sendUnaryData<unknown>) => {
+    const call = given as AnyCall;
+    const { context, done } = scope.open(call, method.requestStream);
+    void settle(async () => answer(call, context), call, scope)
       .then(
         value => callback(null, value),
         (error: unknown) => callback(toGrpcStatus(error)),
@@ -96,41 +90,10 @@ function unary(handler: AnyHandler, scope: CallScope): handleUnaryCall<unknown, 
   };
 }
 
-function clientStream(
-  handler: AnyHandler,
-  scope: CallScope,
-): handleClientStreamingCall<unknown, unknown> {
-  return (call, callback) => {
-    const { context, done } = scope.open(call, true);
-    void settle(async () => handler(readAll(call, context.signal), context), call, scope)
-      .then(
-        value => callback(null, value),
-        (error: unknown) => callback(toGrpcStatus(error)),
-      )
-      .finally(done);
-  };
-}
-
-function serverStream(
-  handler: AnyHandler,
-  scope: CallScope,
-): handleServerStreamingCall<unknown, unknown> {
-  return call => stream(() => call.request, handler, call, scope);
-}
-
-function bidi(handler: AnyHandler, scope: CallScope): handleBidiStreamingCall<unknown, unknown> {
-  return call => stream(signal => readAll(call as GrpcReadable, signal), handler, call, scope);
-}
-
-function stream(
-  first: (signal: AbortSignal) => unknown,
-  handler: AnyHandler,
-  call: GrpcWritableCall,
-  scope: CallScope,
-): void {
+function stream(answer: Answer, call: AnyCall, scope: CallScope): void {
   const { context, done } = scope.open(call, true);
   const run = async (): Promise<void> => {
-    const responses = handler(first(context.signal), context);
+    const responses = answer(call, context);
     if (!isAsyncIterable(responses)) {
       throw new SwarmError("internal", `${call.getPath()} returned no stream`);
     }

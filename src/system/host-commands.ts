@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import type { Clock } from "../base/clock.ts";
 import type { Commands, LineListener, LineProgram, LinePrograms } from "../base/commands.ts";
+import { programEnv } from "../base/commands.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { gatherOutput } from "./output.ts";
 import { type ProgramResult, Shells } from "./shells.ts";
@@ -8,7 +9,6 @@ import { type ProgramResult, Shells } from "./shells.ts";
 const TIMEOUT_MS = 20_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 const MAX_QUOTED_CHARS = 1_000;
-const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** These programs move to the background and keep running. A shell that ends would end them too. */
 const STAYING = new Set(["wireguard-go", "haproxy"]);
@@ -25,7 +25,7 @@ export class HostCommands implements Commands, LinePrograms {
 
   constructor(deps: { readonly clock: Clock }) {
     const limits = { timeoutMs: TIMEOUT_MS, maxOutputBytes: MAX_OUTPUT_BYTES };
-    this.#shells = new Shells({ env: environment(), ...limits }, deps);
+    this.#shells = new Shells({ env: programEnv(process.env["PATH"]), ...limits }, deps);
   }
 
   run(command: readonly string[], input = ""): Promise<string> {
@@ -39,7 +39,7 @@ export class HostCommands implements Commands, LinePrograms {
     const [program = "", ...args] = needsPipe ? [...WITH_PIPE, ...command] : command;
     return new Promise((resolve, reject) => {
       const child = spawn(program, args, {
-        env: environment(),
+        env: programEnv(process.env["PATH"]),
         stdio: "pipe",
         timeout: TIMEOUT_MS,
       });
@@ -59,7 +59,7 @@ export class HostCommands implements Commands, LinePrograms {
   start(command: readonly string[], { onOutput, onEnded }: LineListener): LineProgram {
     const [program = "", ...args] = command;
     // Without a home directory, it writes no history.
-    const env = { ...environment(), HOME: "/dev/null" };
+    const env = { ...programEnv(process.env["PATH"]), HOME: "/dev/null" };
     const child = spawn(program, args, { env, stdio: ["pipe", "ignore", "pipe"] });
     const gone = new Promise<void>(resolve => {
       child.once("error", () => resolve());
@@ -88,10 +88,6 @@ async function outputOf(
   });
   if (code === 0) return stdout;
   throw failure(command, stderr || stdout || `exited with ${code}`);
-}
-
-function environment(): NodeJS.ProcessEnv {
-  return { PATH: `${process.env["PATH"] ?? ""}:${PATH}`, LC_ALL: "C" };
 }
 
 function failure(command: readonly string[], said: string): SwarmError {

@@ -1,4 +1,4 @@
-import { type Dict, dictOf, isDict, listOf, textOf } from "./dict.ts";
+import { type Dict, dictOf, isDict, listOf, mapValues, textOf, without } from "./dict.ts";
 
 /**
  * A service with `profiles` belongs to a stack only while one of them is active, as in `docker
@@ -14,6 +14,10 @@ export interface ActiveServices {
 
 /** Stands for all profiles. */
 const ALL = "*";
+
+export function isActive(own: readonly string[], active: readonly string[]): boolean {
+  return own.length === 0 || active.some(one => one === ALL || own.includes(one));
+}
 
 function entriesOf(files: readonly Dict[], section: string): [string, Dict][] {
   const all = files.flatMap(file => Object.entries(dictOf(file[section])));
@@ -34,14 +38,10 @@ function withoutNames(file: Dict, section: string, isLeft: (name: string) => boo
 }
 
 function withoutProfiles(file: Dict): Dict {
-  const { services } = file;
-  if (!isDict(services)) return file;
-  const rest = Object.entries(services).map(([name, service]): [string, unknown] => {
-    if (!isDict(service)) return [name, service];
-    const { profiles: _, ...others } = service;
-    return [name, others];
-  });
-  return { ...file, services: Object.fromEntries(rest) };
+  const plain = (one: unknown): unknown => (isDict(one) ? without(one, ["profiles"]) : one);
+  return isDict(file["services"])
+    ? { ...file, services: mapValues(file["services"], plain) }
+    : file;
 }
 
 /** The profiles in several files add up. */
@@ -55,9 +55,7 @@ export function withActiveServices(
     const own = listOf(service["profiles"]).map(textOf);
     profiles.set(name, [...(profiles.get(name) ?? []), ...own]);
   }
-  const isActive = (own: readonly string[]): boolean =>
-    own.length === 0 || active.some(one => one === ALL || own.includes(one));
-  const inactive = new Map([...profiles].filter(([, own]) => !isActive(own)));
+  const inactive = new Map([...profiles].filter(([, own]) => !isActive(own, active)));
   const isLeft = (name: string): boolean => inactive.has(name);
   const left = services.filter(([name]) => isLeft(name)).map(([, service]) => service);
   const kept = services.filter(([name]) => !isLeft(name)).map(([, service]) => service);

@@ -1,4 +1,4 @@
-import { type Dict, isDict, textOf } from "./dict.ts";
+import { type Dict, dictOf, isDict, mapValues, textOf } from "./dict.ts";
 import { booleanOf } from "./interpolate.ts";
 import { type Kind, type Leaf, PORT_SHAPE } from "./shapes.ts";
 
@@ -25,20 +25,11 @@ function size(value: unknown): unknown {
 }
 
 function valuesOf(value: unknown, change: Convert): unknown {
-  if (!isDict(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, change(one)]));
+  return isDict(value) ? mapValues(value, change) : value;
 }
 
 function texts(value: unknown): unknown {
   return valuesOf(value, one => (typeof one === "boolean" ? String(one) : one));
-}
-
-/** A host can have a list of addresses. */
-function hosts(value: unknown): unknown {
-  if (!isDict(value) || !Object.values(value).some(Array.isArray)) return value;
-  return Object.entries(value).flatMap(([host, addresses]) =>
-    [addresses].flat().map(address => `${host}=${textOf(address)}`),
-  );
 }
 
 const CONVERTED: Readonly<Partial<Record<Leaf, Convert>>> = {
@@ -51,7 +42,8 @@ const CONVERTED: Readonly<Partial<Record<Leaf, Convert>>> = {
   swap: size,
   labels: texts,
   environment: texts,
-  hosts,
+  // A host can have a list of addresses.
+  hosts: value => (Object.values(dictOf(value)).some(Array.isArray) ? hosts(value) : value),
   ulimit: value => (isDict(value) ? valuesOf(value, wholeNumber) : wholeNumber(value)),
   ports: value =>
     Array.isArray(value)
@@ -73,4 +65,12 @@ export function withValueTypes(kind: Kind, value: unknown): unknown {
     return kind.extras !== true && key.startsWith("x-") ? [] : [[key, one]];
   });
   return Object.fromEntries(entries) satisfies Dict;
+}
+
+/** A mapping becomes HOST=ADDRESS items. */
+export function hosts(value: unknown): unknown {
+  if (!isDict(value)) return value;
+  return Object.entries(value).flatMap(([host, addresses]) =>
+    [addresses].flat().map(address => `${host}=${textOf(address)}`),
+  );
 }

@@ -6,8 +6,8 @@ import type { Network, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
-import { familyOf, type IpFamily, parseIp } from "../../model/text/ip.ts";
-import { AddressPool } from "./address-pool.ts";
+import { familyOf, type IpFamily } from "../../model/text/ip.ts";
+import { AddressPool, addressOf } from "./address-pool.ts";
 import { type FixedAddress, fixedOf } from "./fixed-addresses.ts";
 import { type Allocation, FAMILIES } from "./networks.ts";
 
@@ -247,10 +247,6 @@ export class AddressBook implements PlannerCache {
 
 /** An owner that is a slot (`addressOwner`). */
 const SLOT_OWNER = /^(.+)\.(\d+)$/;
-
-function addressOf(cidr: string): bigint | null {
-  return parseIp(cidr.split("/")[0] ?? "");
-}
 
 const FAMILY_TEXT: Readonly<Record<IpFamily, string>> = { ipv4: "IPv4", ipv6: "IPv6" };
 

@@ -208,6 +208,6 @@ function reservedIn(network: Network): ReadonlySet<bigint> {
   return new Set([...gateways, ...auxiliary].flatMap(text => addressOf(text) ?? []));
 }
 
-function addressOf(cidr: string): bigint | null {
+export function addressOf(cidr: string): bigint | null {
   return parseIp(cidr.split("/")[0] ?? "");
 }

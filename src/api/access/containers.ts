@@ -1,22 +1,17 @@
 import type { Person } from "../../model/access/person.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
 import { hideVariables } from "../../model/service/hidden-values.ts";
 import { parseJson } from "../http/json-body.ts";
 import { onlyAdmins } from "./refusals.ts";
 
 /** Requests of people to the containers of their tasks, and the answers that they may see. */
 
-type Json = Readonly<Record<string, unknown>>;
-
-function objectOf(value: unknown): Json {
-  return typeof value === "object" && value !== null ? (value as Json) : {};
-}
-
 /**
  * The body that starts a command. Throws permission_denied for `docker exec --privileged`, which gives the
  * command power over the host. The Engine ignores the case of names.
  */
 export function plainExec(person: Person, body: Buffer): Buffer {
-  const asked = objectOf(parseJson(body.toString("utf8")));
+  const asked = fieldsOf(parseJson(body.toString("utf8")));
   const isPrivileged = Object.entries(asked).some(
     ([name, value]) => name.toLowerCase() === "privileged" && value !== false,
   );
@@ -27,8 +22,8 @@ export function plainExec(person: Person, body: Buffer): Buffer {
 
 /** The Engine's description of a container, without the values of its variables. */
 export function withoutVariables(json: string): string {
-  const container = objectOf(parseJson(json));
-  const config = objectOf(container["Config"]);
+  const container = fieldsOf(parseJson(json));
+  const config = fieldsOf(container["Config"]);
   const variables = Array.isArray(config["Env"]) ? config["Env"].map(String) : [];
   return JSON.stringify({ ...container, Config: { ...config, Env: hideVariables(variables) } });
 }

@@ -1,4 +1,6 @@
 import type { NetworkPeer, NetworkView } from "../../control/views.ts";
+import type { Fields } from "../../model/api/untrusted.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
 import { type ApiVersion, atLeast } from "../../model/api/version.ts";
 import { VNI_OPTION } from "../../model/state/overlay.ts";
 import type { Network } from "../../model/state/rows.ts";
@@ -6,15 +8,8 @@ import { cidrText, familyOf, masked, parseCidr } from "../../model/text/ip.ts";
 import { metaDto, optional, timeText } from "./common.ts";
 import { hostOf } from "./node.ts";
 
-type Json = Readonly<Record<string, unknown>>;
-
 /** Length of a peer's name in Docker's answers. */
 const PEER_NAME_CHARS = 12;
-
-function objectAt(spec: Json, name: string): Json {
-  const value = spec[name];
-  return typeof value === "object" && value !== null ? (value as Json) : {};
-}
 
 type IpamConfig = ReturnType<typeof askedConfigs>[number];
 
@@ -38,7 +33,7 @@ function isSameNetwork(asked: string, subnet: string): boolean {
   return network !== null && cidrText(masked(network)) === subnet;
 }
 
-function options(network: Network): Json {
+function options(network: Network): Fields {
   const vni = network.vni > 0 ? { [VNI_OPTION]: String(network.vni) } : {};
   return { ...network.spec.Options, ...vni };
 }
@@ -51,7 +46,7 @@ export function ipv4Field(version: ApiVersion): object {
 /** What an answer contains besides the fields of a list. */
 export interface NetworkDetail {
   /** The Engine's description of the network. Null if nothing on this node uses the network. */
-  readonly local?: Json | null;
+  readonly local?: Fields | null;
   /** Includes the services on the network, on all nodes. */
   readonly verbose?: boolean;
 }
@@ -66,7 +61,7 @@ export function networkDto(
   const { spec } = network;
   const labels = spec.Labels ?? {};
   const isHere = (detail.local ?? null) !== null;
-  const containers = objectAt(detail.local ?? {}, "Containers");
+  const containers = fieldsOf(detail.local?.["Containers"]);
   // If no task of this node is on the network, Docker shows the stored object, in which missing
   // labels are null.
   const isListed = isHere || Object.keys(labels).length > 0 || spec.Ingress === true;
@@ -104,13 +99,13 @@ function peerDto({ nodeId, addr }: NetworkPeer): object {
 /**
  * The Engine's endpoint with this address, from its `Containers`. Null if it is on another node.
  */
-function endpointAt(containers: Json, addr: string): Json | null {
-  const all = Object.values(containers) as readonly Json[];
+function endpointAt(containers: Fields, addr: string): Fields | null {
+  const all = Object.values(containers) as readonly Fields[];
   return all.find(one => String(one["IPv4Address"]).startsWith(`${addr}/`)) ?? null;
 }
 
 /** Docker's `ServiceInfo` by name. Plain containers belong to a service with an empty name. */
-function servicesDto({ services }: NetworkView, containers: Json): Json | null {
+function servicesDto({ services }: NetworkView, containers: Fields): Fields | null {
   if (services.length === 0) return null;
   const entries = services.map(({ name, vip, ports, tasks }) => [
     name,
@@ -132,7 +127,7 @@ function servicesDto({ services }: NetworkView, containers: Json): Json | null {
       }),
     },
   ]);
-  return Object.fromEntries(entries) as Json;
+  return Object.fromEntries(entries) as Fields;
 }
 
 /** A subnet as in swarm mode's `Network` object, which has another name for the range. */

@@ -1,4 +1,6 @@
 import type { EngineClient } from "../../engine/engine-client.ts";
+import type { Fields } from "../../model/api/untrusted.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
 import {
   NETWORK_ATTACHABLE_LABEL,
   NETWORK_ID_LABEL,
@@ -12,39 +14,32 @@ import { parseJson } from "../http/json-body.ts";
  * network.
  */
 
-type Json = Readonly<Record<string, unknown>>;
-
 const OWN_LABELS = /^swarmd\./;
 const ENGINE_ID = /"NetworkID":"([0-9a-f]{64})"/g;
 /** Far more than the number of networks on one Engine. */
 const MAX_KNOWN_IDS = 10_000;
 
-function objectAt(value: Json, key: string): Json {
-  const found = value[key];
-  return typeof found === "object" && found !== null ? (found as Json) : {};
-}
-
 /**
  * The cluster's id of a network in the Engine's description; empty if the network belongs to the
  * Engine.
  */
-export function sharedIdOf(local: Json): string {
-  const id = objectAt(local, "Labels")[NETWORK_ID_LABEL];
+export function sharedIdOf(local: Fields): string {
+  const id = fieldsOf(local["Labels"])[NETWORK_ID_LABEL];
   return typeof id === "string" ? id : "";
 }
 
 /** The networks of the Engine's own swarm are hidden, because the cluster may have taken them over. */
-export function isShown(local: Json): boolean {
+export function isShown(local: Fields): boolean {
   return local["Scope"] !== "swarm";
 }
 
 /**
  * The Engine's description with the cluster's values. Networks of the Engine itself stay unchanged.
  */
-export function dressNetwork(local: Json): Json {
+export function dressNetwork(local: Fields): Fields {
   const id = sharedIdOf(local);
   if (id === "") return local;
-  const labels = objectAt(local, "Labels");
+  const labels = fieldsOf(local["Labels"]);
   const name = String(local["Name"]);
   const suffix = qualifiedName("", id);
   return {
@@ -54,7 +49,7 @@ export function dressNetwork(local: Json): Json {
     Scope: "swarm",
     Driver: "overlay",
     Attachable: labels[NETWORK_ATTACHABLE_LABEL] === "true",
-    IPAM: { Driver: "default", Options: null, Config: objectAt(local, "IPAM")["Config"] ?? [] },
+    IPAM: { Driver: "default", Options: null, Config: fieldsOf(local["IPAM"])["Config"] ?? [] },
     Options: {},
     Labels: Object.fromEntries(Object.entries(labels).filter(([key]) => !OWN_LABELS.test(key))),
   };
@@ -77,13 +72,13 @@ export class SharedNetworks {
    * The Engine's description of a network of the cluster. Null if nothing on this node uses the
    * network.
    */
-  async describe(id: string, signal: AbortSignal): Promise<Json | null> {
+  async describe(id: string, signal: AbortSignal): Promise<Fields | null> {
     const engineId = await this.engineId(id, signal);
     if (engineId === null) return null;
     const path = await this.#engine.versioned(`/networks/${engineId}`);
     const answer = await this.#engine.request("GET", path, { signal });
     if (answer.status !== 200) return null;
-    return parseJson(answer.body.toString("utf8")) as Json;
+    return parseJson(answer.body.toString("utf8")) as Fields;
   }
 
   /** The Engine's id for a network of the cluster. Null if the Engine does not have it. */
@@ -117,7 +112,7 @@ export class SharedNetworks {
     );
   }
 
-  async #find(id: string, signal: AbortSignal): Promise<Json | null> {
+  async #find(id: string, signal: AbortSignal): Promise<Fields | null> {
     const all = await this.#read(signal);
     return all.find(local => sharedIdOf(local) === id) ?? null;
   }
@@ -136,8 +131,8 @@ export class SharedNetworks {
   /** Replaces the Engine's network with the cluster's in an event. */
   async eventLine(line: string, signal: AbortSignal): Promise<string> {
     if (!line.includes('"Type":"network"')) return line;
-    const event = parseJson(line) as Json;
-    const actor = objectAt(event, "Actor");
+    const event = parseJson(line) as Fields;
+    const actor = fieldsOf(event["Actor"]);
     const engineId = String(actor["ID"] ?? "");
     if (!this.#known.has(engineId)) await this.#read(signal);
     const shared = this.#known.get(engineId) ?? "";
@@ -148,15 +143,15 @@ export class SharedNetworks {
   }
 
   /** Reads the present networks of the Engine. */
-  async #read(signal: AbortSignal): Promise<readonly Json[]> {
+  async #read(signal: AbortSignal): Promise<readonly Fields[]> {
     const path = await this.#engine.versioned("/networks");
     const answer = await this.#engine.request("GET", path, { signal });
     const list = answer.status === 200 ? parseJson(answer.body.toString("utf8")) : null;
     if (!Array.isArray(list)) return [];
     // Removed networks are kept, because containers and earlier events still refer to them.
     if (this.#known.size + list.length > MAX_KNOWN_IDS) this.#known.clear();
-    for (const local of list as Json[]) this.#known.set(String(local["Id"]), sharedIdOf(local));
-    return (list as Json[]).filter(isShown);
+    for (const local of list as Fields[]) this.#known.set(String(local["Id"]), sharedIdOf(local));
+    return (list as Fields[]).filter(isShown);
   }
 }
 

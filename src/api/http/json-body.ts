@@ -92,9 +92,3 @@ function dropPrototypeKey(key: string, value: unknown): unknown {
 function mayNamePrototype(text: string): boolean {
   return text.includes("__proto__") || text.includes("\\u");
 }
-
-/** Go's name for the type of a JSON value. */
-export function jsonKind(value: unknown): string {
-  if (Array.isArray(value)) return "array";
-  return typeof value === "boolean" ? "bool" : typeof value;
-}

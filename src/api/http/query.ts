@@ -1,6 +1,7 @@
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Filters } from "../../control/views.ts";
-import { jsonKind, parseJson } from "./json-body.ts";
+import { jsonKind } from "../../model/validation/decode.ts";
+import { parseJson } from "./json-body.ts";
 
 const FALSE_WORDS = new Set(["", "0", "no", "false", "none"]);
 

@@ -2,6 +2,7 @@ import { rawImage, withRawImage, withRawPlatforms } from "../../model/api/raw-sp
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { atLeast } from "../../model/api/version.ts";
 import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { noDigestText } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { nameWithTag, ownImage, pinned } from "./distribution.ts";
 
@@ -36,19 +37,11 @@ export async function pinImage(
   // The cluster refuses an invalid name a moment later, with Docker's text.
   if ((asksItself && !isOwnWanted) || nameWithTag(image) === null) return { spec, warnings: [] };
   const found = await (asksItself ? ownImage : pinned)(exchange, image);
-  if (found === null) return { spec, warnings: asksItself ? [] : [warningFor(image)] };
+  if (found === null) return { spec, warnings: asksItself ? [] : [noDigestText(image)] };
   const withDigest = withRawImage(given, found.image);
   if (!isClusterImage(found.image)) return { spec: withDigest, warnings: [] };
   // By its bare name, an unchanged image keeps the platforms that are stored for it, so nothing restarts.
   if (found.image === present)
     return { spec: withRawImage(given, givenName(present)), warnings: [] };
   return { spec: withRawPlatforms(withDigest, found.platforms), warnings: [] };
-}
-
-function warningFor(image: string): string {
-  return (
-    `image ${image} could not be accessed on a registry to record\n` +
-    `its digest. Each node will access ${image} independently,\n` +
-    "possibly leading to different nodes running different\nversions of the image.\n"
-  );
 }

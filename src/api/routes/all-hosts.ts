@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import { MS_PER_S } from "../../base/units.ts";
+import type { Fields } from "../../model/api/untrusted.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import { containersOfHosts, type HostContainers } from "../engine/host-containers.ts";
@@ -14,8 +15,6 @@ import { infoOf } from "./system.ts";
  * socket does. Only local users have it, so these routes need no rules of access.
  */
 
-type Json = Readonly<Record<string, unknown>>;
-
 /** Says on which host a container is. Clients no longer show names with a slash. */
 const HOST_LABEL = "swarmd.node";
 /** Follows a node's id in that of its row, so that `docker inspect NODE_ID` still finds the node. */
@@ -29,11 +28,11 @@ async function allNodes(exchange: Exchange): Promise<readonly Node[]> {
   return views.map(({ node }) => node).sort((a, b) => hostnameOf(a).localeCompare(hostnameOf(b)));
 }
 
-function createdOf(container: Json): number {
+function createdOf(container: Fields): number {
   return Number(container["Created"]);
 }
 
-function withHost({ node, containers }: HostContainers): readonly Json[] {
+function withHost({ node, containers }: HostContainers): readonly Fields[] {
   return containers.map(container => ({
     ...container,
     Labels: { ...fieldsOf(container["Labels"]), [HOST_LABEL]: hostnameOf(node) },
@@ -41,7 +40,7 @@ function withHost({ node, containers }: HostContainers): readonly Json[] {
 }
 
 /** Docker's client shows no warnings with a list, so a host that does not answer gets a row. */
-function silentRow({ node, problem }: HostContainers): Json {
+function silentRow({ node, problem }: HostContainers): Fields {
   return {
     Id: `${node.id}${SILENT_SUFFIX}`,
     Names: [`/${hostnameOf(node)}`],

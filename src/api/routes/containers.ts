@@ -3,7 +3,8 @@ import { valuesOf } from "../../control/core/filters.ts";
 import type { EngineAnswer } from "../../engine/engine-client.ts";
 import type { Person } from "../../model/access/person.ts";
 import { roleOn } from "../../model/access/projects.ts";
-import { jsonOf } from "../../model/api/untrusted.ts";
+import type { Fields } from "../../model/api/untrusted.ts";
+import { fieldsOf, jsonOf } from "../../model/api/untrusted.ts";
 import { type AttachedNetwork, withoutNdots } from "../../model/node/name-resolution.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";
@@ -73,7 +74,7 @@ async function list(exchange: Exchange): Promise<void> {
   }
   const limit = Number(query.get("limit") ?? 0);
   const isOthers = !isTask.includes("true") && isTask.includes("false");
-  const isShown = (labels: Json): boolean =>
+  const isShown = (labels: Fields): boolean =>
     !(isOthers && Object.hasOwn(labels, TASK_LABEL)) &&
     (limited === null || isOwn(limited, labels));
   const isSelected = isOthers || limited !== null;
@@ -85,15 +86,15 @@ async function list(exchange: Exchange): Promise<void> {
 }
 
 /** Whether the container is of a task whose service the person may see. */
-function isOwn(person: Person, labels: Json): boolean {
+function isOwn(person: Person, labels: Fields): boolean {
   const service = labels[SERVICE_LABEL];
   return typeof service === "string" && roleOn(person, service) !== null;
 }
 
 /** Returns the containers with such labels, and at most `limit` of them if that is not 0. */
-function selected(json: string, isShown: (labels: Json) => boolean, limit: number): string {
-  const all = parseJson(json) as readonly Json[];
-  const shown = all.filter(one => isShown(objectAt(one, "Labels")));
+function selected(json: string, isShown: (labels: Fields) => boolean, limit: number): string {
+  const all = parseJson(json) as readonly Fields[];
+  const shown = all.filter(one => isShown(fieldsOf(one["Labels"])));
   return JSON.stringify(limit > 0 ? shown.slice(0, limit) : shown);
 }
 
@@ -164,9 +165,9 @@ async function withNameserver(exchange: Exchange, raw: Buffer): Promise<Buffer> 
   // The Engine reports faults of the body.
   const body = parsedOrNull(raw);
   if (body === null) return raw;
-  const host = objectAt(body, "HostConfig");
-  const networking = objectAt(body, "NetworkingConfig");
-  const endpoints = objectAt(networking, "EndpointsConfig");
+  const host = fieldsOf(body["HostConfig"]);
+  const networking = fieldsOf(body["NetworkingConfig"]);
+  const endpoints = fieldsOf(networking["EndpointsConfig"]);
   const mode = String(host["NetworkMode"] ?? "");
   const names = new Map<string, string>();
   let gateway = "";
@@ -204,7 +205,7 @@ function laterRefusal(error: unknown): null {
   throw error;
 }
 
-function resolverOptions(host: Json, hostOptions: readonly string[]): Json {
+function resolverOptions(host: Fields, hostOptions: readonly string[]): Fields {
   const asked = host["DnsOptions"];
   const options = withoutNdots(Array.isArray(asked) ? asked.map(String) : [], hostOptions);
   return options.length > 0 ? { DnsOptions: options } : {};
@@ -240,16 +241,9 @@ async function forwardTo(exchange: Exchange, networkRef: string, body?: Buffer):
   await exchange.passToEngine(body);
 }
 
-type Json = Readonly<Record<string, unknown>>;
-
-function parsedOrNull(raw: Buffer): Json | null {
+function parsedOrNull(raw: Buffer): Fields | null {
   const parsed = jsonOf(raw.toString("utf8"));
-  return typeof parsed === "object" ? (parsed as Json | null) : null;
-}
-
-function objectAt(value: Json | null, key: string): Json {
-  const found = value?.[key];
-  return typeof found === "object" && found !== null ? (found as Json) : {};
+  return typeof parsed === "object" ? (parsed as Fields | null) : null;
 }
 
 export const CONTAINER_ROUTES = [

@@ -3,6 +3,7 @@ import { newOrderedId } from "../../base/ids.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { Filters, NetworkView } from "../../control/views.ts";
+import type { Fields } from "../../model/api/untrusted.ts";
 import { refusal as modelRefusal, oddlyInternal } from "../../model/api/validate-errors.ts";
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";
@@ -12,8 +13,6 @@ import { parseJson, readBody } from "../http/json-body.ts";
 import { filtersParam, strictBoolParam } from "../http/query.ts";
 import { NODE_STATE_TEXT, noManager } from "../node-state.ts";
 import type { ApiRoute } from "../route.ts";
-
-type Json = Readonly<Record<string, unknown>>;
 
 async function list(exchange: Exchange): Promise<void> {
   if (exchange.limited !== null) return listForPeople(exchange);
@@ -29,7 +28,7 @@ async function list(exchange: Exchange): Promise<void> {
     exchange.reply(status, local);
     return;
   }
-  const present = (local as Json[]).filter(isShown);
+  const present = (local as Fields[]).filter(isShown);
   if (known === null) {
     const wanted = exchange.query.has("filters") ? filtersParam(exchange.query) : {};
     exchange.reply(
@@ -92,7 +91,7 @@ async function localNetworks(
   return ask(OF_ITS_KIND.reduce((path, name) => withFilter(path, name, null), url));
 }
 
-function isWanted(network: Json, filters: Filters): boolean {
+function isWanted(network: Fields, filters: Filters): boolean {
   const is = (name: string, value: unknown): boolean => {
     const values = valuesOf(filters, name);
     return values.length === 0 || values.includes(String(value));
@@ -180,12 +179,12 @@ async function inspect(exchange: Exchange): Promise<void> {
   });
   const local = parseJson(answer.body.toString("utf8"));
   if (answer.status === 200) {
-    const id = sharedIdOf(local as Json);
+    const id = sharedIdOf(local as Fields);
     // A removed network is still on the Engine for a moment.
     if (control !== null && id !== "" && (await find(control, exchange, id)) === null) {
       throw new SwarmError("not_found", `network ${ref} not found`);
     }
-    return exchange.reply(200, dressNetwork(local as Json));
+    return exchange.reply(200, dressNetwork(local as Fields));
   }
   if (answer.status !== 404) return exchange.reply(answer.status, local);
   if (shared !== null) return exchange.reply(200, await describe(exchange, shared, verbose));
@@ -229,7 +228,7 @@ function predefined(name: string): object {
   };
 }
 
-function isShared(body: Json): boolean {
+function isShared(body: Fields): boolean {
   return body["Driver"] === "overlay" || body["Scope"] === "swarm" || body["Ingress"] === true;
 }
 
@@ -238,7 +237,7 @@ async function create(exchange: Exchange): Promise<void> {
   const raw = await readBody(exchange.request, clock);
   const parsed = parseJson(raw.toString("utf8"));
   exchange.note?.read(parsed);
-  const body = typeof parsed === "object" && parsed !== null ? (parsed as Json) : {};
+  const body = typeof parsed === "object" && parsed !== null ? (parsed as Fields) : {};
   const control = exchange.controlOrNull();
   if (isShared(body) && body["ConfigOnly"] !== true) {
     if (control === null) throw refusal(exchange);
@@ -336,7 +335,7 @@ async function pruneAsAsked(exchange: Exchange): Promise<readonly string[] | nul
     signal: exchange.signal,
     headers: { "Content-Length": 0 },
   });
-  const body = parseJson(answer.body.toString("utf8")) as Json;
+  const body = parseJson(answer.body.toString("utf8")) as Fields;
   if (answer.status !== 200) {
     exchange.reply(answer.status, body);
     return null;
@@ -358,7 +357,7 @@ async function pruneOwn(exchange: Exchange, filters: Filters): Promise<readonly 
   });
   const list = parseJson(answer.body.toString("utf8"));
   const deleted: string[] = [];
-  for (const local of Array.isArray(list) ? (list as Json[]) : []) {
+  for (const local of Array.isArray(list) ? (list as Fields[]) : []) {
     const name = String(local["Name"]);
     // A network that only holds a configuration is never in use, and the Engine keeps it.
     if (name === GATEWAY_BRIDGE || sharedIdOf(local) !== "" || local["ConfigOnly"] === true)

@@ -3,6 +3,7 @@ import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { LoopHealth } from "../../base/loop-health.ts";
 import type { OperationResult } from "../../control/operations.ts";
 import type { RaftView } from "../../control/views.ts";
+import type { Fields } from "../../model/api/untrusted.ts";
 import { formatApiVersion } from "../../model/api/version.ts";
 import { swarmInfoDto, swarmWarnings } from "../dto/swarm.ts";
 import { toHttpError } from "../errors.ts";
@@ -11,8 +12,6 @@ import { parseJson } from "../http/json-body.ts";
 import { swarmHeader } from "../node-state.ts";
 import type { LocalNodeInfo } from "../ports.ts";
 import { type ApiRoute, ownRoute } from "../route.ts";
-
-type Json = Readonly<Record<string, unknown>>;
 
 async function ping(exchange: Exchange): Promise<void> {
   const { engine, lifecycle } = exchange.deps;
@@ -33,12 +32,12 @@ async function ping(exchange: Exchange): Promise<void> {
 }
 
 /** Returns the Engine's answer as an object. Other answers are passed on unchanged. */
-async function engineObject(exchange: Exchange, path: string): Promise<Json | null> {
+async function engineObject(exchange: Exchange, path: string): Promise<Fields | null> {
   const { engine } = exchange.deps;
   const versioned = `/v${formatApiVersion(exchange.version)}${path}`;
   const answer = await engine.request("GET", versioned, { signal: exchange.signal });
   const body = parseJson(answer.body.toString("utf8"));
-  if (answer.status === 200) return body as Json;
+  if (answer.status === 200) return body as Fields;
   exchange.reply(answer.status, body);
   return null;
 }
@@ -47,7 +46,7 @@ async function engineObject(exchange: Exchange, path: string): Promise<Json | nu
  * What is known of a node while its Engine is down. Commands about the cluster, such as `docker node ls`,
  * read the answer too. Outside a cluster there is nothing to say, so the error stays.
  */
-function withoutEngine(error: unknown, { localNodeState }: LocalNodeInfo): Json {
+function withoutEngine(error: unknown, { localNodeState }: LocalNodeInfo): Fields {
   if (!isSwarmError(error, "unavailable") || localNodeState === "inactive") throw error;
   return {
     ID: "",
@@ -71,7 +70,7 @@ async function info(exchange: Exchange): Promise<void> {
 }
 
 /** Null if the Engine's error has been passed on. */
-export async function infoOf(exchange: Exchange): Promise<Json | null> {
+export async function infoOf(exchange: Exchange): Promise<Fields | null> {
   const { lifecycle, portProblem } = exchange.deps;
   const local = lifecycle.state();
   const engineInfo = await engineObject(exchange, "/info").catch((error: unknown) =>

@@ -25,8 +25,8 @@ export class DirectoryFiles implements BucketFiles {
 
   list(dir: string): Promise<readonly string[]> {
     return this.#inTime(async () => {
-      const names = await namesIn(join(this.#root, dir));
-      if (names !== null || (await namesIn(this.#root)) !== null) return names ?? [];
+      const names = await orMissing(readdir(join(this.#root, dir)));
+      if (names !== null || (await orMissing(readdir(this.#root))) !== null) return names ?? [];
       const text = `directory ${this.#root} does not exist: mount it on every host`;
       throw new SwarmError("failed_precondition", text);
     });

@@ -3,6 +3,7 @@ import { groupBy } from "../../base/group-by.ts";
 import { RngIdSource } from "../../base/ids.ts";
 import { remembered } from "../../base/lookups.ts";
 import { SeededRng } from "../../base/rng.ts";
+import { compareText } from "../../base/text.ts";
 import type {
   PlannedNode,
   PlannedWait,
@@ -17,13 +18,7 @@ import { currentRun, startRun } from "../../model/service/schedule-state.ts";
 import type { Change, TransactionResult } from "../../model/state/change.ts";
 import { inParts } from "../../model/state/change.ts";
 import { earliest, type Planner, PlannerCaches } from "../../model/state/planner.ts";
-import {
-  type Availability,
-  hostnameOf,
-  type Node,
-  type Service,
-  type Task,
-} from "../../model/state/rows.ts";
+import type { Availability, Node, Service, Task } from "../../model/state/rows.ts";
 import {
   compareTaskStates,
   isTerminal,
@@ -37,6 +32,7 @@ import { isUpdating } from "../../orchestrator/core/update.ts";
 import { applyTransaction } from "../../state/core/apply.ts";
 import type { StateTables } from "../../state/core/tables.ts";
 import { rpcError } from "./errors.ts";
+import { hostOf } from "./lookup.ts";
 import { copyOfState, type Pause } from "./state-copy.ts";
 
 const COPIED_TABLES = [
@@ -356,7 +352,7 @@ function plannedNodes(
   }
   for (const task of remaining) if (!old.has(task.id)) of(task).added += 1;
   return [...nodes]
-    .map(([nodeId, counts]) => ({ nodeId, hostname: nameOfNode(view, nodeId), ...counts }))
+    .map(([nodeId, counts]) => ({ nodeId, hostname: hostOf(view, nodeId), ...counts }))
     .sort((a, b) => compareText(a.hostname, b.hostname) || compareText(a.nodeId, b.nodeId));
 }
 
@@ -371,16 +367,7 @@ function plannedWaits(
   );
   return [...byReason].map(([reason, tasks]) => {
     const placed = tasks.filter(({ nodeId }) => nodeId !== "");
-    const nodes = placed.map(({ nodeId }) => nameOfNode(view, nodeId)).sort();
+    const nodes = placed.map(({ nodeId }) => hostOf(view, nodeId)).sort();
     return { tasks: tasks.length, reason, nodes };
   });
-}
-
-function nameOfNode(view: StateView, nodeId: string): string {
-  const node = view.table("nodes").get(nodeId);
-  return (node === undefined ? "" : hostnameOf(node)) || nodeId;
-}
-
-function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -3,6 +3,7 @@ import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { AccountKey } from "../../edge/acme/account.ts";
 import { PublicTrust } from "../../edge/acme/public-trust.ts";
 import type { EdgeView, StartedEdge } from "../../model/answers/edge-view.ts";
+import { badRequest } from "../../model/api/validate-errors.ts";
 import { parseConstraints } from "../../model/service/constraint.ts";
 import type { Change } from "../../model/state/change.ts";
 import { type AccountBinding, EDGE_ID, NO_FRONT } from "../../model/state/edge.ts";
@@ -69,7 +70,7 @@ function startEdge(
     const before = present?.front ?? NO_FRONT;
     const front = checkedFront({ ...before, ...givenFront });
     if (front.noCertificates && binding !== undefined) {
-      throw invalid("an external account binding cannot be used with --no-certificates");
+      throw badRequest("an external account binding cannot be used with --no-certificates");
     }
     // Also before the registration, because Google accepts a binding only once.
     if (present === undefined) checkEdgePorts(ctx.view);
@@ -123,36 +124,36 @@ function checkSettings(
   binding: AccountBinding | undefined,
 ): void {
   if (!URL.canParse(authority) || new URL(authority).protocol !== "https:") {
-    throw invalid(`'${authority}' is not the https URL of an ACME directory`);
+    throw badRequest(`'${authority}' is not the https URL of an ACME directory`);
   }
   if (authorityRootPem.length > ROOT_BYTES_MAX) {
-    throw invalid(`the authority's root is over ${ROOT_BYTES_MAX} bytes`);
+    throw badRequest(`the authority's root is over ${ROOT_BYTES_MAX} bytes`);
   }
   if (authorityRootPem !== "") readCertificate(authorityRootPem, "the authority's root");
   parseConstraints(constraints);
   if (binding === undefined) return;
   if (!/^[!-~]{1,1024}$/.test(binding.id)) {
-    throw invalid("the key ID of the external account binding is missing or invalid");
+    throw badRequest("the key ID of the external account binding is missing or invalid");
   }
   if (!/^[\w+/-]{1,1024}={0,2}$/.test(binding.key)) {
-    throw invalid("the HMAC key of the external account binding must be one line of base64");
+    throw badRequest("the HMAC key of the external account binding must be one line of base64");
   }
 }
 
 /** Returns the settings with the networks as they are stored. */
 function checkedFront(front: EdgeFront): EdgeFront {
   if (front.trusted.length > TRUSTED_MAX)
-    throw invalid(`at most ${TRUSTED_MAX} networks can be trusted`);
+    throw badRequest(`at most ${TRUSTED_MAX} networks can be trusted`);
   const trusted = front.trusted.map(entry => {
     const network = entry === CLOUDFLARE ? entry : networkText(entry);
     if (network !== null) return network;
-    throw invalid(
+    throw badRequest(
       `'${entry}' is not an IP address, a network such as 10.0.0.0/24, or ${CLOUDFLARE}`,
     );
   });
   if (trusted.length === 0 && (front.proxyProtocol || front.trustedOnly)) {
     const flag = front.proxyProtocol ? "--proxy-protocol" : "--trusted-only";
-    throw invalid(`${flag} needs the proxy's addresses: add --trusted, or ${flag}=false`);
+    throw badRequest(`${flag} needs the proxy's addresses: add --trusted, or ${flag}=false`);
   }
   return { ...front, trusted: [...new Set(trusted)] };
 }
@@ -166,10 +167,6 @@ function trustedHosts({ view }: OperationContext, { trusted }: EdgeFront): reado
       return address !== null && networks.some(network => networkContains(network, address));
     })
     .map(node => hostnameOf(node) || node.id);
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError("invalid_argument", message);
 }
 
 function accountOf({ accountKeyPem, thumbprint, accountUrl, bindingId = "" }: Edge): Account {

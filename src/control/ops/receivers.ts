@@ -1,6 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { checkProjectName } from "../../model/access/projects.ts";
 import type { ReceiverView } from "../../model/answers/receiver-view.ts";
+import { badRequest } from "../../model/api/validate-errors.ts";
 import { validateObjectName } from "../../model/api/validate-names.ts";
 import {
   MESSAGE_FORMATS,
@@ -37,16 +38,14 @@ interface AddReceiverArgs extends Named {
   readonly project: string;
 }
 
-function invalid(text: string): SwarmError {
-  return new SwarmError("invalid_argument", text);
-}
-
 /** The error does not repeat the URL, because errors are logged. */
 function checkUrl(url: string, what: string): void {
   if (url.length > URL_CHARS_MAX)
-    throw invalid(`${what} is longer than ${URL_CHARS_MAX} characters`);
+    throw badRequest(`${what} is longer than ${URL_CHARS_MAX} characters`);
   if (url === "" || (/^https?:\/\/\S+$/i.test(url) && URL.canParse(url))) return;
-  throw invalid(`${what} is not valid: it must begin with https:// or http://, and have no spaces`);
+  throw badRequest(
+    `${what} is not valid: it must begin with https:// or http://, and have no spaces`,
+  );
 }
 
 function hostIn(url: string): string {
@@ -57,7 +56,7 @@ function formatOf({ url, format }: AddReceiverArgs): MessageFormat {
   if (format === "") return FORMAT_OF_HOST.get(hostIn(url)) ?? "json";
   const known = MESSAGE_FORMATS.find(one => one === format);
   if (known !== undefined) return known;
-  throw invalid(`invalid format '${format}': use ${MESSAGE_FORMATS.join(", ")}`);
+  throw badRequest(`invalid format '${format}': use ${MESSAGE_FORMATS.join(", ")}`);
 }
 
 function viewOf(row: Receiver): ReceiverView {
@@ -79,7 +78,7 @@ async function addReceiver(ctx: OperationContext, args: AddReceiverArgs): Promis
   checkProjectName(project);
   checkUrl(url, "the URL");
   checkUrl(heartbeatUrl, "the heartbeat URL");
-  if (url === "" && heartbeatUrl === "") throw invalid("a URL or a heartbeat URL is required");
+  if (url === "" && heartbeatUrl === "") throw badRequest("a URL or a heartbeat URL is required");
   const settings = { id: name, url, heartbeatUrl, project, format: formatOf(args) };
   const failures = { failure: null, heartbeatFailure: null };
   const row = { ...settings, ...failures, told: [], sentAtMs: 0, isTestRequested: false };
@@ -89,7 +88,8 @@ async function addReceiver(ctx: OperationContext, args: AddReceiverArgs): Promis
       const text = `receiver ${name} already exists: remove it first with swarmd notify rm ${name}`;
       throw new SwarmError("already_exists", text);
     }
-    if (table.size >= RECEIVERS_MAX) throw invalid(`a cluster can have ${RECEIVERS_MAX} receivers`);
+    if (table.size >= RECEIVERS_MAX)
+      throw badRequest(`a cluster can have ${RECEIVERS_MAX} receivers`);
     await ctx.submit([{ op: "create", table: "receivers", row }]);
     return viewOf(find(ctx, name));
   });

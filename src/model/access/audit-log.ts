@@ -1,3 +1,4 @@
+import { compareText } from "../../base/text.ts";
 import { countOf, fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
 import { owns } from "./projects.ts";
 
@@ -58,19 +59,15 @@ export interface AuditLogPage extends RequestPage<HostRequest> {
 /** Limit of a page. Requests at the time of the last one are added to it. */
 export const PAGE_REQUESTS = 2_000;
 
-function inOrder(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
-}
-
 /** Makes one page of several that begin at the same time. */
 export function joinPages<Request extends LoggedRequest>(
   pages: readonly RequestPage<Request>[],
   limit = PAGE_REQUESTS,
 ): RequestPage<Request> {
-  const all = pages.flatMap(({ requests }) => requests).sort((a, b) => inOrder(a.time, b.time));
+  const all = pages.flatMap(({ requests }) => requests).sort((a, b) => compareText(a.time, b.time));
   const last = all.length > limit ? (all[limit - 1]?.time ?? null) : null;
   const ends = [last, ...pages.map(({ until }) => until)].filter(end => end !== null);
-  const until = ends.sort(inOrder)[0] ?? null;
+  const until = ends.sort(compareText)[0] ?? null;
   return { requests: until === null ? all : all.filter(({ time }) => time <= until), until };
 }
 

@@ -115,3 +115,12 @@ function isDigest(text: string): boolean {
   const length = DIGEST_LENGTHS.get(algorithm);
   return rest.length === 0 && hex.length === length && /^[a-f0-9]+$/.test(hex);
 }
+
+/** Docker's warning. */
+export function noDigestText(image: string): string {
+  return (
+    `image ${image} could not be accessed on a registry to record\n` +
+    `its digest. Each node will access ${image} independently,\n` +
+    "possibly leading to different nodes running different\nversions of the image.\n"
+  );
+}

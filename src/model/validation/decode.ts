@@ -158,7 +158,7 @@ function checkCount(count: number, shape: Shape, place: Place): void {
   throw badRequest(`${what} has ${count} entries, at most ${JSON_ENTRIES_MAX} are allowed`);
 }
 
-function jsonKind(value: unknown): string {
+export function jsonKind(value: unknown): string {
   if (Array.isArray(value)) return "array";
   return typeof value === "boolean" ? "bool" : typeof value;
 }

@@ -1,5 +1,6 @@
 import { type ErrorDetails, SwarmError } from "../../base/errors.ts";
 import { goQuote } from "../../base/go-text.ts";
+import { compareText } from "../../base/text.ts";
 import { PORT_MAX } from "../../base/units.ts";
 import {
   FAILURE_ACTION,
@@ -113,10 +114,6 @@ function inOrder<R extends { readonly File?: FileTarget }>(
     .map(ref => ({ ref, key: keyOf(ref) }))
     .sort((a, b) => compareText(a.key[0], b.key[0]) || compareText(a.key[1], b.key[1]))
     .map(({ ref }) => ref);
-}
-
-function compareText(a = "", b = ""): number {
-  return a === b ? 0 : a < b ? -1 : 1;
 }
 
 function checkCredentialSpec({ Privileges: privileges }: ContainerSpec): void {

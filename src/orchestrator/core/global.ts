@@ -2,8 +2,9 @@ import type { NodeTest } from "../../model/service/constraint.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Node } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
-import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
+import { type ServiceDraft, wantedOf } from "./draft.ts";
 import { keepsTasks, mayComeBack } from "./nodes.ts";
+import { removeSlot } from "./replicated.ts";
 import { createInSlot, isExhausted, planRestarts } from "./restart.ts";
 
 /** What a global service does on a node. */
@@ -52,7 +53,7 @@ export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
   const nodes = draft.view.table("nodes");
   const updatable = new Set<string>();
   for (const slot of draft.slots()) {
-    if (nodes.get(slot.nodeId) === undefined) removeAll(draft, slot);
+    if (nodes.get(slot.nodeId) === undefined) removeSlot(draft, slot);
   }
   for (const node of nodes.all()) {
     const use = useOf(fits, node);
@@ -64,11 +65,6 @@ export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
     }
   }
   return updatable;
-}
-
-/** The node was removed, so nobody will report these tasks again. */
-function removeAll(draft: ServiceDraft, slot: Slot): void {
-  for (const task of slot.tasks) draft.setDesired(task, "remove");
 }
 
 function planNode(draft: ServiceDraft, nodeId: string): void {

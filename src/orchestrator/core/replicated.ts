@@ -36,7 +36,7 @@ function fillSlots(draft: ServiceDraft, occupied: readonly Slot[], missing: numb
 }
 
 /** Removes all tasks of a slot, also old ones, because the service was scaled down. */
-function removeSlot(draft: ServiceDraft, slot: Slot): void {
+export function removeSlot(draft: ServiceDraft, slot: Slot): void {
   for (const task of slot.tasks) draft.setDesired(task, "remove");
 }
 

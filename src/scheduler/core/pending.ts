@@ -1,4 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import { compareText } from "../../base/text.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { RowEvent } from "../../model/state/change.ts";
@@ -7,7 +8,6 @@ import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { occupiesNode } from "./node-info.ts";
-import { compareText } from "./rank.ts";
 import { awaitsScheduler, ServiceQueue } from "./service-queue.ts";
 
 interface Entry {

@@ -1,4 +1,5 @@
 import { fnvHash } from "../../base/hash.ts";
+import { compareText } from "../../base/text.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import type { NodeInfo } from "./node-info.ts";
 
@@ -70,10 +71,6 @@ export function reservedShare(info: NodeInfo): number {
 
 function share(free: number, total: number): number {
   return total > 0 ? 1 - free / total : 0;
-}
-
-export function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /** 32-bit FNV-1a of both texts, mixed (MurmurHash3's finalizer) so that near ids differ widely. */

@@ -1,12 +1,12 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type Duplex, PassThrough, type Readable, type Writable } from "node:stream";
+import { programEnv } from "../../base/commands.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
 import { joinStreams } from "../../tunnel/stream.ts";
 
 /** Runs the programs that read and write the data of volumes. They may take hours. */
 
-const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /** The beginning of an output says what went wrong. */
 const OUTPUT_CHARS_MAX = 4_096;
 const QUOTED_LINES_MAX = 3;
@@ -55,7 +55,7 @@ export async function runProgram(
 ): Promise<ProgramEnd> {
   signal.throwIfAborted();
   const child = spawn(program, args, {
-    env: { PATH: `${process.env["PATH"] ?? ""}:${PATH}`, LC_ALL: "C", ...env },
+    env: { ...programEnv(process.env["PATH"]), ...env },
     cwd,
     stdio: [
       write === undefined ? "ignore" : "pipe",

@@ -1,5 +1,5 @@
-import { SwarmError } from "../../base/errors.ts";
 import type { Mount } from "../../model/api/service-spec.ts";
+import { badRequest } from "../../model/api/validate-errors.ts";
 
 /**
  * Checks of mounts that only the task's node can do, with the texts of moby's executor
@@ -12,23 +12,19 @@ export function checkMounts(mounts: readonly Mount[]): void {
 
 function checkMount({ Type: type, Source: source = "", Target: target = "" }: Mount): void {
   if (!isAbsolute(target)) {
-    throw refusal(`invalid mount target, must be an absolute path: ${target}`);
+    throw badRequest(`invalid mount target, must be an absolute path: ${target}`);
   }
   if (type === "bind" && !isAbsolute(source)) {
-    throw refusal(`invalid bind mount source, must be an absolute path: ${source}`);
+    throw badRequest(`invalid bind mount source, must be an absolute path: ${source}`);
   }
   if (type === "volume" && isAbsolute(source)) {
-    throw refusal(`invalid volume mount source, must not be an absolute path: ${source}`);
+    throw badRequest(`invalid volume mount source, must not be an absolute path: ${source}`);
   }
   if (type === "tmpfs" && source !== "") {
-    throw refusal("invalid tmpfs source, source must be empty");
+    throw badRequest("invalid tmpfs source, source must be empty");
   }
 }
 
 function isAbsolute(path: string): boolean {
   return path.startsWith("/");
-}
-
-function refusal(message: string): SwarmError {
-  return new SwarmError("invalid_argument", message);
 }

@@ -3,6 +3,7 @@ import { omitEmpty } from "../api-object.ts";
 import { changed, type Dict, dictOf, eachOf, isDict, mapValues, textOf, without } from "../dict.ts";
 import type { Faults } from "../faults.ts";
 import { parsePortMappings } from "../ports.ts";
+import { hosts } from "../value-types.ts";
 import { parseVolume } from "../volume-spec.ts";
 
 /**
@@ -71,13 +72,6 @@ function names(entry: unknown): Convert {
     Array.isArray(value) && value.every(one => typeof one === "string")
       ? Object.fromEntries(value.map(name => [name, entry]))
       : value;
-}
-
-function hosts(value: unknown): unknown {
-  if (!isDict(value)) return value;
-  return Object.entries(value).flatMap(([host, addresses]) =>
-    [addresses].flat().map(address => `${host}=${textOf(address)}`),
-  );
 }
 
 function port(value: unknown): readonly unknown[] {

@@ -1,8 +1,6 @@
 import { type Dict, dictOf, listOf, textOf } from "../dict.ts";
 import { composeError, quoted } from "../errors.ts";
-
-/** Stands for all profiles. */
-const ALL = "*";
+import { isActive } from "../profiles.ts";
 
 /** The services that a service names in `links` and `volumes_from`. It starts after them. */
 export function impliedDependencies(service: Dict): readonly string[] {
@@ -49,13 +47,8 @@ export function selectedServices(
   }
   const profilesOf = (name: string): readonly string[] =>
     listOf(dictOf(services[name])["profiles"]).map(textOf);
-  const active = new Set([...profiles, ...named.flatMap(profilesOf)]);
-  const enabled = new Set(
-    names.filter(name => {
-      const own = profilesOf(name);
-      return own.length === 0 || active.has(ALL) || own.some(one => active.has(one));
-    }),
-  );
+  const active = [...profiles, ...named.flatMap(profilesOf)];
+  const enabled = new Set(names.filter(name => isActive(profilesOf(name), active)));
   if (named.length === 0) return { enabled, selected: enabled };
   const selected = new Set(named);
   for (const name of selected) {
