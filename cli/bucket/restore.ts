@@ -58,7 +58,7 @@ export async function restoreVolume(
     context.out(`The earlier data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
 }
 
-interface Addresses {
+export interface Addresses {
   readonly advertiseAddr?: string;
   readonly listenAddr?: string;
   readonly dataPathAddr?: string;

@@ -6,6 +6,7 @@ import { KIB } from "../../src/base/units.ts";
 import { syncDir } from "../../src/files/durable.ts";
 import type { ClusterImageView } from "../../src/model/answers/cluster-image-view.ts";
 import { isRecoveryFile, readRecoveryFile } from "../bucket/recovery-file.ts";
+import type { Addresses } from "../bucket/restore.ts";
 import { restoreCluster } from "../bucket/restore.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import type { CliContext } from "../context.ts";
@@ -18,12 +19,7 @@ interface PassphraseFlags {
   readonly passphraseFile?: string;
 }
 
-interface RestoreFlags extends PassphraseFlags {
-  readonly advertiseAddr?: string;
-  readonly listenAddr?: string;
-  readonly dataPathAddr?: string;
-  readonly force?: boolean;
-}
+type RestoreFlags = PassphraseFlags & Addresses;
 
 /**
  * Reads the passphrase from the first line of the file. It is sent in a header, because others

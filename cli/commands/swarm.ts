@@ -10,6 +10,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow } from "../follow.ts";
 import { parseCount } from "../service/parse.ts";
+import type { ApiInfo } from "../types.ts";
 import {
   addSettingsCommands,
   addSpecFlags,
@@ -20,14 +21,7 @@ import {
   withFlags,
 } from "./swarm-settings.ts";
 
-interface SwarmInfo {
-  readonly NodeID: string;
-  readonly NodeAddr: string;
-  readonly LocalNodeState: string;
-  readonly ControlAvailable: boolean;
-  readonly RemoteManagers?: readonly { readonly NodeID: string; readonly Addr: string }[] | null;
-  readonly Warnings?: readonly string[];
-}
+type SwarmInfo = ApiInfo["Swarm"];
 
 interface NetworkItem {
   readonly Ingress: boolean;
@@ -41,13 +35,9 @@ const START_TIMEOUT = "30s";
 const START_POLL_MS = 50;
 const DEFAULT_LISTEN = "0.0.0.0:2377";
 
-interface InitFlags extends SpecFlags {
+interface InitFlags extends SpecFlags, Omit<JoinFlags, "token"> {
   readonly autolock?: boolean;
-  readonly advertiseAddr?: string;
-  readonly listenAddr: string;
-  readonly dataPathAddr?: string;
   readonly dataPathPort?: string;
-  readonly availability: string;
   readonly defaultAddrPool: readonly string[];
   readonly defaultAddrPoolMaskLength?: string;
   readonly forceNewCluster?: boolean;

@@ -13,6 +13,7 @@ import { withOverrides } from "./core/overrides.ts";
 import { withActiveServices } from "./core/profiles.ts";
 import { passedOver } from "./core/properties.ts";
 import { readBytes } from "./read-bytes.ts";
+import type { ReadDeps } from "./read-files.ts";
 import { type ReadFile, readTexts, readYamlFiles, type TextFile, withHints } from "./read-files.ts";
 
 export interface StackFileOptions {
@@ -27,12 +28,8 @@ export interface StackFileOptions {
   readonly verb: "deploy" | "config";
 }
 
-export interface StackFileDeps {
+export interface StackFileDeps extends ReadDeps {
   readonly environment: Readonly<Record<string, string | undefined>>;
-  readonly cwd: string;
-  input(): Promise<Uint8Array>;
-  /** Prints a warning for the user. */
-  warn(line: string): void;
   /** Reads a file that a compose file names. Default: from this machine. */
   readonly readBytes?: (path: string) => Uint8Array;
 }

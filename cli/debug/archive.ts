@@ -9,6 +9,7 @@ import { errorMessage } from "../../src/base/errors.ts";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import type { ApiNetwork } from "../format/pretty-network.ts";
 import { lastLogLines } from "./log.ts";
 import {
   DATA_PATH,
@@ -89,12 +90,6 @@ export async function writeDebugArchive(
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
-}
-
-interface ApiNetwork {
-  readonly Id: string;
-  readonly Driver: string;
-  readonly Scope: string;
 }
 
 function isOverlay({ Driver, Scope }: ApiNetwork): boolean {

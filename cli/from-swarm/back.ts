@@ -13,7 +13,6 @@ import { moveContainers } from "./containers.ts";
 import { type Finding, findingsOfStandalone, note, obstacle } from "./core/findings.ts";
 import { holdFor, namesakeIn, type Present, placesOf } from "./core/holds.ts";
 import { createdAt } from "./core/slots.ts";
-import type { Choices, OldSwarm } from "./core/swarm.ts";
 import { findingsOfReturn } from "./core/way-back.ts";
 import { removalAdvice } from "./core/words.ts";
 import {
@@ -24,6 +23,7 @@ import {
   startHeld,
 } from "./held-services.ts";
 import { idsOf, setAvailability, untilStopped } from "./nodes.ts";
+import type { Prepared } from "./prepare.ts";
 import { readEngine, readSwarm, readWorkload } from "./read.ts";
 import {
   memoryOf,
@@ -42,11 +42,7 @@ const NO_BACKUPS = note(
   "Their backups continue after the next switch",
 );
 
-interface Return {
-  readonly manager: ApiClient;
-  readonly old: OldSwarm;
-  readonly choices: Choices;
-}
+type Return = Omit<Prepared, "copies">;
 
 /** `swarmd up --from-swarm --back`. It works without a host that is down, whose tasks then wait for it. */
 export async function returnToSwarm(

@@ -2,7 +2,7 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { type Deadline, startDeadline } from "../base/deadline.ts";
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { LogMessage } from "../model/node/assignment.ts";
+import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { PeerInfo, RaftNode } from "../raft/ports.ts";
 import { NO_LEADER_TEXT, noLeader } from "./core/errors.ts";
 import { LogProgress } from "./core/log-progress.ts";
@@ -13,7 +13,7 @@ import {
   type OperationName,
   type OperationResult,
 } from "./operations.ts";
-import type { LeaderTransport, LogRequest, RequestOrigin, Warn } from "./ports.ts";
+import type { LeaderTransport, RequestOrigin, Warn } from "./ports.ts";
 import type { ControlService } from "./service.ts";
 
 /** Requests wait this long for a new leader. Then they fail. */

@@ -1,4 +1,4 @@
-import type { LogMessage } from "../model/node/assignment.ts";
+import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { Operation } from "./operation.ts";
 import { ACCESS_OPERATIONS } from "./ops/access.ts";
 import { AUDIT_LOG_OPERATIONS } from "./ops/audit-log.ts";
@@ -35,7 +35,7 @@ import { VOLUME_DATA_OPERATIONS } from "./ops/volume-data.ts";
 import { MOVE_OPERATIONS } from "./ops/volume-moves.ts";
 import { RESTORE_OPERATIONS } from "./ops/volume-restore.ts";
 import { VOLUME_OPERATIONS } from "./ops/volumes.ts";
-import type { LogRequest, Warn } from "./ports.ts";
+import type { Warn } from "./ports.ts";
 import { STACK_OPERATIONS } from "./stacks/operations.ts";
 
 const DECLARED = {

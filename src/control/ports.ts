@@ -1,6 +1,6 @@
 import type { Catalog } from "../bucket/catalog.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";
-import type { LogMessage, LogSubscription } from "../model/node/assignment.ts";
+import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
 import type { AccountRequest } from "../model/state/edge.ts";
 import type { Cluster, NextRoot, NodeRole } from "../model/state/rows.ts";
@@ -19,13 +19,6 @@ export interface RequestOrigin {
 
 /** Tells the user what is missing in a result, such as the answer of a node. */
 export type Warn = (text: string) => void;
-
-/** Which logs to read. If both lists are empty, there are none. */
-export interface LogRequest {
-  readonly serviceIds: readonly string[];
-  readonly taskIds: readonly string[];
-  readonly options: LogSubscription["options"];
-}
 
 /** Reads logs of tasks on any node (the leader's log broker). */
 export interface LogSource {

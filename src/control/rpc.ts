@@ -1,6 +1,6 @@
 import { SwarmError, toSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { LogMessage } from "../model/node/assignment.ts";
+import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { PeerInfo } from "../raft/ports.ts";
 import type { RpcClients } from "../rpc/clients.ts";
 import {
@@ -11,7 +11,7 @@ import type { Handlers } from "../rpc/handlers.ts";
 import { batchesOf, linesOf, NO_LINE, toLogLine } from "../rpc/log-lines.ts";
 import type { Access } from "../rpc/ports.ts";
 import { isOperation, OPERATIONS, type OperationName } from "./operations.ts";
-import type { LeaderRequest, LeaderTransport, LogRequest, RequestOrigin } from "./ports.ts";
+import type { LeaderRequest, LeaderTransport, RequestOrigin } from "./ports.ts";
 import type { ControlService } from "./service.ts";
 
 /** Operation name of log requests between managers. */

@@ -2,7 +2,7 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { startDeadline } from "../base/deadline.ts";
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Person } from "../model/access/person.ts";
-import type { LogMessage } from "../model/node/assignment.ts";
+import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import { personOf } from "../model/state/access-entries.ts";
 import type { Change } from "../model/state/change.ts";
 import type { StateView } from "../model/state/view.ts";
@@ -25,7 +25,6 @@ import {
 import type {
   AccountOpener,
   BucketCatalog,
-  LogRequest,
   LogSource,
   NodeAsker,
   RequestOrigin,

@@ -4,7 +4,7 @@ import { addTo } from "../base/group-by.ts";
 import type { IdSource } from "../base/ids.ts";
 import { BIG_NS_PER_MS } from "../base/units.ts";
 import { textOf } from "../model/api/untrusted.ts";
-import type { LogMessage, LogSubscription } from "../model/node/assignment.ts";
+import type { LogMessage, LogRequest, LogSubscription } from "../model/node/assignment.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
@@ -20,12 +20,6 @@ const MAX_QUEUED_BYTES = 1024 * 1024;
 const MAX_SUBSCRIPTIONS = 500;
 /** Errors that are reported to the reader. */
 const MAX_PROBLEMS = 50;
-
-export interface LogRequest {
-  readonly serviceIds: readonly string[];
-  readonly taskIds: readonly string[];
-  readonly options: LogSubscription["options"];
-}
 
 /** A node's part of a subscription: the tasks asked of it and how it ended. */
 interface NodePart {

@@ -2,13 +2,7 @@ import { Duplex } from "node:stream";
 import { connect, createServer } from "node:tls";
 import { unitOfRole } from "../pki/core/names.ts";
 import { TLS_BASE } from "../rpc/listener.ts";
-
-/** One side of a connection: its certificate, and the roots that it trusts. */
-export interface End {
-  readonly certPem: string;
-  readonly keyPem: string;
-  readonly caPem: string;
-}
+import type { Credentials } from "../rpc/ports.ts";
 
 /** The strictness that is the default since Node.js 24. It refuses short keys, for example. */
 const CIPHERS = `${TLS_BASE.ciphers}:@SECLEVEL=2`;
@@ -17,7 +11,7 @@ const CIPHERS = `${TLS_BASE.ciphers}:@SECLEVEL=2`;
  * Tries a TLS handshake between a manager and a node inside this process. Rejects with OpenSSL's
  * error if one refuses the other.
  */
-export async function shakeHands(manager: End, node: End): Promise<void> {
+export async function shakeHands(manager: Credentials, node: Credentials): Promise<void> {
   const [near, far] = pipe();
   const server = createServer({
     ...tlsOf(manager),
@@ -48,7 +42,7 @@ export async function shakeHands(manager: End, node: End): Promise<void> {
   }
 }
 
-function tlsOf({ certPem, keyPem, caPem }: End): object {
+function tlsOf({ certPem, keyPem, caPem }: Credentials): object {
   return { ...TLS_BASE, ciphers: CIPHERS, cert: certPem, key: keyPem, ca: caPem };
 }
 

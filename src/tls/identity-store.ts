@@ -9,7 +9,7 @@ import {
   type Validity,
 } from "../pki/certificate.ts";
 import { loadPrivateKey } from "../pki/keys.ts";
-import type { Identity, IdentitySource } from "../rpc/ports.ts";
+import type { Credentials, Identity, IdentitySource } from "../rpc/ports.ts";
 import {
   checkPrivateDir,
   ensurePrivateDir,
@@ -28,13 +28,6 @@ const FILES = [CERT, KEY, CA] as const;
 const CURRENT = "current";
 const GENERATION = /^generation-(\d{1,15})$/;
 const MAX_FILE_BYTES = 256 * 1024;
-
-/** New credentials. Id, role and cluster are in the certificate. */
-export interface Credentials {
-  readonly certPem: string;
-  readonly keyPem: string;
-  readonly caPem: string;
-}
 
 interface Loaded {
   readonly identity: Identity;

@@ -2,7 +2,7 @@ import type { Availability, NodeRole } from "../model/state/rows.ts";
 import type { SigningRoot } from "../pki/ca.ts";
 
 /** A new node, after the CA's decision. */
-export interface NewNode {
+export interface NewNode extends RecordedCertificate {
   readonly nodeId: string;
   /** The role comes from the token. */
   readonly role: NodeRole;
@@ -13,9 +13,6 @@ export interface NewNode {
   readonly remoteIp: string;
   /** The node's name until its first session; may be empty. */
   readonly hostname: string;
-  readonly certificatePem: string;
-  /** The generation of the roots at the time of signing. */
-  readonly rootGeneration: number;
 }
 
 /** A new certificate for a known node. */

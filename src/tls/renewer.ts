@@ -8,9 +8,8 @@ import type { NodeRole } from "../model/state/rows.ts";
 import { checkBundle, type Validity } from "../pki/certificate.ts";
 import { makeCsr } from "../pki/csr.ts";
 import { newKeyPair } from "../pki/keys.ts";
-import type { Identity } from "../rpc/ports.ts";
+import type { Credentials, Identity } from "../rpc/ports.ts";
 import { planRenewal } from "./core/renewal.ts";
-import type { Credentials } from "./identity-store.ts";
 
 /**
  * Pauses between attempts. Certificates can be for one hour only, and somebody may wait for a new

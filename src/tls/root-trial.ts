@@ -9,7 +9,8 @@ import type { NodeName } from "../pki/core/names.ts";
 import { makeCsr } from "../pki/csr.ts";
 import { newKeyPair } from "../pki/keys.ts";
 import { unusable } from "../pki/root-check.ts";
-import { type End, shakeHands } from "./handshake.ts";
+import type { Credentials } from "../rpc/ports.ts";
+import { shakeHands } from "./handshake.ts";
 
 /** The node for which a CA must sign a certificate. */
 export interface SignableNode {
@@ -75,7 +76,7 @@ export async function tryChange(
   }
 }
 
-async function newNode(root: RootCa, { sign, ids }: TrialDeps): Promise<End> {
+async function newNode(root: RootCa, { sign, ids }: TrialDeps): Promise<Credentials> {
   const { privateKey, keyPem } = await newKeyPair();
   const name = { nodeId: ids.newId(), clusterId: ids.newId(), role: "manager" as const };
   const asked = { csrPem: makeCsr(privateKey), publicKey: createPublicKey(privateKey), name };

@@ -1,16 +1,13 @@
 import { setMaxListeners } from "node:events";
 import { aborted, type Deferred, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
-import { type Clock, sleep } from "../base/clock.ts";
+import { sleep } from "../base/clock.ts";
 import { assert, errorMessage, SwarmError } from "../base/errors.ts";
-import type { Logger } from "../base/logger.ts";
-import type { Rng } from "../base/rng.ts";
 import type {
   AgentPort,
   AssignedTask,
   AssignmentChange,
   LogMessage,
   LogSubscription,
-  StatusReporter,
 } from "../model/node/assignment.ts";
 import { taskName } from "../model/service/task-context.ts";
 import { OWN_ABILITIES } from "../model/state/abilities.ts";
@@ -25,10 +22,9 @@ import type { TaskWork } from "./core/task-work.ts";
 import { DependencyStore } from "./dependency-store.ts";
 import { DescriptionCache } from "./description-cache.ts";
 import { EngineWatch } from "./engine-watch.ts";
-import type { ContainerEvent, Executor } from "./executor.ts";
-import type { LocalStore, TaskRecord } from "./local-store.ts";
+import type { ContainerEvent } from "./executor.ts";
+import type { TaskRecord } from "./local-store.ts";
 import { readTaskLogs } from "./logs/task-logs.ts";
-import type { TaskNetworks } from "./networks.ts";
 import { TaskPairs } from "./pairs.ts";
 import { newStepSlots, START_SLOTS, type StepSlots, slotsOfCompanions } from "./step-slots.ts";
 import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
@@ -46,14 +42,8 @@ export interface AgentOptions {
   readonly startSlots?: number;
 }
 
-export interface AgentDeps {
-  readonly executor: Executor;
-  readonly store: LocalStore;
-  readonly reporter: StatusReporter;
-  readonly networks: TaskNetworks;
-  readonly clock: Clock;
-  readonly rng: Rng;
-  readonly logger: Logger;
+export interface AgentDeps
+  extends Omit<RunnerDeps, "slots" | "pairs" | "workOf" | "wasInterrupted"> {
   /** The leader should get the node's description at once. */
   readonly onChange?: () => void;
 }

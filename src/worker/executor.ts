@@ -1,3 +1,4 @@
+import type { LogSubscription } from "../model/node/assignment.ts";
 import type { CheckTarget } from "../model/service/options/checks.ts";
 import type { NodeDescription } from "../model/state/rows.ts";
 import type { ContainerView, FoundContainer } from "./core/container-view.ts";
@@ -42,15 +43,7 @@ export type ExecutorEvent =
 
 export type ContainerEvent = Exclude<ExecutorEvent, { readonly kind: "connected" }>;
 
-export interface LogReadOptions {
-  readonly stdout: boolean;
-  readonly stderr: boolean;
-  readonly follow: boolean;
-  /** Lines from the end; -1 = all. */
-  readonly tail: number;
-  /** Epoch ms; 0 = from the start. */
-  readonly sinceMs: number;
-}
+export type LogReadOptions = LogSubscription["options"];
 
 /**
  * Runs containers. Every call may be repeated after a crash: it succeeds if its aim has been

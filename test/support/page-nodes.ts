@@ -1,5 +1,5 @@
-import type { LogRequest, LogSource, NodeAsker } from "../../src/control/ports.ts";
-import type { LogMessage } from "../../src/model/node/assignment.ts";
+import type { LogSource, NodeAsker } from "../../src/control/ports.ts";
+import type { LogMessage, LogRequest } from "../../src/model/node/assignment.ts";
 import type {
   HeardReport,
   NetworkReport,

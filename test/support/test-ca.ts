@@ -1,7 +1,7 @@
 import { createPublicKey } from "node:crypto";
+import { MS_PER_DAY } from "../../src/base/units.ts";
 import type { NodeRole } from "../../src/model/state/rows.ts";
 import { createRootCa, newJoinToken, type RootCa, signNodeCertificate } from "../../src/pki/ca.ts";
-import { DEFAULT_CERT_EXPIRY_MS } from "../../src/pki/core/csr-policy.ts";
 import { newKeyPair } from "../../src/pki/keys.ts";
 import type { Identity, IdentitySource } from "../../src/rpc/ports.ts";
 import { KernelRng, newIdSource } from "../../src/system/kernel-rng.ts";
@@ -56,7 +56,7 @@ export class TestCa {
     const request = {
       publicKey: createPublicKey(pair.privateKey),
       name,
-      expiryMs: options.expiryMs ?? DEFAULT_CERT_EXPIRY_MS,
+      expiryMs: options.expiryMs ?? 90 * MS_PER_DAY,
       nowMs,
       slowestClockMs: nowMs,
     };

@@ -1,17 +1,12 @@
+import type { RowMeta } from "../../model/state/row-meta.ts";
+
 /** A time as Go prints it: RFC 3339 in UTC, without trailing zeros. Empty for 0. */
 export function timeText(epochMs: number): string {
   return new Date(epochMs).toISOString().replace(/\.?0*Z$/, "Z");
 }
 
-interface Row {
-  readonly id: string;
-  readonly version: number;
-  readonly createdAtMs: number;
-  readonly updatedAtMs: number;
-}
-
 /** The fields with which every object of the cluster begins. */
-export function metaDto(row: Row): object {
+export function metaDto(row: RowMeta): object {
   return {
     ID: row.id,
     Version: { Index: row.version },

@@ -1,8 +1,8 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast, isLimited, roleAnywhere, roleOn } from "../../model/access/projects.ts";
+import type { LogRequest } from "../../model/node/assignment.ts";
 import type { OperationContext } from "../context.ts";
-import type { LogRequest } from "../ports.ts";
 import { type Asked, roleWith } from "./powers.ts";
 import { needsAdmin, needsRole, outside, unknown } from "./refusals.ts";
 import { shownText } from "./sight.ts";

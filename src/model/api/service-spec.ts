@@ -38,7 +38,6 @@ export type ResourceLimits = In<In<TaskSpec, "Resources">, "Limits">;
 export type ResourceReservations = In<In<TaskSpec, "Resources">, "Reservations">;
 export type RestartPolicy = In<TaskSpec, "RestartPolicy">;
 export type Placement = In<TaskSpec, "Placement">;
-export type PlacementPreference = ItemOf<In<Placement, "Preferences">>;
 export type PlatformSpec = ItemOf<In<Placement, "Platforms">>;
 export type NetworkAttachmentConfig = TypeOf<typeof NETWORK_ATTACHMENT>;
 export type ServiceMode = In<ServiceSpec, "Mode">;

@@ -73,3 +73,10 @@ export interface AgentPort {
 export interface StatusReporter {
   report(update: TaskStatusUpdate): void;
 }
+
+/** Which logs to read. If both lists are empty, there are none. */
+export interface LogRequest {
+  readonly serviceIds: readonly string[];
+  readonly taskIds: readonly string[];
+  readonly options: LogSubscription["options"];
+}

@@ -13,7 +13,6 @@ const CLOCK_MARGIN_MS = 5 * 60_000;
 const MAX_EARLIER_PART = 0.05;
 /** Docker's lower bound of `--cert-expiry`. */
 export const MIN_CERT_EXPIRY_MS = MS_PER_HOUR;
-export const DEFAULT_CERT_EXPIRY_MS = 90 * MS_PER_DAY;
 export const ROOT_CA_LIFE_MS = 20 * 365 * MS_PER_DAY;
 /** The same for a root certificate, which is made before other clocks are known. */
 export const ROOT_BACKDATE_MS = MS_PER_DAY;

@@ -1,18 +1,15 @@
 import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
 import { Backoff, type BackoffOptions, backoffMs } from "../../base/backoff.ts";
-import { type Clock, sleep } from "../../base/clock.ts";
+import { sleep } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
-import type { Logger } from "../../base/logger.ts";
 import { type Rng, randomInt } from "../../base/rng.ts";
-import type { AgentPort } from "../../model/node/assignment.ts";
 import { isNodeCopied } from "../../model/node/copied-node.ts";
 import { isNodeRemoved } from "../../model/node/removed-node.ts";
-import type { AskedAddress, NodeRole } from "../../model/state/rows.ts";
+import type { AskedAddress } from "../../model/state/rows.ts";
 import type { DispatcherClient } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
-import type { AnswerSource } from "./answers.ts";
 import type { LeasedAddress } from "./lease-calls.ts";
+import type { ManagerSessionDeps } from "./manager-session.ts";
 import { ManagerSession } from "./manager-session.ts";
-import type { StatusOutbox } from "./status-outbox.ts";
 
 /** Time for a manager's first message, including the handshake. It doubles after each time-out. */
 const WELCOME_TIMEOUT: BackoffOptions = { baseMs: 3_000, maxMs: 12_000 };
@@ -35,24 +32,14 @@ export interface SessionOptions {
   readonly process?: string;
 }
 
-export interface SessionDeps {
-  readonly agent: AgentPort;
-  readonly outbox: StatusOutbox;
-  /** Answers the questions of managers to this node. If absent, it answers none. */
-  readonly answer?: AnswerSource;
+export interface SessionDeps extends Omit<ManagerSessionDeps, "client" | "onWelcome"> {
   /** Opens a client on its own authenticated connection. The session closes it. */
   readonly dial: (addr: string) => DispatcherClient;
-  /** Turns a gRPC failure into a SwarmError. */
-  readonly toError: (error: unknown) => SwarmError;
   /** Known managers, best first; never empty on a node that has joined. */
   readonly managers: () => readonly string[];
-  /** The leader sent the managers' addresses and this node's role. */
-  readonly onManagers: (addrs: readonly string[], role: NodeRole | null, renew: boolean) => void;
   /** The cluster has removed this node. */
   readonly onRemoved: () => void;
-  readonly clock: Clock;
   readonly rng: Rng;
-  readonly logger: Logger;
 }
 
 /** How a session ended: where to connect next, and how far to spread the nodes. */

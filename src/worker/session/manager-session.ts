@@ -47,8 +47,10 @@ export interface ManagerSessionDeps {
   readonly outbox: StatusOutbox;
   /** Answers the questions of managers to this node. If absent, it answers none. */
   readonly answer?: AnswerSource;
+  /** Turns a gRPC failure into a SwarmError. */
   readonly toError: (error: unknown) => SwarmError;
   readonly onWelcome: () => void;
+  /** The leader sent the managers' addresses and this node's role. */
   readonly onManagers: (addrs: readonly string[], role: NodeRole | null, renew: boolean) => void;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -4,7 +4,8 @@ import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MembershipFiles } from "../../../src/daemon/disk/membership-files.ts";
 import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
-import { type Credentials, IdentityStore } from "../../../src/tls/identity-store.ts";
+import type { Credentials } from "../../../src/rpc/ports.ts";
+import { IdentityStore } from "../../../src/tls/identity-store.ts";
 import { TestCa } from "../../support/test-ca.ts";
 
 const STATE: NodeState = {
