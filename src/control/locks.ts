@@ -11,10 +11,6 @@ export class KeyedLocks {
   readonly #tails = new Map<string, Promise<void>>();
   #held = 0;
 
-  get size(): number {
-    return this.#held;
-  }
-
   /** Runs `work` after all earlier writes with one of `keys`. */
   async run<T>(keys: readonly string[], work: () => Promise<T>): Promise<T> {
     if (this.#held >= MAX_WRITES) {

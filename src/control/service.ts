@@ -66,10 +66,6 @@ export class ControlService {
     this.#members = new MembershipView(deps.raft, deps.store);
   }
 
-  get isLeader(): boolean {
-    return this.#deps.raft.status().role === "leader";
-  }
-
   /** Runs an operation. Writes and leader reads reject with not_leader on other managers. */
   async run<K extends OperationName>(
     op: K,

@@ -30,10 +30,6 @@ export class NodeQuestions {
     this.#deps = deps;
   }
 
-  get size(): number {
-    return this.#open.size;
-  }
-
   /**
    * Returns the node's answer. Throws `unavailable` if the node has no session or loses it,
    * `deadline_exceeded` if it does not answer in time, and `failed_precondition` if it cannot

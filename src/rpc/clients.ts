@@ -16,7 +16,6 @@ import {
   CLIENT_LIMITS,
   type ClientConstructor,
   type ClientLimits,
-  type Duplex,
   PeerChannel,
   secureContextOf,
 } from "./peer-channel.ts";
@@ -150,14 +149,6 @@ export class RpcClients {
     return this.channel(addr, options).unary(method, request, options);
   }
 
-  duplex<Req, Res>(
-    method: Method<Req, Res>,
-    addr: string,
-    options: CallOptions & Expected,
-  ): Duplex<Req, Res> {
-    return this.channel(addr, options).duplex(method, options);
-  }
-
   serverStream<Req, Res>(
     method: Method<Req, Res>,
     addr: string,
@@ -165,15 +156,6 @@ export class RpcClients {
     options: CallOptions & Expected,
   ): AsyncGenerator<Res, void> {
     return this.channel(addr, options).serverStream(method, request, options);
-  }
-
-  async clientStream<Req, Res>(
-    method: Method<Req, Res>,
-    addr: string,
-    requests: AsyncIterable<Req>,
-    options: CallOptions & Expected,
-  ): Promise<Res> {
-    return this.channel(addr, options).clientStream(method, requests, options);
   }
 
   /** The channel to an address. Throws unavailable after `close`, invalid_argument if malformed. */

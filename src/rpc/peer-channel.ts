@@ -4,17 +4,14 @@ import {
   type ChannelCredentials,
   type ChannelOptions,
   Client,
-  type ClientDuplexStream,
   type ClientOptions,
   type ClientReadableStream,
   type ClientUnaryCall,
-  type ClientWritableStream,
   connectivityState,
   Metadata,
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
-import { newDeferred, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import { trustAnchors } from "../pki/trust.ts";
@@ -24,7 +21,7 @@ import type { Method } from "./handlers.ts";
 import { TLS_BASE } from "./listener.ts";
 import { NodeCredentials } from "./node-credentials.ts";
 import { fromGrpcError, isServersWord } from "./status.ts";
-import { pump, readAll, writeOne } from "./streams.ts";
+import { readAll } from "./streams.ts";
 import { SERVER_NAME, type TlsDialerOptions } from "./tls-dialer.ts";
 
 /** The client's limits for one channel of the cluster port. */
@@ -87,19 +84,6 @@ export interface CallOptions {
   readonly signal: AbortSignal;
   /** Default: CLIENT_LIMITS.callTimeoutMs. Streams have no default. */
   readonly timeoutMs?: number;
-  readonly metadata?: Metadata;
-}
-
-/** A stream in both directions. Each direction ends separately. */
-export interface Duplex<Req, Res> {
-  /** Resolves when there is room for more. */
-  send(message: Req): Promise<void>;
-  /** No more requests. */
-  end(): void;
-  /** Can be read once. Ends after the server's success, and throws its SwarmError otherwise. */
-  readonly responses: AsyncIterable<Res>;
-  /** Cancels the call. */
-  cancel(): void;
 }
 
 /** The constructor of a generated client. */
@@ -167,7 +151,7 @@ export class PeerChannel {
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        options.metadata ?? new Metadata(),
+        new Metadata(),
         { deadline: this.#clock.nowMs() + timeoutMs },
         (error, response) => {
           signal.removeEventListener("abort", onAbort);
@@ -181,19 +165,6 @@ export class PeerChannel {
     });
   }
 
-  /** A bidirectional stream. */
-  duplex<Req, Res>(method: Method<Req, Res>, options: CallOptions): Duplex<Req, Res> {
-    const call = this.#client.makeBidiStreamRequest(
-      method.path,
-      method.requestSerialize,
-      method.responseDeserialize,
-      options.metadata ?? new Metadata(),
-      this.#streamOptions(options),
-    );
-    this.#count(call);
-    return this.#wrap(call, options.signal);
-  }
-
   /** A stream from the server. */
   async *serverStream<Req, Res>(
     method: Method<Req, Res>,
@@ -205,8 +176,8 @@ export class PeerChannel {
       method.requestSerialize,
       method.responseDeserialize,
       request,
-      options.metadata ?? new Metadata(),
-      this.#streamOptions(options),
+      new Metadata(),
+      options.timeoutMs === undefined ? {} : { deadline: this.#clock.nowMs() + options.timeoutMs },
     );
     this.#count(call);
     let failure: SwarmError | null = null;
@@ -220,42 +191,6 @@ export class PeerChannel {
     }
   }
 
-  /** Sends a stream, at the speed of the server. Resolves with the answer. */
-  async clientStream<Req, Res>(
-    method: Method<Req, Res>,
-    requests: AsyncIterable<Req>,
-    options: CallOptions,
-  ): Promise<Res> {
-    const answer = newDeferred<Res>();
-    const ended = new AbortController();
-    const call = this.#client.makeClientStreamRequest(
-      method.path,
-      method.requestSerialize,
-      method.responseDeserialize,
-      options.metadata ?? new Metadata(),
-      this.#streamOptions(options),
-      (error, response) => {
-        if (error === null && response !== undefined) answer.resolve(response);
-        else answer.reject(this.explain(error));
-        // If the answer comes early, sending stops too.
-        ended.abort(new SwarmError("canceled", "the stream has ended"));
-      },
-    );
-    this.#count(call);
-    try {
-      const limit = AbortSignal.any([options.signal, ended.signal]);
-      await pump(requests, call, limit).catch((error: unknown) => {
-        if (!ended.signal.aborted) throw error;
-      });
-      call.end();
-      return await withSignal(answer.promise, options.signal);
-    } catch (error) {
-      call.cancel();
-      answer.promise.catch(() => undefined);
-      throw error;
-    }
-  }
-
   /**
    * Refuses new calls. Running ones continue, and the connection closes after the last one, because
    * grpc-js would end a closed channel's connection at the next ping.
@@ -265,46 +200,12 @@ export class PeerChannel {
     if (this.#calls === 0) this.#channel.close();
   }
 
-  #count(
-    call: ClientUnaryCall | ClientReadableStream<unknown> | ClientWritableStream<never>,
-  ): void {
+  #count(call: ClientUnaryCall | ClientReadableStream<unknown>): void {
     this.#calls += 1;
     call.once("status", () => {
       this.#calls -= 1;
       if (this.#closing && this.#calls === 0) this.#channel.close();
     });
-  }
-
-  #streamOptions(options: CallOptions): { deadline?: number } {
-    return options.timeoutMs === undefined
-      ? {}
-      : { deadline: this.#clock.nowMs() + options.timeoutMs };
-  }
-
-  #wrap<Req, Res>(call: ClientDuplexStream<Req, Res>, signal: AbortSignal): Duplex<Req, Res> {
-    let failure: SwarmError | null = null;
-    const ended = new AbortController();
-    const finish = (error: SwarmError): void => {
-      signal.removeEventListener("abort", onAbort);
-      ended.abort(error);
-    };
-    const onAbort = (): void => {
-      ended.abort(signal.reason);
-      call.cancel();
-    };
-    call.on("error", (error: ServiceError) => {
-      failure = this.explain(error);
-      finish(failure);
-    });
-    call.on("status", () => finish(new SwarmError("canceled", "the stream has ended")));
-    if (signal.aborted) onAbort();
-    else signal.addEventListener("abort", onAbort, { once: true });
-    return {
-      send: message => writeOne(call, message, ended.signal),
-      end: () => call.end(),
-      responses: readAll<Res>(call, signal, () => failure),
-      cancel: () => call.cancel(),
-    };
   }
 
   /**

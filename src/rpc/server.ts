@@ -165,13 +165,6 @@ export class RpcServer {
     this.#plainHandlers.set(ALPN_HTTP, handler);
   }
 
-  /** Removes a service. New calls get "unimplemented", running ones continue. */
-  removeService(definition: ServiceDefinition): void {
-    this.#members.removeService(definition);
-    this.#strangers.removeService(definition);
-    for (const method of Object.values(definition)) this.#access.delete(method.path);
-  }
-
   /**
    * Opens the port. Rejects with failed_precondition if it is in use. Then it can be tried again.
    */

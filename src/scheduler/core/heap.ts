@@ -16,10 +16,6 @@ export class Heap<T extends HeapItem> {
     this.#compare = compare;
   }
 
-  get size(): number {
-    return this.#items.length;
-  }
-
   /** In no order. */
   items(): readonly T[] {
     return this.#items;

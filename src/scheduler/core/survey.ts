@@ -66,15 +66,6 @@ export class Survey {
     this.#byLevel = demand.strategy === "spread" && demand.preferences.length === 0;
   }
 
-  /** Whether all nodes have been examined. */
-  get complete(): boolean {
-    return this.#complete;
-  }
-
-  get size(): number {
-    return this.#entries.size;
-  }
-
   /** Whether `choose` can answer. */
   get ready(): boolean {
     if (this.#complete || (this.#hasShortlist && this.#tree.best !== undefined)) return true;

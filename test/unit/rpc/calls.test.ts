@@ -1,10 +1,13 @@
 import { createServer as createTcpServer, type Server } from "node:net";
+import { PassThrough } from "node:stream";
 import { createServer as createTlsServer } from "node:tls";
 import {
+  Client,
   type ClientDuplexStream,
   type handleBidiStreamingCall,
   type handleUnaryCall,
   makeClientConstructor,
+  type ServiceError,
 } from "@grpc/grpc-js";
 import t, { type Test } from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
@@ -14,11 +17,12 @@ import { SeededRng } from "../../../src/base/rng.ts";
 import { parseHostPort } from "../../../src/rpc/address.ts";
 import { RpcClients } from "../../../src/rpc/clients.ts";
 import { DirectBidi } from "../../../src/rpc/direct-bidi.ts";
-import type { Handlers } from "../../../src/rpc/handlers.ts";
+import type { Handlers, Method } from "../../../src/rpc/handlers.ts";
 import { callLeader } from "../../../src/rpc/leader-call.ts";
 import type { RpcLimits } from "../../../src/rpc/limits.ts";
 import { CLIENT_LIMITS, type ClientLimits, PeerChannel } from "../../../src/rpc/peer-channel.ts";
 import { RpcServer } from "../../../src/rpc/server.ts";
+import { readAll, writeOne } from "../../../src/rpc/streams.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { EchoService } from "../../support/echo-service.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -85,17 +89,35 @@ async function collect(source: AsyncIterable<string>): Promise<readonly string[]
   return items;
 }
 
+/** Streams from a client are made with grpc-js itself, as by the generated clients. */
+function duplex(channel: PeerChannel, method: Method<string, string> = EchoService.both) {
+  const { path, requestSerialize, responseDeserialize } = method;
+  const call = channel
+    .client(Client)
+    .makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+  let failure: SwarmError | null = null;
+  call.on("error", (error: ServiceError) => {
+    failure = channel.explain(error);
+  });
+  return {
+    send: (message: string) => writeOne(call, message, signal),
+    end: () => call.end(),
+    cancel: () => call.cancel(),
+    responses: readAll<string>(call, signal, () => failure),
+  };
+}
+
 t.test("all four kinds of calls transport messages", async t => {
   const { clients, addr } = await world(t);
   t.equal(await clients.unary(EchoService.unary, addr, "hello", { signal }), "hello");
   const down = clients.serverStream(EchoService.down, addr, "a b c", { signal });
   t.same(await collect(down), ["a", "b", "c"]);
-  const parts = async function* (): AsyncGenerator<string> {
-    yield "d";
-    yield "e";
-  };
-  t.equal(await clients.clientStream(EchoService.up, addr, parts(), { signal }), "d e");
-  const both = clients.duplex(EchoService.both, addr, { signal });
+  const up = duplex(clients.channel(addr), EchoService.up);
+  await up.send("d");
+  await up.send("e");
+  up.end();
+  t.same(await collect(up.responses), ["d e"]);
+  const both = duplex(clients.channel(addr));
   await both.send("x");
   await both.send("y");
   both.end();
@@ -126,7 +148,7 @@ t.test("a stream waits for a slow reader", async t => {
   t.equal(count, 2_000, "all messages arrive when they are read");
 });
 
-t.test("a stream of requests ends when either side fails", async t => {
+t.test("a stream of requests ends when the server fails", async t => {
   const { clients, addr } = await world(t, {
     up: async requests => {
       for await (const request of requests) {
@@ -135,23 +157,9 @@ t.test("a stream of requests ends when either side fails", async t => {
       return "all";
     },
   });
-  const endless = async function* (word: string): AsyncGenerator<string> {
-    for (;;) yield word;
-  };
-  const refused = clients.clientStream(EchoService.up, addr, endless("stop".repeat(256)), {
-    signal,
-  });
-  await t.rejects(refused, { code: "resource_exhausted", message: "no more" });
-  const broken = async function* (): AsyncGenerator<string> {
-    yield "one";
-    throw new SwarmError("data_loss", "cannot read more");
-  };
-  const failed = clients.clientStream(EchoService.up, addr, broken(), { signal });
-  await t.rejects(failed, { code: "data_loss", message: "cannot read more" });
-  const controller = new AbortController();
-  const sending = clients.clientStream(EchoService.up, addr, endless("go".repeat(512)), controller);
-  controller.abort(new SwarmError("canceled", "enough"));
-  await t.rejects(sending, { code: "canceled" });
+  const up = duplex(clients.channel(addr), EchoService.up);
+  await up.send("stop");
+  await t.rejects(collect(up.responses), { code: "resource_exhausted", message: "no more" });
 });
 
 t.test("a SwarmError arrives unchanged", async t => {
@@ -188,7 +196,7 @@ t.test("a SwarmError arrives unchanged", async t => {
     const down = clients.serverStream(EchoService.down, addr, code, { signal });
     t.equal((await down.next()).value, "first");
     await t.rejects(down.next(), expected);
-    const both = clients.duplex(EchoService.both, addr, { signal });
+    const both = duplex(clients.channel(addr));
     await both.send(code);
     await t.rejects(collect(both.responses), expected);
   }
@@ -230,11 +238,10 @@ t.test("a cancellation reaches the other side", async t => {
   await eventually(() => states.unary === "aborted", { what: "unary handler aborted" });
   const late = clients.unary(EchoService.unary, addr, "-", { signal, timeoutMs: 50 });
   await t.rejects(late, { code: "deadline_exceeded", message: /127.0.0.1:\d+ did not answer/ });
-  const both = clients.duplex(EchoService.both, addr, { signal });
+  const both = duplex(clients.channel(addr));
   for await (const _ of both.responses) break;
   both.cancel();
   await eventually(() => states.both === "aborted", { what: "stream handler aborted" });
-  await t.rejects(both.send("x"), SwarmError);
 });
 
 /** Answers each message at once, and records how its calls ended. */
@@ -262,7 +269,7 @@ t.test("a plain stream transports messages, ends and errors", async t => {
   const ended: string[] = [];
   const { clients, addr } = await world(t, { both: directEcho(ended) });
   const begin = async (...words: string[]) => {
-    const call = clients.duplex(EchoService.both, addr, { signal });
+    const call = duplex(clients.channel(addr));
     for (const word of words) await call.send(word);
     return call;
   };
@@ -289,7 +296,7 @@ t.test("a plain stream transports messages, ends and errors", async t => {
 t.test("the plain stream of a removed node ends with a reason", async t => {
   const ended: string[] = [];
   const w = await world(t, { both: directEcho(ended) });
-  const call = w.clients.duplex(EchoService.both, w.addr, { signal });
+  const call = duplex(w.clients.channel(w.addr));
   await call.send("a");
   const responses = call.responses[Symbol.asyncIterator]();
   t.equal((await responses.next()).value, "A");
@@ -346,8 +353,8 @@ t.test("only a removed node loses its connections", async t => {
   const deps = { clock: realClock, logger: silentLogger, identity: stays };
   const other = new RpcClients({}, deps);
   t.teardown(() => other.close());
-  const both = clients.duplex(EchoService.both, addr, { signal });
-  const kept = other.duplex(EchoService.both, addr, { signal });
+  const both = duplex(clients.channel(addr));
+  const kept = duplex(other.channel(addr));
   await Promise.all([both.send("a"), kept.send("b")]);
   await eventually(() => server.connectionCount() === 2, { what: "two connections" });
   const { nodeId } = clientIdentity.current();
@@ -400,10 +407,10 @@ t.test("a demotion closes only the streams that managers may have", async t => {
   const [raft, other] = channels;
   if (raft === undefined || other === undefined) throw new Error("two channels were made");
   await other.unary(EchoService.unary, "x", { signal });
-  const finished = raft.duplex(EchoService.both, { signal });
+  const finished = duplex(raft);
   finished.end();
   t.same(await collect(finished.responses), []);
-  const open = raft.duplex(EchoService.both, { signal });
+  const open = duplex(raft);
   await open.send("a");
   await eventually(() => received.length === 1, { what: "the first message" });
   server.recheck();
@@ -417,28 +424,21 @@ t.test("a demotion closes only the streams that managers may have", async t => {
     "-",
     "the manager that was demoted can still make calls as a worker",
   );
-  const again = raft.duplex(EchoService.both, { signal });
+  const again = duplex(raft);
   await t.rejects(collect(again.responses), { code: "permission_denied" });
 });
 
 t.test("both sides can get new certificates while streams are open", async t => {
-  const w = await world(t);
+  const seen: string[] = [];
+  const w = await world(t, {
+    unary: async (_request, { peer }) => {
+      seen.push(`${peer?.nodeId} ${peer?.role}`);
+      return "-";
+    },
+  });
   const { ca, clients, addr } = w;
   const first = w.clientIdentity.current();
-  const seen: string[] = [];
-  w.server.removeService(EchoService);
-  w.server.addService(
-    EchoService,
-    {
-      ...PLAIN,
-      unary: async (_request, { peer }) => {
-        seen.push(`${peer?.nodeId} ${peer?.role}`);
-        return "-";
-      },
-    },
-    ACCESS,
-  );
-  const open = clients.duplex(EchoService.both, addr, { signal });
+  const open = duplex(clients.channel(addr));
   await open.send("before");
   await clients.unary(EchoService.unary, addr, "-", { signal });
   const { nodeId } = w.serverIdentity.current();
@@ -464,13 +464,19 @@ t.test("both sides can get new certificates while streams are open", async t => 
 
 t.test("streams continue during renewals and pings", async t => {
   const keepaliveMs = 20;
-  const { clients, addr, clientIdentity, ca } = await world(t, {}, {}, { keepaliveMs });
+  const words = new PassThrough({ objectMode: true });
+  const { clients, addr, clientIdentity, ca } = await world(
+    t,
+    { down: () => words },
+    {},
+    { keepaliveMs },
+  );
   const { nodeId } = clientIdentity.current();
   let failure: unknown = null;
   const answers = { pooled: 0, own: 0 };
-  const pooled = clients.duplex(EchoService.both, addr, { signal });
+  const pooled = clients.serverStream(EchoService.down, addr, "-", { signal });
   const read = async (): Promise<void> => {
-    for await (const _ of pooled.responses) answers.pooled += 1;
+    for await (const _ of pooled) answers.pooled += 1;
   };
   const reading = read().catch((error: unknown) => {
     failure = error;
@@ -485,23 +491,23 @@ t.test("streams continue during renewals and pings", async t => {
   own.on("error", (error: Error) => {
     failure = error;
   });
-  const exchange = async (): Promise<void> => {
+  const exchange = (): void => {
     own.write("x");
-    await pooled.send("x");
+    words.write("x");
   };
-  await exchange();
+  exchange();
   await eventually(() => answers.own + answers.pooled === 2, { what: "the streams are open" });
   clientIdentity.replace(await ca.identity("manager", { nodeId }));
   await eventually(
     async () => {
-      if (failure === null) await exchange();
+      if (failure === null) exchange();
       return failure !== null || (answers.own > 20 && answers.pooled > 20);
     },
     { what: "twenty answers later", everyMs: keepaliveMs },
   );
   t.equal(failure, null);
   own.cancel();
-  pooled.end();
+  words.end();
   await reading;
 });
 
@@ -598,7 +604,7 @@ t.test("closing waits for calls, ends streams and then closes connections", asyn
       yield* requests;
     },
   });
-  const stream = clients.duplex(EchoService.both, addr, { signal });
+  const stream = duplex(clients.channel(addr));
   const responses = stream.responses[Symbol.asyncIterator]();
   t.equal((await responses.next()).value, "open");
   const running = clients.unary(EchoService.unary, addr, "done", { signal });
