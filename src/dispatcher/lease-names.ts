@@ -2,6 +2,7 @@ import { deepEqual } from "../base/deep-equal.ts";
 import { groupBy } from "../base/group-by.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
 import type { Change } from "../model/state/change.ts";
+import { patchOf } from "../model/state/change.ts";
 import { withoutPrefix } from "../model/state/overlay.ts";
 import type { Task } from "../model/state/rows.ts";
 import { type DutyDeps, onChanges } from "../state/on-changes.ts";
@@ -68,13 +69,5 @@ function addrOf({ networks }: Task): string {
 function naming({ id, networks, version }: Task, aliases: readonly string[]): readonly Change[] {
   const [attachment] = networks;
   if (attachment === undefined || deepEqual(attachment.aliases, aliases)) return [];
-  return [
-    {
-      op: "patch",
-      table: "tasks",
-      id,
-      fields: { networks: [{ ...attachment, aliases }] },
-      ifVersion: version,
-    },
-  ];
+  return [patchOf("tasks", { id, version }, { networks: [{ ...attachment, aliases }] })];
 }

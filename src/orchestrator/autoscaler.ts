@@ -6,6 +6,7 @@ import type { Logger } from "../base/logger.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
 import type { Question } from "../model/node/questions.ts";
 import { activeScale, replicasOf } from "../model/service/replicas.ts";
+import { patchOf } from "../model/state/change.ts";
 import type { Service } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -115,11 +116,7 @@ async function step(
   if (scaledTo === present) return;
   const fields = { service: service.spec.Name, replicas: scaledTo, before: advice.text };
   try {
-    const ifVersion = service.version;
-    await store.submit(
-      [{ op: "patch", table: "services", id, fields: { scaledTo }, ifVersion }],
-      signal,
-    );
+    await store.submit([patchOf("services", service, { scaledTo })], signal);
     logger.info("service scaled", fields);
   } catch (error) {
     signal.throwIfAborted();

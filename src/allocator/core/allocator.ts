@@ -4,6 +4,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { isHeldBack } from "../../model/service/start-order.ts";
 import { addressOwner, slotMates } from "../../model/service/stateful.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import { withoutPrefix } from "../../model/state/overlay.ts";
 import {
   EMPTY_PLAN,
@@ -113,8 +114,7 @@ class ServiceAllocator implements Planner {
       ...(edge.length > 0 && { edge }),
     };
     const fields = { endpoint, allocated: true };
-    const ifVersion = service.version;
-    const change: Change = { op: "patch", table: "services", id: key, fields, ifVersion };
+    const change = patchOf("services", service, fields);
     const changes = [change, ...edgePortsGivingWay(view, service)];
     return { changes, wakeAtMs: null, notes: [] };
   }

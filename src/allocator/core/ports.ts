@@ -14,6 +14,7 @@ import {
   targetKey,
 } from "../../model/service/service-port.ts";
 import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import { clusterPorts } from "../../model/state/cluster-ports.ts";
 import { EDGE_PORT_MAX, EDGE_PORT_MIN } from "../../model/state/edge.ts";
 import type { EdgePort, Service } from "../../model/state/rows.ts";
@@ -96,7 +97,7 @@ export function edgePortsGivingWay(view: StateView, service: Service): readonly 
     if (other.id === service.id || !edge.some(({ published }) => asked.has(published))) return [];
     const moved = allocateEdgePorts(view, other) ?? [];
     const fields = { endpoint: { ...other.endpoint, edge: moved } };
-    return { op: "patch", table: "services", id: other.id, fields, ifVersion: other.version };
+    return patchOf("services", other, fields);
   });
 }
 

@@ -13,6 +13,7 @@ import {
 } from "../../model/service/spec-equality.ts";
 import { nextStartWait } from "../../model/service/start-order.ts";
 import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import type { Service, UpdateStatus } from "../../model/state/rows.ts";
 import { firstVersionOfUpdate, specRowId } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -172,25 +173,19 @@ export function updateServiceChanges(
     ? { previousSpec: service.spec, previousSpecVersion: service.specVersion }
     : previousSpecAfter(service, update.spec, moment);
   return [
-    {
-      op: "patch",
-      table: "services",
-      id: service.id,
-      fields: {
-        spec: update.spec,
-        specVersion,
-        ...(by && { author: { specVersion, by, atMs: nowMs } }),
-        ...previous,
-        ...scaledAfter(service, update.spec),
-        updateStatus: update.updateStatus ?? statusAfter(service, update.spec),
-        ...nextEndpoint(service, update.spec),
-        ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),
-        ...(schedule === null && !isScheduled(service) ? {} : { schedule }),
-        ...(startWait === null && !service.startWait ? {} : { startWait }),
-        ...(runsNow ? { jobIteration: service.jobIteration + 1, jobLastExecutionMs: nowMs } : {}),
-      },
-      ifVersion: service.version,
-    },
+    patchOf("services", service, {
+      spec: update.spec,
+      specVersion,
+      ...(by && { author: { specVersion, by, atMs: nowMs } }),
+      ...previous,
+      ...scaledAfter(service, update.spec),
+      updateStatus: update.updateStatus ?? statusAfter(service, update.spec),
+      ...nextEndpoint(service, update.spec),
+      ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),
+      ...(schedule === null && !isScheduled(service) ? {} : { schedule }),
+      ...(startWait === null && !service.startWait ? {} : { startWait }),
+      ...(runsNow ? { jobIteration: service.jobIteration + 1, jobLastExecutionMs: nowMs } : {}),
+    }),
     specRow(service.id, specVersion, update.spec),
   ];
 }

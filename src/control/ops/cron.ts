@@ -11,6 +11,7 @@ import {
   startRun,
   suspend,
 } from "../../model/service/schedule-state.ts";
+import { patchOf } from "../../model/state/change.ts";
 import type { ScheduledRun, ScheduleState, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { failureOfRun } from "../../orchestrator/core/jobs.ts";
@@ -101,10 +102,7 @@ async function changeScheduled(
   // Planners write the same row.
   await againIfStale(async () => {
     const [service, state] = findScheduled(ctx.view, ref);
-    const { id, version: ifVersion } = service;
-    await ctx.submit([
-      { op: "patch", table: "services", id, fields: fieldsOf(service, state), ifVersion },
-    ]);
+    await ctx.submit([patchOf("services", service, fieldsOf(service, state))]);
   });
 }
 

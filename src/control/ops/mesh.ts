@@ -1,5 +1,6 @@
 import type { MeshStatus } from "../../model/answers/data-path-status.ts";
 import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -41,8 +42,7 @@ async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
       throw rpcError("failed_precondition", `${text}: upgrade swarmd on ${old.join(", ")} first`);
     }
     const mesh = nextMesh(now, ctx.tokens.newMeshKey(), ctx.nowMs);
-    const { id, version: ifVersion } = cluster;
-    await ctx.submit([{ op: "patch", table: "cluster", id, fields: { mesh }, ifVersion }]);
+    await ctx.submit([patchOf("cluster", cluster, { mesh })]);
     return statusOf(ctx.view, mesh);
   });
 }

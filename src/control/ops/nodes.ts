@@ -5,6 +5,7 @@ import { askNode } from "../../model/node/ask.ts";
 import { QUESTIONS } from "../../model/node/questions.ts";
 import type { ConnectQuestion } from "../../model/node/tunnel.ts";
 import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import { hostnameOf, type Node, type NodeSpec, type Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -77,9 +78,7 @@ async function updateNode(ctx: OperationContext, args: Versioned): Promise<None>
     const node = findNode(ctx.view, args.ref);
     if (node.version !== args.version) throw outOfSequence();
     checkDemotion(ctx, node, spec);
-    await ctx.submit([
-      { op: "patch", table: "nodes", id: node.id, fields: { spec }, ifVersion: node.version },
-    ]);
+    await ctx.submit([patchOf("nodes", node, { spec })]);
   });
   return {};
 }

@@ -1,5 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import { DEFAULT_SWARM_SPEC } from "../../model/service/defaults.ts";
+import { patchOf } from "../../model/state/change.ts";
 import type { Cluster, SwarmSpec } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { normalizeSwarmSpec, validateSwarmSpec } from "../../model/validation/cluster.ts";
@@ -53,18 +54,12 @@ async function updateSwarm(ctx: OperationContext, args: UpdateSwarmArgs): Promis
       manager: args.rotateManagerToken ? tokens.newJoinToken("manager", certPem) : old.manager,
     };
     await ctx.submit([
-      {
-        op: "patch",
-        table: "cluster",
-        id: cluster.id,
-        fields: {
-          spec: storedSpec(cluster, spec),
-          joinTokens,
-          unlockKey: nextUnlockKey(ctx, cluster, spec, args),
-          ...(await rootChange(ctx, cluster, spec)),
-        },
-        ifVersion: cluster.version,
-      },
+      patchOf("cluster", cluster, {
+        spec: storedSpec(cluster, spec),
+        joinTokens,
+        unlockKey: nextUnlockKey(ctx, cluster, spec, args),
+        ...(await rootChange(ctx, cluster, spec)),
+      }),
     ]);
   });
   return {};

@@ -44,6 +44,15 @@ export type Change =
     }
   | { readonly op: "taskStatus"; readonly id: string; readonly status: TaskStatus };
 
+/** A patch that fails if the row has changed since it was read. */
+export function patchOf<T extends TableName>(
+  table: T,
+  { id, version }: { readonly id: string; readonly version: number },
+  fields: Partial<Omit<RowFields<T>, "id">>,
+): Change {
+  return { op: "patch", table, id, fields, ifVersion: version } as Change;
+}
+
 /** An entry of the log: changes, and the leader's time. */
 export interface Transaction {
   readonly nowMs: number;

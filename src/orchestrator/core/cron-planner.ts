@@ -12,7 +12,8 @@ import {
   skip,
   startDueRun,
 } from "../../model/service/schedule-state.ts";
-import type { Change, RowEvent } from "../../model/state/change.ts";
+import type { RowEvent } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
   type Plan,
@@ -53,7 +54,9 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   const isBusy = currentRun(service) !== null && failure === null;
   const reason = reasonToSkip(schedule, isBusy, ctx.nowMs - dueMs);
   if (reason !== null) {
-    const changes = [patch(service, { schedule: skip(state, { dueMs, reason }, times) })];
+    const changes = [
+      patchOf("services", service, { schedule: skip(state, { dueMs, reason }, times) }),
+    ];
     const text = `no run was started when it was due: ${SKIP_TEXTS[reason]}`;
     return { changes, wakeAtMs, notes: [{ kind: "service", id: service.id, text }] };
   }
@@ -70,14 +73,14 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
             text: `a scheduled run failed: ${problemOf(view, failure)}`,
           },
         ];
-  return { changes: [patch(service, fields)], wakeAtMs, notes };
+  return { changes: [patchOf("services", service, fields)], wakeAtMs, notes };
 }
 
 /** Starts or stops following the labels of another tool when the cluster's setting changes. */
 function adopt(view: StateView, service: Service, nowMs: number): Plan {
   const schedule = nextScheduleState(view, service, service.spec, nowMs);
   if (deepEqual(schedule, service.schedule ?? null)) return EMPTY_PLAN;
-  return { ...EMPTY_PLAN, changes: [patch(service, { schedule })] };
+  return { ...EMPTY_PLAN, changes: [patchOf("services", service, { schedule })] };
 }
 
 type SkipReason = NonNullable<ScheduleState["skipped"]>["reason"];
@@ -93,10 +96,6 @@ function reasonToSkip(
 ): SkipReason | null {
   if (deadlineMs !== null && lateMs > deadlineMs) return "late";
   return overlap === "forbid" && isBusy ? "running" : null;
-}
-
-function patch({ id, version }: Service, fields: Partial<Service>): Change {
-  return { op: "patch", table: "services", id, fields, ifVersion: version };
 }
 
 function keysOf({ table, id, before, after }: RowEvent, view: StateView): Iterable<string> {

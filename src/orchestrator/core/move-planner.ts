@@ -1,4 +1,5 @@
 import type { Change, RowEvent } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
   type Plan,
@@ -70,13 +71,7 @@ function drainAfter(view: StateView, move: VolumeMove): readonly Change[] {
   });
   if (batch.some(isUnderWay) || batch[0] !== move) return [];
   const spec = { ...node.spec, Availability: "drain" } as const;
-  const drain: Change = {
-    op: "patch",
-    table: "nodes",
-    id: node.id,
-    fields: { spec },
-    ifVersion: node.version,
-  };
+  const drain = patchOf("nodes", node, { spec });
   const isDone = batch.every(({ phase }) => phase === "done");
   return [...(isDone ? [drain] : []), ...batch.map(one => patchMove(one, { drains: false }))];
 }

@@ -1,6 +1,7 @@
 import { readService } from "../../model/service/read-service.ts";
 import { awaitedNames, isHeldBack } from "../../model/service/start-order.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
   type Plan,
@@ -64,7 +65,7 @@ export class StartOrderPlanner implements Planner {
     }
     // The present status may be that of the previous update.
     const fields = { startWait: null, ...(wait.runs === 0 ? {} : { updateStatus: null }) };
-    return { ...EMPTY_PLAN, changes: [patch(service, fields)] };
+    return { ...EMPTY_PLAN, changes: [patchOf("services", service, fields)] };
   }
 
   /** Ids of the services that wait for the one with this name. */
@@ -83,7 +84,7 @@ function namesAwaitedBy({ spec, pendingDelete, startWait }: Service): ReadonlySe
 function waitingPlan(view: StateView, service: Service, startWait: StartWait, nowMs: number): Plan {
   const { reason } = startWait;
   const isNews = service.startWait?.reason !== reason;
-  const changes: Change[] = isNews ? [patch(service, { startWait })] : [];
+  const changes: Change[] = isNews ? [patchOf("services", service, { startWait })] : [];
   const notes = isNews ? [{ kind: "service", id: service.id, text: reason } as const] : [];
   // If the service has no ports or addresses yet, its tasks show the allocator's reason.
   const tasks = service.allocated ? view.tasksOfService(service.id) : [];
@@ -94,10 +95,6 @@ function waitingPlan(view: StateView, service: Service, startWait: StartWait, no
     changes.push({ op: "taskStatus", id, status: next });
   }
   return { changes, wakeAtMs: null, notes };
-}
-
-function patch({ id, version }: Service, fields: Partial<Service>): Change {
-  return { op: "patch", table: "services", id, fields, ifVersion: version };
 }
 
 function isNew({ desiredState, status }: Task): boolean {

@@ -4,6 +4,7 @@ import { fixedHostname } from "../../model/service/container-hostname.ts";
 import { localMounts } from "../../model/service/local-volumes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import type {
   Plan,
   PlanContext,
@@ -416,20 +417,16 @@ class Pass {
     const hasWaited = task.stateful === true || facts.requiredVolumes !== undefined;
     const since = hasWaited ? { assignedAtMs: this.#nowMs } : {};
     const hostname = this.#hostnameOf(task, nodeId);
-    this.changes.push({
-      op: "patch",
-      table: "tasks",
-      id: task.id,
-      fields: {
+    this.changes.push(
+      patchOf("tasks", task, {
         nodeId,
         status,
         assignedGeneric,
         ...since,
         ...facts,
         ...(hostname && { hostname }),
-      },
-      ifVersion: task.version,
-    });
+      }),
+    );
   }
 
   #hostnameOf(task: Task, nodeId: string): string | undefined {
@@ -450,13 +447,7 @@ class Pass {
       return;
     }
     const status: TaskStatus = { ...task.status, timestampMs: this.#nowMs, err };
-    this.changes.push({
-      op: "patch",
-      table: "tasks",
-      id: task.id,
-      fields: { status },
-      ifVersion: task.version,
-    });
+    this.changes.push(patchOf("tasks", task, { status }));
     this.notes.push({ kind: "task", id: task.id, text: err });
   }
 }

@@ -1,6 +1,7 @@
 import { groupBy } from "../../base/group-by.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import type { Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume, VolumeFields } from "../../model/state/volume-rows.ts";
@@ -125,7 +126,7 @@ function correctSlot(findings: Findings): ReturnType<SearchPolicy["correct"]> {
   const present = ties.filter(tie => !isMissing(answers, tie));
   if (present.length === ties.length) return { changes, asksAgain: false };
   const fields = { nodeId: present[0]?.nodeId ?? "" };
-  changes.push({ op: "patch", table: "tasks", id: task.id, fields, ifVersion: task.version });
+  changes.push(patchOf("tasks", task, fields));
   return { changes, asksAgain: true };
 }
 

@@ -1,6 +1,7 @@
 import { NO_SPEC } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -117,7 +118,7 @@ function searchEnd(
   // A new task may wait for other services or for an address, and then says so.
   const err = task.status.state === "new" ? task.status.err : "";
   const fields = { ...result, seeksVolumes: false, status: { ...task.status, err } };
-  return { op: "patch", table: "tasks", id: task.id, fields, ifVersion: task.version };
+  return patchOf("tasks", task, fields);
 }
 
 /** Whether the task waits for nodes that are slow to answer. Without a label, volumes delay no task. */

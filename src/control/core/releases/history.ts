@@ -4,6 +4,7 @@ import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Change } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
 import type { Release, ReleaseFields } from "../../../model/state/release-rows.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
@@ -189,7 +190,7 @@ export function appendRelease(
   const changes: Change[] = rows.map(row => ({ op: "create", table: "releases", row }));
   if (isOpen && (unproven.length === 0 || last.state === "deploying")) {
     const fields = { state: unproven.length === 0 ? "deployed" : "replaced" } as const;
-    changes.push({ op: "patch", table: "releases", id: last.id, fields, ifVersion: last.version });
+    changes.push(patchOf("releases", last, fields));
   }
   const kept = keptOf([...earlier, ...rows]);
   for (const release of earlier) {

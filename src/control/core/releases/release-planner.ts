@@ -1,6 +1,7 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Change, RowEvent } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
 import {
   EMPTY_PLAN,
   earliest,
@@ -80,7 +81,7 @@ export class ReleasePlanner implements Planner, PlannerCache {
       // Nobody has seen a service work that another client has changed meanwhile.
       const watched = last.services.filter(spec => last.watched.includes(spec.Name));
       const state = results.length < watched.length ? "replaced" : "deployed";
-      return { ...EMPTY_PLAN, changes: [patch(last, { state })] };
+      return { ...EMPTY_PLAN, changes: [patchOf("releases", last, { state })] };
     }
     const times = results.map(({ wakeAtMs = null }) => wakeAtMs);
     return { ...EMPTY_PLAN, wakeAtMs: times.reduce(earliest, null) };
@@ -97,10 +98,6 @@ function isRemoved(view: StateView, { stack, services }: Release): boolean {
     spec => stackOf(view.serviceByName(spec.Name)?.spec.Labels) === stack,
   );
   return !isThere && servicesOfStack(view, stack).length === 0;
-}
-
-function patch({ id, version }: Release, fields: Partial<Release>): Change {
-  return { op: "patch", table: "releases", id, fields, ifVersion: version };
 }
 
 /** A service to which another client has given other tasks since says nothing about the release. */
@@ -144,7 +141,7 @@ function planFailure(
   if (last === undefined) return EMPTY_PLAN;
   const stays = (reason: string): Plan => ({
     ...EMPTY_PLAN,
-    changes: [patch(last, { state: "failed", failure: { ...failure, reason } })],
+    changes: [patchOf("releases", last, { state: "failed", failure: { ...failure, reason } })],
   });
   if (target === undefined || last.origin !== "compose up") return stays(failure.reason);
   if (stepsOf(view, last).some(step => isJobRunning(view, step))) return EMPTY_PLAN;
@@ -162,7 +159,11 @@ function planFailure(
   const isCause = (name = ""): number => Number(name === failure.service);
   const steps = all.toSorted((a, b) => isCause(a.before?.spec.Name) - isCause(b.before?.spec.Name));
   const changes = steps.flatMap(step => stepChanges(step, { view, nowMs }, { ids, all, rollback }));
-  const end = patch(last, { state: "rolled back", returnsTo: target.number, failure });
+  const end = patchOf("releases", last, {
+    state: "rolled back",
+    returnsTo: target.number,
+    failure,
+  });
   const id = view.serviceByName(failure.service)?.id ?? "";
   return {
     changes: [...changes, end],
