@@ -106,18 +106,24 @@ export function operationRoute<
 >(
   route: Declared<Method, Pattern, Query, Body> & {
     readonly operation: K;
+    /** Default: the parameters of the path and of the query. */
     readonly args?: (
       input: Input<Pattern, Query, Body>,
       exchange: Exchange,
     ) => NoInfer<OperationArgs<K>>;
-  } & (None extends OperationArgs<K> ? unknown : { readonly args: unknown }),
+  } & (ParamsOf<Pattern> & NoInfer<Query> extends OperationArgs<K>
+      ? unknown
+      : { readonly args: unknown }),
 ): OwnRoute<NoInfer<Method>, NoInfer<Pattern>, Query, Body, OperationResult<K>> {
   const { operation, args } = route;
   return ownRoute({
     ...route,
     access: "operations",
     answer: (input, exchange) =>
-      exchange.run(operation, args?.(input, exchange) ?? ({} as OperationArgs<K>)),
+      exchange.run(
+        operation,
+        args?.(input, exchange) ?? ({ ...input.params, ...input.query } as OperationArgs<K>),
+      ),
   });
 }
 

@@ -45,7 +45,6 @@ export const ACCESS_ROUTES = [
     pattern: "/swarmd/v1/access/{name}",
     operation: "access.remove",
     status: 204,
-    args: ({ params }) => params,
     help: "Revokes a user's access, and closes open connections.",
   }),
 ] as const satisfies readonly ApiRoute[];

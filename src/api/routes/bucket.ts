@@ -68,7 +68,6 @@ export const BUCKET_ROUTES = [
     pattern: "/swarmd/v1/bucket/resume",
     operation: "bucket.resume",
     query: { force: boolParam },
-    args: ({ query }) => query,
     help:
       "Lets a restored cluster write to the bucket, unless another one has written since the restore. " +
       "`?force=true`: takes the bucket over as it is.",
@@ -77,7 +76,6 @@ export const BUCKET_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/bucket/volumes/{name}",
     operation: "volume.snapshots",
-    args: ({ params }) => params,
     help: "Returns the complete backups of a volume, the newest first.",
   }),
   operationRoute({

@@ -18,7 +18,6 @@ export const CRON_ROUTES = [
     pattern: "/swarmd/v1/cron/{ref}/run",
     page: "write",
     operation: "cron.run",
-    args: ({ params }) => params,
     help: "Starts a run of a scheduled service now.",
   }),
   operationRoute({

@@ -11,7 +11,6 @@ export const DATA_PATH_ROUTES = [
     pattern: "/swarmd/v1/networks/{ref}",
     page: "read",
     operation: "network.status",
-    args: ({ params }) => params,
     help: "Returns a network as every node sees it.",
   }),
   operationRoute({

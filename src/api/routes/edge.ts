@@ -86,7 +86,6 @@ export const EDGE_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/edge/certificates/{name}/retry",
     operation: "edge.retry",
-    args: ({ params }) => params,
     help: "Orders the certificate of a host name now.",
   }),
   operationRoute({

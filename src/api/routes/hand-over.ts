@@ -5,7 +5,6 @@ export const HAND_OVER_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/nodes/{ref}/hand-over",
     operation: "node.handOver",
-    args: ({ params }) => params,
     help: "Returns the replicas that must still be replaced before the node reboots, and any fault.",
   }),
 ] as const satisfies readonly ApiRoute[];

@@ -6,7 +6,6 @@ export const KEPT_LOG_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/kept-logs/{service}",
     operation: "keptLog.list",
-    args: ({ params }) => params,
     help: "Lists the logs that nodes keep of the removed tasks of a service, by its name.",
   }),
   operationRoute({
@@ -15,7 +14,6 @@ export const KEPT_LOG_ROUTES = [
     operation: "keptLog.read",
     isLogged: true,
     query: { offset: countParam(0) },
-    args: ({ params, query }) => ({ ...params, ...query }),
     help:
       "Returns a part of such a log from the byte `offset` on, in base64. Each line of the log is JSON: " +
       "`[nanoseconds, stream, text]`.",

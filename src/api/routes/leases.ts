@@ -12,7 +12,6 @@ export const LEASE_ROUTES = [
     method: "DELETE",
     pattern: "/swarmd/v1/leases/{ref}",
     operation: "lease.release",
-    args: ({ params }) => params,
     help: "Releases such an address. If a container still uses it, its node leases it again.",
   }),
 ] as const satisfies readonly ApiRoute[];

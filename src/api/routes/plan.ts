@@ -31,7 +31,6 @@ export const PLAN_ROUTES = [
     page: "write",
     operation: "node.plan",
     query: { availability: textParam("drain") },
-    args: ({ params, query }) => ({ ...params, ...query }),
     help:
       "Returns where the node's tasks would run if it were drained. " +
       "`?availability=active` plans its return.",

@@ -32,14 +32,12 @@ export const RECEIVER_ROUTES = [
     method: "DELETE",
     pattern: "/swarmd/v1/receivers/{name}",
     operation: "receiver.remove",
-    args: ({ params }) => params,
     help: "Removes a receiver.",
   }),
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/receivers/{name}/test",
     operation: "receiver.test",
-    args: ({ params }) => params,
     help: "Sends a test message and a heartbeat, and returns the receiver with their failures.",
   }),
 ] as const satisfies readonly ApiRoute[];

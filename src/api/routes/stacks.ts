@@ -21,7 +21,6 @@ export const STACK_ROUTES = [
     pattern: "/swarmd/v1/stacks/{name}/paths",
     operation: "stack.paths",
     query: { content: textParam() },
-    args: ({ params, query }) => ({ ...params, ...query }),
     help:
       "Returns the volumes of a compose project's paths, and whether each follows the project or is " +
       "data. `?content=VOLUME`: only that one, with the files that it got and has.",
@@ -66,14 +65,12 @@ export const STACK_ROUTES = [
     pattern: "/swarmd/v1/stacks/{name}/releases",
     page: "read",
     operation: "stack.history",
-    args: ({ params }) => params,
     help: "Returns the last releases of the stack, and what other clients have changed since.",
   }),
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/releases",
     operation: "stack.record",
-    args: ({ params }) => params,
     help: "Records the current specs of the stack as a release, unless it has one with these specs.",
   }),
   operationRoute({

@@ -122,7 +122,6 @@ export const VOLUME_ARCHIVE_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/volumes/{node}/{name}/exports/{id}",
     operation: "volume.job",
-    args: ({ params }) => params,
     help: "Returns how an export has ended, and why it has failed.",
   }),
   ownRoute({

@@ -80,21 +80,18 @@ export const VOLUME_ROUTES = [
     method: "DELETE",
     pattern: "/swarmd/v1/moves/{name}",
     operation: "move.cancel",
-    args: ({ params }) => params,
     help: "Cancels the move of the volume with this name. Its tasks continue where they were.",
   }),
   operationRoute({
     method: "DELETE",
     pattern: "/swarmd/v1/volumes/{node}/{name}",
     operation: "volume.remove",
-    args: ({ params }) => params,
     help: "Removes a volume from its node. Refused while it is in use.",
   }),
   operationRoute({
     method: "GET",
     pattern: "/swarmd/v1/replicas/{ref}/tie",
     operation: "slot.get",
-    args: ({ params }) => params,
     help: "Returns the node that a replica (`SERVICE.SLOT`) waits for, and its volumes there.",
   }),
   operationRoute({
@@ -102,7 +99,6 @@ export const VOLUME_ROUTES = [
     pattern: "/swarmd/v1/replicas/{ref}/release",
     operation: "slot.release",
     query: { force: boolParam },
-    args: ({ params, query }) => ({ ...params, ...query }),
     help:
       "Lets a replica that waits for its node run on another one. Its volumes stay behind. " +
       "`?force=true`: also if the node is down.",
