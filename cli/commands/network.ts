@@ -12,7 +12,7 @@ import { addAttachCommands } from "./network-attach.ts";
 import { addLeaseCommands } from "./network-leases.ts";
 import { labelText } from "./objects.ts";
 import { rotateKeys } from "./rotate-keys.ts";
-import { addListFlags, parseLabels } from "./shared.ts";
+import { addInspectCommand, addListFlags, parseLabels } from "./shared.ts";
 
 const COLUMNS: readonly Column<ApiNetwork>[] = [
   { name: "Name", title: "NAME", of: network => network.Name },
@@ -154,12 +154,8 @@ export function addNetworkCommands(program: Command, context: CliContext): void 
     .option("--no-trunc", "do not truncate output")
     .action(flags => list(context, flags));
   addCreateCommand(group, context);
-  group
-    .command("inspect")
+  addInspectCommand(group, "network")
     .description("Display networks in detail: endpoints by node, and what each node programmed")
-    .argument("<network...>")
-    .option("-f, --format <template>", "format with a Go template")
-    .option("--pretty", "print in a readable form")
     .option("-v, --verbose", "show the services on it")
     .action((refs: string[], flags) =>
       inspectObjects<ApiNetwork>(context, refs, flags, {

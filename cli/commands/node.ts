@@ -8,15 +8,22 @@ import { timeoutFlag } from "../follow.ts";
 import { nodeColumns } from "../format/columns.ts";
 import { freeInodes, freeSpace } from "../format/disk.ts";
 import { inspectObjects } from "../format/inspect.ts";
-import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { type Column, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
-import { resolveSelf, setRole, updateNode } from "../node/update.ts";
+import { readNode, resolveSelf, setRole, updateNode } from "../node/update.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiInfo, ApiNode, ApiTask } from "../types.ts";
 import { moveAllVolumes } from "../volume/moves.ts";
 import { confirmDrain, deleteNode, tellDrain } from "../volume/node-volumes.ts";
-import { addListFlags, parseLabels } from "./shared.ts";
+import type { FilterFlags } from "./shared.ts";
+import {
+  addInspectCommand,
+  addListFlags,
+  addPsFlags,
+  type PsFlags,
+  parseLabels,
+} from "./shared.ts";
 
 interface UpdateFlags {
   readonly availability?: string;
@@ -25,10 +32,7 @@ interface UpdateFlags {
   readonly labelRm: readonly string[];
 }
 
-async function list(
-  context: CliContext,
-  flags: ListFlags & { readonly filter: readonly string[] },
-): Promise<void> {
+async function list(context: CliContext, flags: FilterFlags): Promise<void> {
   const client = context.client();
   const nodes = await client.get<ApiNode[]>("/nodes", { filters: filtersQuery(flags.filter) });
   const { Swarm } = await client.get<ApiInfo>("/info");
@@ -55,32 +59,11 @@ async function diskColumns(context: CliContext): Promise<readonly Column<ApiNode
   }
 }
 
-async function inspect(
-  context: CliContext,
-  refs: readonly string[],
-  flags: { readonly pretty?: boolean; readonly format?: string },
-): Promise<void> {
-  const client = context.client();
-  await inspectObjects<ApiNode>(context, refs, flags, {
-    fetch: async ref => client.get(`/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`),
-    pretty: prettyNode,
-  });
-}
-
-async function ps(
-  context: CliContext,
-  refs: readonly string[],
-  flags: ListFlags & {
-    readonly filter: readonly string[];
-    readonly resolve: boolean;
-    readonly trunc: boolean;
-  },
-): Promise<void> {
+async function ps(context: CliContext, refs: readonly string[], flags: PsFlags): Promise<void> {
   const client = context.client();
   const tasks: ApiTask[] = [];
   for (const ref of refs.length === 0 ? ["self"] : refs) {
-    const path = `/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`;
-    const { ID } = await client.get<ApiNode>(path);
+    const { ID } = await readNode(client, ref);
     const filters = filtersQuery([...flags.filter, `node=${ID}`]);
     tasks.push(...(await client.get<ApiTask[]>("/tasks", { filters })));
   }
@@ -127,8 +110,7 @@ interface DrainFlags {
 
 async function drain(context: CliContext, ref: string, flags: DrainFlags): Promise<void> {
   const client = context.client();
-  const path = `/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`;
-  const node = await client.get<ApiNode>(path);
+  const node = await readNode(client, ref);
   const replicas = await replicasOn(context, node);
   if (flags.moveData === true) await moveAllVolumes(context, node.ID);
   await confirmDrain(context, node.ID, flags.yes === true);
@@ -141,34 +123,20 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   context.out(`${name} no longer runs any tasks. After your work: ${back}\n`);
 }
 
-async function remove(
-  context: CliContext,
-  refs: readonly string[],
-  flags: { readonly force?: boolean },
-): Promise<void> {
-  await eachOf(context, refs, async ref => {
-    await deleteNode(context, ref, flags.force === true);
-    context.out(`${ref}\n`);
-  });
-}
-
 /** `swarmd node …`. */
 export function addNodeCommands(program: Command, context: CliContext): void {
   const node = program.command("node").description("Manage the swarm's nodes");
   addListFlags(node.command("ls").alias("list").description("List nodes in the swarm")).action(
     flags => list(context, flags),
   );
-  node
-    .command("inspect")
-    .description("Display detailed information on one or more nodes")
-    .argument("<node...>")
-    .option("-f, --format <template>", "format with a Go template")
-    .option("--pretty", "print in a readable form")
-    .action((refs: string[], flags) => inspect(context, refs, flags));
-  addListFlags(node.command("ps").description("List tasks running on one or more nodes"))
+  addInspectCommand(node, "node").action((refs: string[], flags) =>
+    inspectObjects(context, refs, flags, {
+      fetch: ref => readNode(context.client(), ref),
+      pretty: prettyNode,
+    }),
+  );
+  addPsFlags(node.command("ps").description("List tasks running on one or more nodes"))
     .argument("[node...]")
-    .option("--no-resolve", "do not map IDs to names")
-    .option("--no-trunc", "do not truncate output")
     .action((refs: string[], flags) => ps(context, refs, flags));
   node
     .command("update")
@@ -204,5 +172,10 @@ export function addNodeCommands(program: Command, context: CliContext): void {
     .description("Remove one or more nodes from the swarm")
     .argument("<node...>")
     .option("-f, --force", "force remove a node from the swarm")
-    .action((refs: string[], flags) => remove(context, refs, flags));
+    .action((refs: string[], flags: { readonly force?: boolean }) =>
+      eachOf(context, refs, async ref => {
+        await deleteNode(context, ref, flags.force === true);
+        context.out(`${ref}\n`);
+      }),
+    );
 }

@@ -6,12 +6,13 @@ import { filtersQuery } from "../client.ts";
 import { readBytes } from "../compose/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import type { WaitFlags } from "../follow.ts";
 import { timeoutFlag } from "../follow.ts";
 import { ago } from "../format/human.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
 import { waitForServices } from "../service/progress.ts";
-import { addListFlags, type FilterFlags, parseLabels } from "./shared.ts";
+import { addInspectCommand, addListFlags, type FilterFlags, parseLabels } from "./shared.ts";
 
 /** A secret or a config as the API shows it. */
 interface ApiObject {
@@ -94,11 +95,7 @@ async function create(
   context.out(`${ID}\n`);
 }
 
-interface UpdateFlags {
-  readonly detach?: boolean;
-  readonly quiet?: boolean;
-  readonly timeout?: string;
-}
+type UpdateFlags = WaitFlags & { readonly detach?: boolean };
 
 /** Keeps labels and template driver. */
 async function update(
@@ -162,18 +159,12 @@ export function addObjectCommands(program: Command, context: CliContext): void {
       .action((ref: string, file: string | undefined, flags: UpdateFlags) =>
         update(context, noun, ref, file, flags),
       );
-    group
-      .command("inspect")
-      .description(`Display detailed information on one or more ${noun}s`)
-      .argument(`<${noun}...>`)
-      .option("-f, --format <template>", "format with a Go template")
-      .option("--pretty", "print in a readable form")
-      .action((refs: string[], flags) =>
-        inspectObjects<ApiObject>(context, refs, flags, {
-          fetch: ref => context.client().get(path(ref)),
-          pretty,
-        }),
-      );
+    addInspectCommand(group, noun).action((refs: string[], flags) =>
+      inspectObjects<ApiObject>(context, refs, flags, {
+        fetch: ref => context.client().get(path(ref)),
+        pretty,
+      }),
+    );
     group
       .command("rm")
       .alias("remove")

@@ -14,12 +14,10 @@ import { type LogFlags, printLogs } from "../service/logs.ts";
 import { tellScaling } from "../service/scaling.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiService, ApiTask } from "../types.ts";
-import { addListFlags } from "./shared.ts";
+import type { FilterFlags } from "./shared.ts";
+import { addInspectCommand, addListFlags, addPsFlags, type PsFlags } from "./shared.ts";
 
-type ServiceListFlags = ListFlags & { readonly filter: readonly string[] };
-type PsFlags = ServiceListFlags & { readonly resolve: boolean; readonly trunc: boolean };
-
-async function list(context: CliContext, flags: ServiceListFlags): Promise<void> {
+async function list(context: CliContext, flags: FilterFlags): Promise<void> {
   const services = await context
     .client()
     .get<ApiService[]>("/services", { filters: filtersQuery(flags.filter), status: true });
@@ -103,30 +101,22 @@ async function fetchService(client: ApiClient, ref: string, pretty: boolean): Pr
 /** `service ls|ps|inspect|logs`. */
 export function addServiceReadCommands(service: Command, context: CliContext): void {
   addListFlags(service.command("ls").alias("list").description("List services")).action(
-    (flags: ServiceListFlags) => list(context, flags),
+    (flags: FilterFlags) => list(context, flags),
   );
   addPsCommand(service, context, "<service...>");
-  service
-    .command("inspect")
-    .description("Display detailed information on one or more services")
-    .argument("<service...>")
-    .option("-f, --format <template>", "format with a Go template")
-    .option("--pretty", "print in a readable form")
-    .action((refs: string[], flags) =>
-      inspectObjects<ApiService>(context, refs, flags, {
-        fetch: ref => fetchService(context.client(), ref, flags.pretty === true),
-        pretty: prettyService,
-      }),
-    );
+  addInspectCommand(service, "service").action((refs: string[], flags) =>
+    inspectObjects<ApiService>(context, refs, flags, {
+      fetch: ref => fetchService(context.client(), ref, flags.pretty === true),
+      pretty: prettyService,
+    }),
+  );
   addLogsCommand(service, context);
 }
 
 /** `service ps` and `ps`. */
 export function addPsCommand(parent: Command, context: CliContext, services: string): Command {
-  return addListFlags(parent.command("ps").description("List the tasks of one or more services"))
+  return addPsFlags(parent.command("ps").description("List the tasks of one or more services"))
     .argument(services)
-    .option("--no-resolve", "do not map IDs to names")
-    .option("--no-trunc", "do not truncate output")
     .action((refs: string[], flags: PsFlags) => ps(context, refs, flags));
 }
 

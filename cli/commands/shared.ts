@@ -3,6 +3,7 @@ import { keyValue } from "../../src/base/text.ts";
 import { collect } from "../argv.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { ListFlags } from "../format/list.ts";
+import type { TaskListFlags } from "../tasks.ts";
 
 export function addListFlags(command: Command): Command {
   return addFormatFlags(
@@ -15,6 +16,23 @@ export function addFormatFlags(command: Command): Command {
     .option("--format <template>", "'table', 'json' or a Go template")
     .option("--json", "one JSON object per line")
     .option("-q, --quiet", "only display IDs");
+}
+
+export type PsFlags = FilterFlags & TaskListFlags;
+
+export function addPsFlags(command: Command): Command {
+  return addListFlags(command)
+    .option("--no-resolve", "do not map IDs to names")
+    .option("--no-trunc", "do not truncate output");
+}
+
+export function addInspectCommand(group: Command, noun: string): Command {
+  return group
+    .command("inspect")
+    .description(`Display detailed information on one or more ${noun}s`)
+    .argument(`<${noun}...>`)
+    .option("-f, --format <template>", "format with a Go template")
+    .option("--pretty", "print in a readable form");
 }
 
 /** The flags of a list with `--filter`. */

@@ -13,10 +13,15 @@ import { printHistory, type RollbackFlags, rollBack } from "../stack/releases.ts
 import { ofStack, removeAll, untilGone } from "../stack/removal.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiService, ApiTask } from "../types.ts";
-import { addFormatFlags, addListFlags, type FilterFlags, selectRows } from "./shared.ts";
+import {
+  addFormatFlags,
+  addListFlags,
+  addPsFlags,
+  type FilterFlags,
+  type PsFlags,
+  selectRows,
+} from "./shared.ts";
 import { addStackFileCommands } from "./stack-deploy.ts";
-
-type PsFlags = FilterFlags & { readonly resolve: boolean; readonly trunc: boolean };
 
 interface StackRow {
   readonly name: string;
@@ -85,10 +90,8 @@ export function addStackCommands(program: Command, context: CliContext): void {
   addListFlags(group.command("services").description("List the services of a stack"))
     .argument("<stack>")
     .action((stack: string, flags: FilterFlags) => services(context, stack, flags));
-  addListFlags(group.command("ps").description("List the tasks of a stack"))
+  addPsFlags(group.command("ps").description("List the tasks of a stack"))
     .argument("<stack>")
-    .option("--no-resolve", "do not map IDs to names")
-    .option("--no-trunc", "do not truncate output")
     .action((stack: string, flags: PsFlags) => ps(context, stack, flags));
   group
     .command("rm")

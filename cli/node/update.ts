@@ -3,16 +3,16 @@ import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 
-async function selfId(client: ApiClient): Promise<string> {
-  return (await client.get<ApiInfo>("/info")).Swarm.NodeID;
-}
-
 export async function resolveSelf(client: ApiClient, ref: string): Promise<string> {
   if (ref !== "self") return ref;
-  const id = await selfId(client);
+  const id = (await client.get<ApiInfo>("/info")).Swarm.NodeID;
   // If this node is in no cluster, this request fails with a clearer error.
   if (id === "") await client.get("/nodes");
   return id;
+}
+
+export async function readNode(client: ApiClient, ref: string): Promise<ApiNode> {
+  return client.get(`/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`);
 }
 
 /** Reads, edits and writes a node. */
@@ -21,9 +21,8 @@ export async function updateNode(
   ref: string,
   edit: (spec: ApiNode["Spec"]) => ApiNode["Spec"],
 ): Promise<ApiNode> {
-  const path = `/nodes/${encodeURIComponent(await resolveSelf(client, ref))}`;
   return againIfOutdated(async () => {
-    const node = await client.get<ApiNode>(path);
+    const node = await readNode(client, ref);
     const version = node.Version.Index;
     await client.post(`/nodes/${node.ID}/update`, edit(node.Spec), { version });
     return node;
@@ -37,8 +36,7 @@ export async function setRole(
 ): Promise<void> {
   const client = context.client();
   await eachOf(context, refs, async ref => {
-    const id = await resolveSelf(client, ref);
-    const node = await client.get<ApiNode>(`/nodes/${encodeURIComponent(id)}`);
+    const node = await readNode(client, ref);
     if (node.Spec.Role === role) {
       context.out(`Node ${ref} is already a ${role}.\n`);
       return;
