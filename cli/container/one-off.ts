@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isTerminal, taskStateOrder } from "../../src/model/state/task-state.ts";
 import { filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, ExitCode } from "../errors.ts";
+import { CliError, ExitCode, faultText } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
 import type { ApiNode, ApiTask } from "../types.ts";
 import { runSession } from "./session.ts";
@@ -64,7 +64,13 @@ export async function attachToJob(
     await Promise.race([attach(task), watchHost(context, task.NodeID ?? "", over.signal)]);
   } finally {
     over.abort();
-    await orNull(client.call("DELETE", `/services/${encodeURIComponent(name)}`));
+    await orNull(client.call("DELETE", `/services/${encodeURIComponent(name)}`)).catch(
+      (error: unknown) => {
+        throw new CliError(
+          `${faultText(error)}\nThe job is not removed: swarmd service rm ${name}`,
+        );
+      },
+    );
   }
 }
 

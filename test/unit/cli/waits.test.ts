@@ -4,7 +4,10 @@ import t, { type Test } from "tap";
 import { ApiError } from "../../../cli/client.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import { CliError } from "../../../cli/errors.ts";
+import { untilHealthy, untilReady } from "../../../cli/hosts/check.ts";
+import { SSH_LABEL } from "../../../cli/hosts/core/ssh-label.ts";
 import { addCommands } from "../../../cli/program.ts";
+import { SshConnection } from "../../../cli/ssh/connection.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { noLeader } from "../../../src/control/core/errors.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
@@ -15,7 +18,14 @@ const FILE = 'name: shop\nservices:\n  web: { image: "web:1", pull_policy: never
 const OWN = "/swarmd/v1";
 const Version = { Index: 1 };
 const Spec = { Name: "web", Mode: { Replicated: { Replicas: 1 } }, UpdateConfig: { Monitor: 0 } };
-const NODE = { ID: "w1", Version, Spec: { Role: "worker" }, Status: { State: "ready" } };
+const Labels = { [SSH_LABEL]: "root@host.invalid" };
+const NODE = { ID: "w1", Version, Spec: { Role: "worker", Labels }, Status: { State: "ready" } };
+const MANAGER = {
+  ...NODE,
+  ID: "m1",
+  Spec: { Role: "manager", Labels },
+  ManagerStatus: { Reachability: "reachable" },
+};
 const MOVE = { id: "m", kind: "move", volumes: ["db"], from: "w1", to: "w2", services: [] };
 const OFFER = { ...MOVE, bytes: 1, replaced: [] };
 const RESTORE = { ...MOVE, volumes: [{ name: "db", bytes: 1, atMs: 0, keptAs: "" }] };
@@ -53,8 +63,12 @@ const rotation = (RootRotationInProgress: boolean): object => ({
 
 /** The answers that do not depend on how far the work is. */
 const ALWAYS = {
-  "GET /info": { Swarm: { NodeID: "m1", ControlAvailable: true } },
-  "GET /nodes": [NODE],
+  "GET /info": { Swarm: { NodeID: "m1", ControlAvailable: true, LocalNodeState: "active" } },
+  "GET /nodes": [NODE, MANAGER],
+  "GET /swarm": { Spec: {} },
+  "DELETE /nodes/w1": {},
+  "POST /swarm/leave": {},
+  [`GET ${OWN}/nodes/w1/hand-over`]: { waiting: [], fault: "" },
   "GET /nodes/w1": NODE,
   "GET /networks": [],
   "GET /secrets": [],
@@ -111,6 +125,17 @@ const REBALANCE: Work = [
   /keep moving/,
 ];
 
+const LEAVING: Work = [
+  { ...tasks("running"), "GET /info": { Swarm: { NodeID: "w1" } } },
+  tasks("shutdown"),
+  /drained, but not removed/,
+];
+const joining = (node: object): Work => [
+  { "GET /nodes": [node] },
+  { "GET /nodes": [NODE] },
+  /run the command again/,
+];
+
 /** Commands that end with `--timeout` are also run with a value for it. */
 const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
   ["service create --no-resolve-image web:1 --timeout", SERVICE],
@@ -129,6 +154,11 @@ const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
   ["compose -f FILE down --timeout", REMOVAL],
   ["node drain --wait w1 --timeout", [tasks("running"), tasks("shutdown"), /Draining continues/]],
   ["node drain --move-data w1", MOVING],
+  ["host rm w1 --timeout", LEAVING],
+  ["host reboot w1 --timeout", [tasks("running"), tasks("shutdown"), /Run the command again/]],
+  ["up-waits", joining({ ...NODE, Status: { State: "unknown" } })],
+  ["up-waits", joining({ ...MANAGER, ManagerStatus: { Reachability: "unreachable" } })],
+  ["run --name web web:1", [tasks("preparing"), tasks("complete"), /The job is (not )?removed/]],
   ["service rebalance -y --timeout", REBALANCE],
   ["volume move -y w1/db w2 --timeout", MOVING],
   ["volume restore -y db --timeout", MOVING],
@@ -161,6 +191,26 @@ const FOLDER = t.testdir({ "compose.yaml": FILE });
 /** Each sleep takes this long, so that a minute has few looks. */
 const SLEEP_MS = 4_000;
 
+/** Each host is the fake daemon, and has rebooted as soon as it is told to. */
+function fakeHosts(t: Test, socket: string): void {
+  let boots = 1;
+  const run = async (script: string) => {
+    if (script.includes("systemctl reboot")) boots += 1;
+    return { code: 0, stdout: script.includes("boot_id") ? `${boots}` : "root", stderr: "" };
+  };
+  t.capture(SshConnection, "open", async () => ({
+    run,
+    reach: async () => socket,
+    close: () => undefined,
+  }));
+}
+
+/** `swarmd up` needs real hosts. These are its waits after a join, and around an upgrade. */
+async function upWaits(context: CliContext): Promise<void> {
+  await untilReady(context, context.client(), ["w1"]);
+  await untilHealthy(context, context.client());
+}
+
 /** `script` has the event of each sleep, or null. */
 async function run(
   t: Test,
@@ -170,6 +220,10 @@ async function run(
 ): Promise<Ran & { readonly sleeps: number }> {
   const answers: Record<string, unknown> = { ...ALWAYS, ...open };
   const { socket, server } = await fakeDaemon(t, answers);
+  fakeHosts(t, socket);
+  server.on("upgrade", (_request, attached) =>
+    attached.end("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"),
+  );
   const [interrupt, output] = [new AbortController(), new AbortController()];
   const refuse = (status: number, message: string): void => {
     for (const route of Object.keys(answers)) answers[route] = new ApiError(status, message);
@@ -201,9 +255,10 @@ async function run(
     },
   };
   const words = line.split(" ").map(word => word.replace("FILE", join(FOLDER, "compose.yaml")));
-  const ran = await runProgram(socket, words, (program, context) =>
-    addCommands(program, { ...context, ...own }, words[0]),
-  );
+  const ran = await runProgram(socket, words, (program, context) => {
+    program.command("up-waits").action(() => upWaits({ ...context, ...own }));
+    return addCommands(program, { ...context, ...own }, words[0]);
+  });
   return { ...ran, sleeps };
 }
 
