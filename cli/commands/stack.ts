@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { groupBy } from "../../src/base/group-by.ts";
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { offSwitch } from "../argv.ts";
 import { eachOf } from "../changes.ts";
@@ -36,12 +37,8 @@ const STACK_COLUMNS: readonly Column<StackRow>[] = [
 async function list(context: CliContext, flags: FilterFlags): Promise<void> {
   const filters = filtersQuery([`label=${STACK_LABEL}`]);
   const services = await context.client().get<ApiService[]>("/services", { filters });
-  const counts = new Map<string, number>();
-  for (const { Spec } of services) {
-    const name = Spec.Labels?.[STACK_LABEL] ?? "";
-    counts.set(name, (counts.get(name) ?? 0) + 1);
-  }
-  const rows = [...counts].map(([name, count]) => ({ name, services: count }));
+  const stacks = groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
+  const rows = [...stacks].map(([name, { length }]) => ({ name, services: length }));
   rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const shown = selectRows(rows, flags.filter, { name: stack => stack.name });
   printList(context, shown, STACK_COLUMNS, flags, stack => stack.name);

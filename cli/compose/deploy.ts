@@ -1,9 +1,9 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
 import { errorMessage } from "../../src/base/errors.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
-import { isRefusal, type Refusal } from "../../src/model/api/answer-notes.ts";
+import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../src/model/api/raw-spec.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { changeLine } from "../../src/model/service/change-words.ts";
 import { DATA_LABEL } from "../../src/model/service/options/data.ts";
 import { addressesAt, portsByReach } from "../../src/model/service/options/publish-address.ts";
@@ -47,11 +47,7 @@ export interface DeployDeps {
   readonly interrupt?: AbortSignal;
 }
 
-interface ServiceObject {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
-  readonly Spec: ServiceSpec & { readonly Name: string };
-}
+type ServiceObject = StoredObject & { readonly Spec: NamedSpec };
 
 interface PlannedChange extends ServiceChange {
   readonly spec: ApiObject;
@@ -317,16 +313,6 @@ class Deployment {
     });
   }
 
-  /** Says what to do if the daemon refuses a request in this way. */
-  async #advising<T>(refusal: Refusal, advice: string, work: () => Promise<T>): Promise<T> {
-    try {
-      return await work();
-    } catch (error) {
-      if (isRefusal(error, refusal)) this.#deps.warn(advice);
-      throw error;
-    }
-  }
-
   async #specsOf(services: readonly PlannedService[]): Promise<Map<string, ApiObject>> {
     const specs = new Map<string, ApiObject>();
     for (const service of services) {
@@ -508,11 +494,12 @@ class Deployment {
       : `The mode of service ${name} cannot change. Set it in the file (deploy: {mode: ${mode}}), ` +
         `or ${remove}`;
     const answer = dictOf(
-      await this.#advising("keeps-mode", advice, () =>
-        saying(`failed to update service ${name}`, () =>
-          this.#sendUpdate(known, ready, authHeader(auth)),
-        ),
-      ),
+      await saying(`failed to update service ${name}`, () =>
+        this.#sendUpdate(known, ready, authHeader(auth)),
+      ).catch((error: unknown) => {
+        if (isRefusal(error, "keeps-mode")) warn(advice);
+        throw error;
+      }),
     );
     tellWarnings(answer["Warnings"], warn);
     if (warning !== null) warn(warning);

@@ -76,8 +76,7 @@ function configOf({ environment }: RegistryAuthDeps): DockerConfig {
   try {
     return dictOf(JSON.parse(readFileSync(path, "utf8"))) as DockerConfig;
   } catch (error) {
-    const why = errorMessage(error);
-    throw composeError(`cannot read the registry credentials in ${path}: ${why}`);
+    throw composeError(`cannot read the registry credentials in ${path}: ${errorMessage(error)}`);
   }
 }
 

@@ -51,7 +51,6 @@ export function readPem(path: string): string {
   try {
     return readBytes(path).toString("utf8");
   } catch (error) {
-    const why = errorMessage(error);
-    throw new CliError(`cannot read ${path}: ${why}`, EXIT_USAGE);
+    throw new CliError(`cannot read ${path}: ${errorMessage(error)}`, EXIT_USAGE);
   }
 }

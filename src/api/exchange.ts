@@ -50,6 +50,8 @@ export interface BodyReader {
   read(body: unknown): void;
 }
 
+type RequestPart = "request" | "response" | "params" | "query" | "caller" | "note" | "signal";
+
 /** One request and its answer. */
 export class Exchange {
   readonly deps: ApiDeps;
@@ -66,20 +68,7 @@ export class Exchange {
   /** Aborts when the client closes the connection. */
   readonly signal: AbortSignal;
 
-  constructor(
-    parts: {
-      readonly request: IncomingMessage;
-      readonly response: ServerResponse;
-      readonly params: Params;
-      readonly query: URLSearchParams;
-      readonly version: ApiVersion;
-      readonly newestVersion: ApiVersion;
-      readonly caller: Caller;
-      readonly note: BodyReader | null;
-      readonly signal: AbortSignal;
-    },
-    deps: ApiDeps,
-  ) {
+  constructor(parts: Pick<Exchange, RequestPart | "version" | "newestVersion">, deps: ApiDeps) {
     this.deps = deps;
     this.request = parts.request;
     this.response = parts.response;

@@ -1,14 +1,7 @@
-import type { NodeRole } from "../model/state/rows.ts";
+import type { NodeName } from "../pki/core/names.ts";
 
 /** The identity of the other side of a connection, only from its verified certificate. */
-export interface PeerIdentity {
-  /** CN. */
-  readonly nodeId: string;
-  /** OU. */
-  readonly role: NodeRole;
-  /** O. */
-  readonly clusterId: string;
-}
+export type PeerIdentity = NodeName;
 
 /**
  * The callers of a method. A method without an entry is refused to everybody. "known" includes nodes

@@ -6,6 +6,7 @@ import {
   InvariantError,
   SwarmError,
 } from "../base/errors.ts";
+import { jsonOf } from "../model/api/untrusted.ts";
 
 /**
  * The key under which the whole error is sent besides the gRPC status, as JSON {code, message,
@@ -96,13 +97,9 @@ export function fromGrpcError(error: ServiceError): SwarmError {
 
 function parseSent(raw: Buffer): SwarmError | null {
   if (raw.length > MAX_ERROR_BYTES) return null;
-  let sent: unknown;
-  try {
-    sent = JSON.parse(raw.toString("utf8"));
-  } catch {
-    // The peer is no swarmd, so its gRPC status is used.
-    return null;
-  }
+  const sent = jsonOf(raw.toString("utf8"));
+  // The peer is no swarmd, so its gRPC status is used.
+  if (sent === undefined) return null;
   if (typeof sent !== "object" || sent === null) return null;
   const { code, message, details } = sent as Record<string, unknown>;
   const known = ERROR_CODES.find(candidate => candidate === code);

@@ -21,7 +21,7 @@ import type { Handlers } from "../rpc/handlers.ts";
 import type { Access } from "../rpc/ports.ts";
 import { type BucketOptions, RateLimiter } from "./core/rate-limit.ts";
 import type { ExternalSigner } from "./external-ca.ts";
-import type { CaBackend } from "./ports.ts";
+import type { CaBackend, NewNode } from "./ports.ts";
 
 /** The callers of each method. */
 export const CA_ACCESS: Readonly<Record<string, Access>> = {
@@ -227,11 +227,7 @@ function nodeIdOfKey(publicKey: KeyObject): string {
   return BigInt(`0x${hex}`).toString(36).padStart(ID_LENGTH, "0");
 }
 
-interface Wishes {
-  readonly availability: Availability;
-  readonly advertiseAddr: string;
-  readonly hostname: string;
-}
+type Wishes = Pick<NewNode, "availability" | "advertiseAddr" | "hostname">;
 
 /** Checks the values that the node chooses itself. Throws invalid_argument. */
 function checkWishes(request: IssueCertificateRequest, role: NodeRole): Wishes {

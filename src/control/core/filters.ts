@@ -55,16 +55,11 @@ export function hasLabels(labels: LabelMap, wanted: readonly string[]): boolean 
 }
 
 export function serviceTest(filters: Filters): Test<Service> {
-  acceptFilters(filters, SERVICE_FILTERS);
-  const names = valuesOf(filters, "name");
-  const ids = valuesOf(filters, "id");
-  const labels = valuesOf(filters, "label");
+  const isNamed = labelledTest(filters, SERVICE_FILTERS);
   const modes = valuesOf(filters, "mode");
   const runtimes = valuesOf(filters, "runtime");
   return service =>
-    hasPrefix(service.spec.Name, names) &&
-    hasPrefix(service.id, ids) &&
-    hasLabels(service.spec.Labels, labels) &&
+    isNamed(service) &&
     (modes.length === 0 || modes.includes(readService(service.spec).mode)) &&
     hasPrefix("container", runtimes);
 }

@@ -89,8 +89,7 @@ function checkSchedules(view: StateView): void {
     try {
       readDueTimes(schedule.expression, schedule.timezone);
     } catch (error) {
-      const why = errorMessage(error);
-      throw rpcError("failed_precondition", `service ${spec.Name}: ${why}`);
+      throw rpcError("failed_precondition", `service ${spec.Name}: ${errorMessage(error)}`);
     }
   }
 }

@@ -3,9 +3,10 @@ import type { Role } from "../../model/access/person.ts";
 import { roleOn } from "../../model/access/projects.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { taskName } from "../../model/service/task-context.ts";
-import { type Network, specRowId, type Task } from "../../model/state/rows.ts";
+import type { Network, Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { specOfTask } from "../../model/state/view.ts";
 import { DirtyCheck } from "../../orchestrator/core/dirty.ts";
 import { sees, shownContainer, shownTask } from "../access/sight.ts";
 import { ofContainer, ofService, ofTask } from "../access/subjects.ts";
@@ -45,7 +46,7 @@ function candidates(view: StateView, filter: TaskFilter): Iterable<Task> {
 function matches(view: StateView, filter: TaskFilter, task: Task): boolean {
   if (filter.nodeIds !== null && !filter.nodeIds.includes(task.nodeId)) return false;
   const runtime = task.serviceId === "" ? "attachment" : "container";
-  return filter.test(task, specOf(view, task)?.Labels, runtime);
+  return filter.test(task, (specOfTask(view, task)?.spec ?? null)?.Labels, runtime);
 }
 
 /**
@@ -95,13 +96,8 @@ class SiteProblems {
   }
 }
 
-function specOf(view: StateView, task: Task): TaskView["spec"] {
-  const row = view.table("serviceSpecs").get(specRowId(task.serviceId, task.specVersion));
-  return row?.spec ?? null;
-}
-
 function taskView(view: StateView, task: Task): TaskView {
-  const spec = specOf(view, task);
+  const spec = specOfTask(view, task)?.spec ?? null;
   const mode = spec === null ? "replicated" : readService(spec).mode;
   const networks: Record<string, Network> = {};
   for (const { networkId } of task.networks) {

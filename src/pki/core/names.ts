@@ -20,8 +20,11 @@ export function roleOfUnit(unit: string): NodeRole | null {
 }
 
 export interface NodeName {
+  /** CN. */
   readonly nodeId: string;
+  /** OU. */
   readonly role: NodeRole;
+  /** O. */
   readonly clusterId: string;
 }
 

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { shortened } from "../../base/text.ts";
 import { type NodeName, unitOfRole } from "../../pki/core/names.ts";
 
 /** Profile that a CA keeps for certificates of other CAs (SwarmKit ca/external.go). */
@@ -74,6 +75,5 @@ function fieldOf(value: unknown, name: string): unknown {
 }
 
 function quoted(text: string): string {
-  const line = text.replace(/\s+/g, " ").trim();
-  return line.length > MAX_QUOTED_CHARS ? `${line.slice(0, MAX_QUOTED_CHARS)}…` : line;
+  return shortened(text.replace(/\s+/g, " ").trim(), MAX_QUOTED_CHARS);
 }

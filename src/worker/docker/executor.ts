@@ -417,12 +417,8 @@ export class DockerExecutor implements Executor {
   }
 
   async kill(containerId: string, signal: AbortSignal): Promise<void> {
-    try {
-      await orNull(this.#container(containerId, signal).kill());
-    } catch (error) {
-      // The container is not running, which is the aim.
-      if (!isSwarmError(error, "already_exists")) throw error;
-    }
+    // A conflict means that the container is not running, which is the aim.
+    await orNull(orNull(this.#container(containerId, signal).kill()), "already_exists");
   }
 
   async remove(containerId: string, taskId: string, signal: AbortSignal): Promise<void> {
