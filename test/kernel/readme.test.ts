@@ -87,7 +87,7 @@ t.test("two servers with a stock kernel", async t => {
 
   const isOnSecond = (await second.sh("docker ps")).includes("shop_store");
   for (const { name } of isOnSecond ? servers : [second]) {
-    await swarmd("volume", "move", "shop_data", name);
+    await swarmd("volume", "move", "--yes", "shop_data", name);
   }
   await untilServed("first", "after a move");
 
