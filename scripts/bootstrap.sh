@@ -46,6 +46,7 @@ openssl openssl
 cfssl golang-cfssl
 haproxy haproxy
 rsync rsync
+mkfs.ext4 e2fsprogs
 restic restic
 sqlite3 sqlite3
 mkfs.xfs xfsprogs

@@ -75,7 +75,11 @@ export const VERBS: Readonly<Record<string, VerbSpec>> = {
     help: "lose every packet between two hosts",
   },
   unpartition: { hosts: ["A", "B"], help: "undo partition, both ways" },
-  poweroff: host("end everything on the host at once; its disk stays"),
+  "own-disk": host("reboot the host with its data on an ext4 of 512 MB"),
+  poweroff: {
+    ...host("end everything on the host at once; its disk stays"),
+    flags: { "lose-cache": { takes: "nothing", help: "lose unsynced writes; after own-disk" } },
+  },
   poweron: host("boot the host again"),
   "stop-engine": host("SIGTERM dockerd and wait until it has ended"),
   "start-engine": host("start dockerd"),

@@ -4,6 +4,7 @@ import { daemonService, engineService, loginEnv, prepareDisk, swarmdCommand } fr
 import { LabError } from "./errors.ts";
 import { type Answer, type RequestOptions, request } from "./http.ts";
 import { linkState, setLink } from "./network.ts";
+import { makeOwnDisk, shutDownOwnDisk } from "./own-disk.ts";
 import { type HostPaths, type HostPlan, type HostRole, hostPaths } from "./plan.ts";
 import { boot, cutPower, hostPrefix, runningInit } from "./power.ts";
 import { isStopped, signal, untilStopped } from "./proc.ts";
@@ -171,8 +172,18 @@ export class LabHost {
     return readIfThere(this.paths.cutMark) !== null;
   }
 
-  /** Everything on the host ends at once and no packet leaves any more; the disk stays. */
-  async poweroff(): Promise<void> {
+  /** Reboots the host with its data on a small file system, which only the host itself sees. */
+  async useOwnDisk(): Promise<void> {
+    await this.poweroff();
+    await makeOwnDisk(this.#lab.dir, this.name).finally(() => this.poweron());
+  }
+
+  /**
+   * Everything on the host ends at once and no packet leaves any more; the disk stays. `losesCache`:
+   * without what was not synced, which needs `useOwnDisk`.
+   */
+  async poweroff({ losesCache } = { losesCache: false }): Promise<void> {
+    if (losesCache) await shutDownOwnDisk(this.#lab.dir, this.name, this.execCommand([]));
     await cutPower(this.#lab, this.name);
   }
 

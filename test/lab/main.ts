@@ -18,10 +18,10 @@ const EXIT_USAGE = 2;
 const SIGNAL_CODE_BASE = 128;
 
 /** A verb that is one call on one host. */
-function onHost(done: string, act: (host: LabHost) => Promise<void>): Handler {
+function onHost(done: string, act: (host: LabHost, command: Command) => Promise<void>): Handler {
   return async (lab, command) => {
     const host = lab.host(command.hosts[0] ?? "");
-    await act(host);
+    await act(host, command);
     console.log(`${host.name}: ${done}`);
     return 0;
   };
@@ -56,7 +56,10 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   resume: onHost("swarmd resumed", host => host.resume()),
   cut: onHost("link cut", host => host.cut()),
   heal: onHost("link healed", host => host.heal()),
-  poweroff: onHost("powered off", host => host.poweroff()),
+  "own-disk": onHost("has its own disk", host => host.useOwnDisk()),
+  poweroff: onHost("powered off", (host, { flags }) =>
+    host.poweroff({ losesCache: flags["lose-cache"] === true }),
+  ),
   poweron: onHost("powered on", host => host.poweron()),
   "stop-engine": onHost("Engine stopped", host => host.stopEngine()),
   "start-engine": onHost("Engine started", host => host.startEngine()),

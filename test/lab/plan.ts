@@ -39,6 +39,8 @@ export interface HostPaths {
   readonly dir: string;
   readonly data: string;
   readonly docker: string;
+  /** The file with `data` and `docker`, if the host has its own disk. */
+  readonly disk: string;
   readonly etc: string;
   readonly socket: string;
   readonly dockerSocket: string;
@@ -107,6 +109,7 @@ export function hostPaths(labDir: string, host: string): HostPaths {
     dir,
     data: join(dir, "data"),
     docker: join(dir, "docker"),
+    disk: join(dir, "disk.ext4"),
     etc: join(dir, "etc"),
     socket: join(dir, "swarmd.sock"),
     dockerSocket: join(dir, "docker.sock"),

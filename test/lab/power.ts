@@ -5,6 +5,7 @@ import { engineOf, type LabContext, readIfThere } from "./context.ts";
 import { preparedUsr } from "./engines.ts";
 import { LabError } from "./errors.ts";
 import { attachHost, detachHost, hostsFile, setLink } from "./network.ts";
+import { mountOwnDisk } from "./own-disk.ts";
 import { type HostPlan, hostPaths, hostScope, planHosts } from "./plan.ts";
 import { bootId, isRunning, namespaceOf, readStat, signal, untilEnded } from "./proc.ts";
 import { describeFailure, run } from "./run.ts";
@@ -109,6 +110,7 @@ export async function boot(lab: LabContext, host: HostPlan): Promise<void> {
   }
   const record: InitRecord = { pid, startTicks: stat.startTicks, bootId: bootId(), pidNamespace };
   await writeFile(paths.init, `${JSON.stringify(record)}\n`);
+  await mountOwnDisk(lab.dir, host.name, hostPrefix(lab.dir, host.name));
 }
 
 /** Cuts the link, so that nothing dying says a word, then ends everything on the host at once. */
