@@ -7,14 +7,17 @@ import { namedImages } from "./core/rights.ts";
 /** Images become unneeded as tasks end, so a node under pressure is asked again also without a new report. */
 export const RELIEF_EVERY_MS = 10_000;
 
+export interface ReliefDeps extends DutyDeps {
+  readonly carrier: QuestionCarrier;
+  /** The leader's own node, if its disk is too full to record that. */
+  readonly fullNodeId?: string;
+}
+
 /**
  * Runs on the leader, and tells nodes under disk pressure which of their pulled images nothing needs. So
  * a node without a leader removes none.
  */
-export async function relieveDisks(
-  deps: DutyDeps & { readonly carrier: QuestionCarrier },
-  signal: AbortSignal,
-): Promise<void> {
+export async function relieveDisks(deps: ReliefDeps, signal: AbortSignal): Promise<void> {
   const { store, carrier, clock, logger } = deps;
   const busy = new Set<string>();
   const asked = new Map<string, { readonly freeBytes: number; readonly atMs: number }>();
@@ -39,7 +42,8 @@ export async function relieveDisks(
       if (clock.monoMs() - atMs >= RELIEF_EVERY_MS) asked.delete(id);
     for (const { id, status, description } of store.view.table("nodes").unordered()) {
       const disk = description?.disk;
-      if (disk === undefined || !isUnderPressure(disk) || status.state !== "ready") continue;
+      const isDue = id === deps.fullNodeId || (isUnderPressure(disk) && status.state === "ready");
+      if (disk === undefined || !isDue) continue;
       if (asked.get(id)?.freeBytes === disk.freeBytes) continue;
       asked.set(id, { freeBytes: disk.freeBytes, atMs: clock.monoMs() });
       needed ??= namedImages(store.view);

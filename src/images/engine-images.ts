@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Image, ImageInspectOptions } from "dockerode";
 import type { Clock } from "../base/clock.ts";
@@ -7,6 +8,7 @@ import { ContainerdContent } from "../engine/containerd.ts";
 import type { Ask, DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import type { LoadMessage } from "../model/answers/load-messages.ts";
 import { parseImageReference } from "../model/text/reference.ts";
+import { flush } from "../volumes/host/programs.ts";
 import { repositoriesOf } from "./blob-files.ts";
 import { hasDigest, type ImageAnswer } from "./content.ts";
 
@@ -80,7 +82,19 @@ export class EngineImages {
 
   /** Where images are stored. containerd has a folder of its own, which may be on another disk. */
   async folder(signal: AbortSignal): Promise<string> {
+    return this.#folderOf(await this.#info(signal));
+  }
+
+  /** The Engine does not sync the files of layers. After a power cut it would keep them, empty. */
+  async flush(signal: AbortSignal): Promise<void> {
     const info = await this.#info(signal);
+    for (const folder of new Set([await this.#folderOf(info), info.DockerRootDir])) {
+      // An Engine may name paths that this process cannot see.
+      if (existsSync(folder)) await flush(folder, signal);
+    }
+  }
+
+  async #folderOf(info: EngineInfo): Promise<string> {
     if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;
     try {
       // The folder of blobs does not exist before the first image.
@@ -93,7 +107,7 @@ export class EngineImages {
     }
   }
 
-  /** Loads the images of an archive with the names that it has, and returns what the Engine says. */
+  /** Loads the images of an archive durably, with the names that it has, and returns what the Engine says. */
   async load(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
     // docker-modem uses only the two methods of a stream that the archive has.
     const load: Ask = docker => docker.loadImage(archive as NodeJS.ReadableStream, { quiet: true });
@@ -101,6 +115,7 @@ export class EngineImages {
     for await (const message of await this.#engine.messages(load, signal)) {
       messages.push(message as LoadMessage);
     }
+    await this.flush(signal);
     return messages;
   }
 

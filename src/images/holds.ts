@@ -58,6 +58,10 @@ export class ImageHolds {
   }
 }
 
+export function isHold({ Labels, State }: ContainerInfo): boolean {
+  return Boolean(Labels[LABEL]) && State === "created";
+}
+
 /** The body for `POST /containers/create` of a container that never starts. */
 export function idleContainer(name: string, { Config }: ImageAnswer, labels: Labels): object {
   const emptied = (field: string): Record<string, string> =>

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { readFile, realpath } from "node:fs/promises";
+import { lstat, readFile, realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream";
 import { createGunzip } from "node:zlib";
@@ -39,6 +39,15 @@ interface Layer {
   readonly dir: string;
 }
 
+interface StoredLayers {
+  readonly database: string;
+  readonly layers: readonly Layer[];
+}
+
+type FilePart = Exclude<Part, Buffer>;
+
+const STATS_AT_ONCE = 64;
+
 /** The sizes of layers that were sent, by their digests. Finding one takes 25 µs for each file. */
 const sizes = new Map<string, number>();
 
@@ -51,18 +60,13 @@ export async function filesOfImage(
   name: string,
   skip: number,
 ): Promise<readonly ArchiveFile[] | null> {
-  const { Id, GraphDriver, RootFS } = image;
-  const { UpperDir, LowerDir } = GraphDriver?.Data ?? {};
-  if (GraphDriver?.Name !== DRIVER || UpperDir === undefined) return null;
-  const dirs = [UpperDir, ...(LowerDir?.split(":") ?? [])].reverse();
-  // The Engine has `ROOT/overlay2/LAYER/diff` and `ROOT/image/overlay2`.
-  const database = join(dirname(dirname(dirname(UpperDir))), "image", DRIVER);
-  const digests = RootFS.Layers ?? [];
+  const stored = layersOf(image);
+  if (stored === null) return null;
+  const { Id } = image;
+  const { database, layers } = stored;
+  const digests = layers.map(layer => layer.digest);
   const files: ArchiveFile[] = [];
-  for (const [i, chain] of chainsOf(digests).entries()) {
-    const split = join(database, "layerdb", ...chain.split(":"), "tar-split.json.gz");
-    files.push(await layerFile({ digest: digests[i] ?? "", split, dir: dirs[i] ?? "" }));
-  }
+  for (const layer of layers) files.push(await layerFile(layer));
   const config = await readFile(join(database, "imagedb/content", ...Id.split(":")));
   const manifest = jsonOf({
     schemaVersion: 2,
@@ -82,6 +86,45 @@ export async function filesOfImage(
     fileOf(blobName(Id), config),
     ...files.slice(skip),
   ];
+}
+
+/** Where the Engine has an image's layers, the lowest first. Null for other drivers. */
+export function layersOf({ GraphDriver, RootFS }: ImageAnswer): StoredLayers | null {
+  const { UpperDir, LowerDir } = GraphDriver?.Data ?? {};
+  if (GraphDriver?.Name !== DRIVER || UpperDir === undefined) return null;
+  const dirs = [UpperDir, ...(LowerDir?.split(":") ?? [])].reverse();
+  // The Engine has `ROOT/overlay2/LAYER/diff` and `ROOT/image/overlay2`.
+  const database = join(dirname(dirname(dirname(UpperDir))), "image", DRIVER);
+  const digests = RootFS.Layers ?? [];
+  const layers = chainsOf(digests).map((chain, i) => ({
+    digest: digests[i] ?? "",
+    split: join(database, "layerdb", ...chain.split(":"), "tar-split.json.gz"),
+    dir: dirs[i] ?? "",
+  }));
+  return { database, layers };
+}
+
+/** A file that is shorter than when the layer was unpacked; null if there is none. */
+export async function truncatedFile(layer: Layer): Promise<string | null> {
+  // The Engine's own records come first. They are never empty.
+  const files: FilePart[] = [{ path: join(dirname(layer.dir), "link"), length: 1 }];
+  if (await isShort({ path: layer.split, length: 1 })) return layer.split;
+  const firstShort = async (): Promise<string | null> => {
+    const batch = files.splice(0);
+    const at = (await Promise.all(batch.map(isShort))).indexOf(true);
+    return batch[at]?.path.toString() ?? null;
+  };
+  for await (const part of partsOf(layer)) {
+    if (!Buffer.isBuffer(part)) files.push(part);
+    const short = files.length < STATS_AT_ONCE ? null : await firstShort();
+    if (short !== null) return short;
+  }
+  return firstShort();
+}
+
+async function isShort({ path, length }: FilePart): Promise<boolean> {
+  const found = await lstat(path);
+  return found.isFile() && found.size < length;
 }
 
 /** The names of layers in `layerdb`: each stands for a layer with all below it. */

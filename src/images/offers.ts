@@ -1,5 +1,4 @@
 import { type Clock, sleep } from "../base/clock.ts";
-import type { EngineBody } from "../engine/docker-engine.ts";
 import type { Person } from "../model/access/person.ts";
 import type { LoadMessage } from "../model/answers/load-messages.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
@@ -119,8 +118,8 @@ export class ImageOffers {
   }
 
   /** Loads the images of an archive into this manager's Engine. */
-  load(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
-    return this.#deps.store.loadAny(archive, signal);
+  load(...args: Parameters<ImageStore["loadAny"]>): Promise<readonly LoadMessage[]> {
+    return this.#deps.store.loadAny(...args);
   }
 
   /**

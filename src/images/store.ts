@@ -5,7 +5,7 @@ import { MB } from "../base/units.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import { pullImage } from "../engine/pull-image.ts";
-import { type LoadMessage, loadFailure } from "../model/answers/load-messages.ts";
+import { type LoadMessage, loadedImage, loadFailure } from "../model/answers/load-messages.ts";
 import { type AnswerTo, IMAGES_PAGE, type Question } from "../model/node/questions.ts";
 import {
   contentHexOf,
@@ -20,6 +20,7 @@ import { filesOfBlobs, layerBlobs, layerPaths } from "./blob-files.ts";
 import type { KnownLayers } from "./checked-archive.ts";
 import { type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
+import { DamagedCopies, damagedImage } from "./damaged-copies.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
 import { filesOfImage } from "./layer-files.ts";
@@ -57,11 +58,13 @@ export class ImageStore {
   readonly #engine: DockerEngine;
   readonly #deps: EngineImagesDeps;
   readonly #images: EngineImages;
+  readonly damaged: DamagedCopies;
 
   constructor(engine: DockerEngine, deps: EngineImagesDeps) {
     this.#engine = engine;
     this.#deps = deps;
     this.#images = new EngineImages(engine, deps);
+    this.damaged = new DamagedCopies(engine, deps.logger);
   }
 
   /** Whether this node has an image of that name which need not be in a registry. */
@@ -87,6 +90,10 @@ export class ImageStore {
     const image = `${name}@${digestOf(found)}`;
     const isOffered = (await this.#images.inspect(nameOnNode(image), signal))?.Id === found.Id;
     if (!isOffered && (await this.#images.isInRegistry(found, name, signal))) return null;
+    const damage = await this.damaged.damageOf(found);
+    if (damage !== null) throw damagedImage(name, damage);
+    // It may have been built or loaded a moment ago, and this may be the only copy.
+    if (!isOffered) await this.#images.flush(signal);
     await this.#images.tag(found.Id, nameOnNode(image), signal);
     return offerOf(image, found);
   }
@@ -128,11 +135,17 @@ export class ImageStore {
     return found !== null && this.#images.isInRegistry(found, name, signal);
   }
 
+  /** This node's copy of an image of the cluster; null if there is none, or if it is damaged. */
+  async find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    const found = await this.findAny(image, signal);
+    return found !== null && (await this.damaged.damageOf(found)) === null ? found : null;
+  }
+
   /**
-   * This node's copy of an image of the cluster; null if there is none. An image that got the name in
+   * The same, whether or not it is damaged. An image that got the name in
    * another way counts too, if its content is the same. So does one whose tag was pruned.
    */
-  async find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+  async findAny(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
     const [own, hex] = [nameOnNode(image), contentHexOf(image)];
     const tagged = await this.#images.withDigest(own, hex, signal);
     if (tagged !== null) return tagged;
@@ -283,7 +296,9 @@ export class ImageStore {
       const files = await (content === null
         ? filesOfImage(found, name, skip)
         : filesOfBlobs(content, found, name, skip));
-      if (files !== null) return new ArchiveWriter(files);
+      // The next attempt then names the damage, or replaces the copy.
+      const examine = (): void => void this.damaged.damageOf(found, skip);
+      if (files !== null) return new ArchiveWriter(files).on("error", examine);
     } catch (error) {
       const fields = { image, error: errorMessage(error) };
       this.#deps.logger.info("cannot read an image from the disk: the Engine exports it", fields);
@@ -312,9 +327,26 @@ export class ImageStore {
     throw new SwarmError("unavailable", `the Docker Engine answers ${status}`);
   }
 
-  /** Loads images with the names that the archive has, and returns what the Engine says. */
-  loadAny(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
-    return this.#images.load(archive, signal);
+  /**
+   * Loads images with the names that the archive has, and returns what the Engine says. Throws if the
+   * Engine has kept a damaged layer in place of the archive's, and makes room for the next attempt.
+   *
+   * @param skip - the number of first layers that the archive lacks.
+   */
+  async loadAny(
+    archive: EngineBody,
+    signal: AbortSignal,
+    skip = 0,
+  ): Promise<readonly LoadMessage[]> {
+    const messages = await this.#images.load(archive, signal);
+    for (const name of messages.flatMap(message => loadedImage(message) ?? [])) {
+      const found = await this.#images.inspect(name, signal);
+      const damage = found && (await this.damaged.damageOf(found, skip));
+      if (found === null || damage === null) continue;
+      await this.damaged.remove(found, signal);
+      throw damagedImage(name, damage);
+    }
+    return messages;
   }
 
   /** Loads an image of the cluster. Throws `data_loss` if the archive has another one. */
@@ -327,7 +359,7 @@ export class ImageStore {
       await this.release(nameOnNode(image), signal);
       throw new SwarmError("unavailable", failure);
     }
-    if ((await this.find(image, signal)) !== null) return;
+    if ((await this.findAny(image, signal)) !== null) return;
     await this.release(nameOnNode(image), signal);
     throw new SwarmError("data_loss", `a manager sent a different image than ${givenName(image)}`);
   }

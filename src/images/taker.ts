@@ -9,6 +9,7 @@ import type { Logger } from "../base/logger.ts";
 import type { OnRead } from "../base/on-read.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
+import { damagedImage } from "./damaged-copies.ts";
 import { BLOBS_HEADER, IMAGE_PATH, LAYERS_HEADER, NEEDED_PATH, SIZE_HEADER } from "./giver.ts";
 import type { ImageHolds } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
@@ -95,9 +96,23 @@ export class ImageTaker {
     throw new SwarmError("unavailable", "no manager says which images are needed");
   }
 
+  /** A new copy can be damaged too: the Engine uses layers that a power cut has left behind. */
   async #take(image: string, signal: AbortSignal): Promise<void> {
-    const { store, managers, clock } = this.#deps;
-    if ((await store.find(image, signal)) !== null) return;
+    const { store } = this.#deps;
+    for (const isLastTry of [false, true]) {
+      let found = await store.findAny(image, signal);
+      if (found === null) await this.#fetch(image, signal);
+      found ??= await store.findAny(image, signal);
+      const damage = found && (await store.damaged.damageOf(found));
+      if (found === null || damage === null) return;
+      const canReplace = !isLastTry && (await this.holders(image, signal)).length > 0;
+      const isRemoved = canReplace && (await store.damaged.remove(found, signal));
+      if (!isRemoved) throw damagedImage(givenName(image), damage);
+    }
+  }
+
+  async #fetch(image: string, signal: AbortSignal): Promise<void> {
+    const { managers, clock } = this.#deps;
     let silentSinceMs = clock.monoMs();
     for (let tries = 0; ; tries += 1) {
       const failures: string[] = [];

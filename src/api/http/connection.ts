@@ -26,6 +26,8 @@ const JOINED = [
 ];
 /** The same on a socket. On the port for people, a route checks the names in the archive. */
 const JOINED_UNCHECKED = [...JOINED, /^POST images\/load$/];
+/** A push names its image. Its route answers only when the image is on disk. */
+const PUSH = /\/images\/load\?(?:[^ ]*&)?image=/;
 /** Method and path without version and query. */
 const REQUEST_LINE = /^([A-Z]+) \/(?:v\d+\.\d+\/)?([^ ?]*)[^ ]* HTTP\/1\.[01]$/;
 /** The beginning of HTTP/2 without an upgrade (RFC 9113, 3.4). Only BuildKit's clients send it. */
@@ -252,6 +254,7 @@ function judge(seen: Buffer, joined: readonly RegExp[]): "http" | "http2" | "joi
   const line = REQUEST_LINE.exec(text.slice(0, lineEnd));
   if (line === null) return "http";
   if (!text.includes(HEAD_END)) return "wait";
+  if (PUSH.test(line[0])) return "http";
   return joined.some(pattern => pattern.test(`${line[1]} ${line[2]}`)) ? "join" : "http";
 }
 

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import type { EngineBody } from "../../engine/docker-engine.ts";
 import { CheckedArchive, type KnownLayers } from "../../images/checked-archive.ts";
 import { STRING, struct } from "../../model/api/shape.ts";
 import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
@@ -27,8 +28,11 @@ async function distribution(exchange: Exchange): Promise<void> {
  * the query, so that a refusal does not wait for the whole archive.
  */
 async function load(exchange: Exchange): Promise<void> {
-  if (exchange.limited === null) return exchange.passToEngine();
   const announced = exchange.query.get("image");
+  if (exchange.limited === null) {
+    const isPush = announced !== null && exchange.deps.lifecycle.state().isManager;
+    return isPush ? loadDurably(exchange, exchange.request, 0) : exchange.passToEngine();
+  }
   if (announced !== null) await checkName(exchange, announced);
   await loadChecked(exchange, []);
 }
@@ -52,9 +56,13 @@ async function checkName(exchange: Exchange, name: string): Promise<void> {
 }
 
 async function loadChecked(exchange: Exchange, known: KnownLayers): Promise<void> {
-  const { request, response, deps, signal } = exchange;
-  const archive = new CheckedArchive(request, name => checkName(exchange, name), known);
-  const messages = await managerOf(deps).images.load(archive, signal);
+  const archive = new CheckedArchive(exchange.request, name => checkName(exchange, name), known);
+  await loadDurably(exchange, archive, known.length);
+}
+
+async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number): Promise<void> {
+  const { response, deps, signal } = exchange;
+  const messages = await managerOf(deps).images.load(archive, signal, skip);
   response.writeHead(200, { "Content-Type": "application/json" });
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
 }

@@ -7,6 +7,11 @@ export interface LoadMessage {
 /** With containerd's store, an image that lacks a layer is loaded, and only this text tells it. */
 const NOT_UNPACKED = "Error unpacking image";
 
+/** The name or id of the image that a line reports as loaded; null for other lines. */
+export function loadedImage({ stream = "" }: LoadMessage): string | null {
+  return /^Loaded image(?: ID)?: (\S+)/.exec(stream)?.[1] ?? null;
+}
+
 /** The failure that a line reports; null if it reports none. The status of the answer is 200 anyway. */
 export function loadFailure({ stream = "", errorDetail }: LoadMessage): string | null {
   if (errorDetail === undefined) return stream.startsWith(NOT_UNPACKED) ? stream.trim() : null;

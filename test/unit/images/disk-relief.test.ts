@@ -34,6 +34,16 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
   t.same(orders, [["full", ["app:1"]]]);
   await elapse(clock, 1);
   t.equal(orders.length, 2, "it is asked again");
+  void relieveDisks(
+    { store, clock, carrier, logger: silentLogger, fullNodeId: "fine" },
+    stop.signal,
+  );
+  await elapse(clock, 1);
+  t.match(
+    orders.slice(2).sort(),
+    [["fine", ["app:1"]]],
+    "so is a leader that cannot record its disk",
+  );
 });
 
 t.test("a node under pressure is the scheduler's last choice", async t => {

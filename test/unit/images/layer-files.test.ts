@@ -6,7 +6,7 @@ import { gzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { pack } from "tar-stream";
 import type { ImageAnswer } from "../../../src/images/content.ts";
-import { filesOfImage } from "../../../src/images/layer-files.ts";
+import { filesOfImage, layersOf, truncatedFile } from "../../../src/images/layer-files.ts";
 import { writtenArchive } from "../../support/written-archive.ts";
 
 const BLOCK_BYTES = 512;
@@ -69,6 +69,7 @@ async function imageIn(root: string, layers: readonly Files[]): Promise<ImageAns
     digests.push(digest);
     chain = chain === "" ? digest : `sha256:${sha256(`${chain} ${digest}`)}`;
     const folder = join(root, "image/overlay2/layerdb", chain.replace(":", "/"));
+    write(join(root, `overlay2/l${i}/link`), "LINK");
     write(join(folder, "tar-split.json.gz"), gzipSync(splitOf(tar, files)));
     for (const [name, content] of Object.entries(files)) {
       write(join(root, `overlay2/l${i}/diff`, name), content);
@@ -148,4 +149,13 @@ t.test("other drivers, and files that are missing", async t => {
   t.equal(await filesOfImage({ ...image, GraphDriver: { Name: "zfs", Data: {} } }, "app", 0), null);
   const lost = { ...image, RootFS: { Layers: ["sha256:aa"] } };
   await t.rejects(filesOfImage(lost, "app", 0), { code: "ENOENT" });
+});
+
+t.test("files that a power cut has truncated are found", async t => {
+  const root = t.testdir();
+  const layers = layersOf(await imageIn(root, LAYERS))?.layers ?? [];
+  t.same(await Promise.all(layers.map(truncatedFile)), [null, null, null]);
+  const paths = ["l0/link", "l1/diff/many/2/100", "l2/diff/last/file"];
+  for (const path of paths) writeFileSync(join(root, "overlay2", path), "");
+  t.match(await Promise.all(layers.map(truncatedFile)), paths);
 });

@@ -48,6 +48,16 @@ class FakeStore {
   /** The part of an archive after which the Engine breaks off. */
   sent = ARCHIVE.length;
   knownLayers = 0;
+  /** So many copies in a row are damaged. */
+  damagedCopies = 0;
+  readonly damaged = {
+    damageOf: async () => (this.damagedCopies > 0 ? "/f is too short" : null),
+    remove: async () => {
+      this.damagedCopies -= 1;
+      return this.images.delete(IMAGE);
+    },
+  };
+  readonly findAny = this.find;
   /** Runs before an archive begins, and before it is loaded. */
   onArchive = async (_signal: AbortSignal): Promise<void> => undefined;
   onLoad = (): void => undefined;
@@ -150,6 +160,20 @@ t.test("a node gets an image from the manager that has it, once for all tasks", 
   t.ok(own.images.has(IMAGE));
   await taker.take(IMAGE, signal);
   t.equal(own.loads, 1);
+});
+
+t.test("a damaged copy is replaced once, and only if a manager has the image", async t => {
+  const own = await FakeStore.start(t, IMAGE);
+  const taker = takerOf(own, await manager(t, await FakeStore.start(t, IMAGE)));
+  const named = /is damaged \(\/f is too short\)\. Push or deploy/;
+  own.damagedCopies = 1;
+  await t.rejects(takerOf(own).take(IMAGE, signal), named);
+  t.ok(own.images.has(IMAGE), "the only copy stays");
+  await taker.take(IMAGE, signal);
+  t.equal(own.loads, 1);
+  own.damagedCopies = 2;
+  await t.rejects(taker.take(IMAGE, signal), named);
+  t.equal(own.loads, 2);
 });
 
 t.test("an image from the next manager after one breaks off", async t => {

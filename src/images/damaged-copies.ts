@@ -1,0 +1,63 @@
+import { errorMessage, isSwarmError, orNull, SwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { DockerEngine } from "../engine/docker-engine.ts";
+import type { ImageAnswer } from "./content.ts";
+import { isHold } from "./holds.ts";
+import { layersOf, truncatedFile } from "./layer-files.ts";
+
+/**
+ * Finds and removes images whose files a power cut has truncated. The Engine does not notice that, and
+ * keeps such a layer when the image is loaded again. Only overlay2 is examined.
+ */
+export class DamagedCopies {
+  readonly #engine: DockerEngine;
+  readonly #logger: Logger;
+  /** The folders of layers without a finding. A power cut ends this process too. */
+  readonly #examined = new Set<string>();
+
+  constructor(engine: DockerEngine, logger: Logger) {
+    this.#engine = engine;
+    this.#logger = logger;
+  }
+
+  /** The proof of damage, or null. Layers are examined once, and those from `againFrom` on anew. */
+  async damageOf(found: ImageAnswer, againFrom = Number.POSITIVE_INFINITY): Promise<string | null> {
+    for (const [i, layer] of (layersOf(found)?.layers ?? []).entries()) {
+      if (i >= againFrom) this.#examined.delete(layer.dir);
+      if (this.#examined.has(layer.dir)) continue;
+      try {
+        const file = await truncatedFile(layer);
+        if (file !== null) return `${file} is too short`;
+      } catch (error) {
+        this.#logger.info("cannot examine a layer", { dir: layer.dir, error: errorMessage(error) });
+      }
+      this.#examined.add(layer.dir);
+    }
+    return null;
+  }
+
+  /** Removes a damaged image with all its names. Returns false if it stays, because something uses it. */
+  async remove({ Id, RepoTags }: ImageAnswer, signal: AbortSignal): Promise<boolean> {
+    const docker = this.#engine.docker(signal);
+    const users = await docker.listContainers({ all: true, filters: { ancestor: [Id] } });
+    if (!users.every(isHold)) return false;
+    try {
+      for (const hold of users) await orNull(docker.getContainer(hold.Id).remove({ v: true }));
+      await orNull(docker.getImage(Id).remove({ force: true }));
+    } catch (error) {
+      if (isSwarmError(error, "already_exists")) return false;
+      throw error;
+    }
+    this.#logger.warn("removed a damaged image", { image: RepoTags?.[0] ?? Id });
+    return true;
+  }
+}
+
+export function damagedImage(name: string, damage: string): SwarmError {
+  return new SwarmError(
+    "failed_precondition",
+    `this node's copy of the image ${name} is damaged (${damage}). Push or deploy the image again. ` +
+      "If this error returns, first remove the containers and images with that layer from the node " +
+      "(`docker rm`, `docker image rm`)",
+  );
+}
