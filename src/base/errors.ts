@@ -124,3 +124,10 @@ export function ifValid<T>(read: () => T): T | null {
     throw error;
   }
 }
+
+/** Whether a write has found no space. LevelDB, the Engine and other programs only give libc's text. */
+export function isDiskFull(error: unknown): boolean {
+  const said = `${errnoOf(error)} ${errorMessage(error)}`;
+  if (/ENOSPC|EDQUOT|no space left on device|disk quota exceeded/i.test(said)) return true;
+  return error instanceof Error && error.cause !== undefined && isDiskFull(error.cause);
+}

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import type { Clock } from "../base/clock.ts";
-import { SwarmError } from "../base/errors.ts";
+import { isDiskFull, SwarmError } from "../base/errors.ts";
 import { KIB } from "../base/units.ts";
 import { countOf, fieldsOf, itemsOf, textOf } from "../model/api/untrusted.ts";
 import type { Repository } from "../model/node/backup-work.ts";
@@ -28,6 +28,7 @@ const LOCKED = "repository is already locked";
 /** restic only warns of snapshots that it cannot read, and succeeds without them. */
 const UNREAD = /could not load|failed to load|^Ignoring /m;
 const RETRY = /returned error, retrying|operation successful after/;
+const DISK_ADVICE = ". The disk of the node or of the bucket is full: free space there";
 const QUOTED_LINES_MAX = 3;
 const NO_SESSION = "unable to start the sftp session";
 
@@ -237,6 +238,7 @@ export class Restic {
     const last = lines.findLast(line => RETRY.test(line));
     const told = lines.filter(line => line === last || !RETRY.test(line));
     const said = told.slice(0, QUOTED_LINES_MAX).join("; ") || `exit code ${code}`;
-    return failure(`restic: ${withoutKeys(said, { ...credentials, password })}`);
+    const advice = isDiskFull(stderr) ? DISK_ADVICE : "";
+    return failure(`restic: ${withoutKeys(said, { ...credentials, password })}${advice}`);
   }
 }

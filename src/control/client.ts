@@ -1,6 +1,6 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { type Deadline, startDeadline } from "../base/deadline.ts";
-import { isSwarmError, SwarmError } from "../base/errors.ts";
+import { isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { PeerInfo, RaftNode } from "../raft/ports.ts";
@@ -224,6 +224,8 @@ export class ForwardingClient implements ControlClient {
         return await this.#send(leader, op, args, this.#from(deadline.signal, warn));
       } catch (error) {
         const unknown = isSwarmError(error, "unknown_outcome");
+        // This manager's own disk is full, so it will not learn of another leader.
+        if (unknown && this.#leader() === "self" && isDiskFull(error)) throw error;
         uncertain ||= sent && (unknown || deadline.expired);
         const over = this.#closed || (clock.monoMs() >= giveUpAtMs && !unknown);
         if (over || deadline.signal.aborted || !mayRetry(error, repeatable)) throw inDoubt(error);

@@ -28,6 +28,7 @@ export class MembershipView implements MembershipPort {
         voter: conf.voters.includes(raftId),
         reachable: this.#raft.reachable(raftId),
         ...(lagEntries !== undefined && { lagEntries }),
+        ...(raftId === this.#raft.raftId && this.#raft.readOnly && { isReadOnly: true }),
       };
     });
   }

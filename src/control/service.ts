@@ -73,6 +73,8 @@ export class ControlService {
     from: RequestOrigin,
   ): Promise<OperationResult<K>> {
     const { kind, access, run } = OPERATIONS[op];
+    // A write may act on nodes before it changes the state.
+    if (kind === "write" && this.#deps.raft.readOnly) throw this.#deps.raft.readOnly;
     if (kind === "leader" || kind === "write") await this.#catchUp(from.signal);
     const ctx = this.#context(from);
     const allowed = checkOperation(ctx, access, args);

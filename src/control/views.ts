@@ -22,6 +22,8 @@ export interface ManagerInfo extends PeerInfo {
   readonly reachable: boolean;
   /** Entries of the log that it has not confirmed. Only the leader knows this number. */
   readonly lagEntries?: number;
+  /** Its disk is full. Only that manager itself knows it. */
+  readonly isReadOnly?: boolean;
 }
 
 export interface ServiceView {

@@ -8,7 +8,7 @@ import type {
 } from "../api/ports.ts";
 import { newDeferred } from "../base/async.ts";
 import { timeoutSignal } from "../base/deadline.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { fetchCluster } from "../bucket/cluster-backup.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
 import { ImageStore } from "../images/store.ts";
@@ -144,7 +144,12 @@ export class Lifecycle implements NodeLifecycle {
   /** Returns the state with the present addresses, which is also on disk. */
   async #followAddresses(before: NodeState): Promise<NodeState> {
     const state = movedState(before, this.#config, await this.#interfaces());
-    if (state !== before) await this.#files.stateFile.save(state);
+    if (state === before) return state;
+    await this.#files.stateFile.save(state).catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error;
+      // The next start finds them again.
+      this.#deps.logger.warn("could not record the addresses", { error: errorMessage(error) });
+    });
     if (state.advertiseAddr !== before.advertiseAddr) {
       const { advertiseAddr: to } = state;
       this.#deps.logger.info("this node has moved", { from: before.advertiseAddr, to });
@@ -309,7 +314,11 @@ export class Lifecycle implements NodeLifecycle {
       const running = this.#running;
       if (this.#locked !== null) return this.#leaveLocked(force, signal);
       if (running === null) throw new SwarmError("unavailable", NOT_IN);
-      const { manager } = running.node;
+      const { manager, state, problem } = running.node;
+      // Its log may be the only one.
+      if (manager === null && state.raftJoined && isDiskFull(problem) && !force) {
+        throw new SwarmError("failed_precondition", `${problem}. To leave anyway, use --force`);
+      }
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }
@@ -380,7 +389,7 @@ export class Lifecycle implements NodeLifecycle {
     return this.#change("unlock", async () => {
       if (this.#locked === null) throw new SwarmError("already_exists", "swarm is not locked");
       const unlockKey = parseUnlockKey(key);
-      // This may fail, for example on a full disk. Then the node stays locked.
+      // If this fails, the node stays locked.
       const state = await this.#followAddresses(this.#locked);
       this.#mustBeOpen();
       this.#identity.unlock(unlockKey);

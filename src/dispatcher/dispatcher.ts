@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { aborted } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errorMessage, isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import type { TaskStatusUpdate } from "../model/node/assignment.ts";
@@ -282,7 +282,7 @@ export class Dispatcher {
 
   /** Ends the session if `work` fails. The node reconnects and gets everything again. */
   #guard(session: NodeSession, work: Promise<void>): void {
-    work.catch((error: unknown) => {
+    work.catch(unlessReadOnly).catch((error: unknown) => {
       if (!this.#controller.signal.aborted) {
         this.#deps.logger.warn("node session ended by an error", {
           node: session.nodeId,
@@ -314,7 +314,7 @@ export class Dispatcher {
     // COMPAT(0.1): release 0.1 does not name its processes.
     if (before !== "" && process !== "" && before !== process) await this.#refuseCopy(nodeId);
     session.process = process;
-    await this.#presence.arrived(session, descriptionJson, decodeAddr(addr));
+    await this.#presence.arrived(session, descriptionJson, decodeAddr(addr)).catch(unlessReadOnly);
     if (session.closed || this.#controller.signal.aborted) return;
     const older = this.#sessions.get(nodeId);
     if (older !== undefined) this.#end(older);
@@ -404,6 +404,14 @@ export class Dispatcher {
       body: { $case: "managers", value: { addrs, role, renew: this.#renewals.has(nodeId) } },
     };
   }
+}
+
+/**
+ * A single manager with a full disk keeps its sessions, for logs, sites and the removal of images. The
+ * nodes repeat their reports in the next session, which begins when it can write again.
+ */
+function unlessReadOnly(error: unknown): void {
+  if (!isSwarmError(error, "resource_exhausted") || !isDiskFull(error)) throw error;
 }
 
 /** The node does not know why a manager stops a task, so the reason in the row is kept. */

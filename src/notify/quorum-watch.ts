@@ -9,7 +9,8 @@ import { newsFor } from "./core/news.ts";
 import { type NotifyDeps, ROUND_MS } from "./notifier.ts";
 import { deliver, Retries } from "./webhook.ts";
 
-interface Line {
+/** What a receiver was sent. */
+export interface Line {
   readonly retries: Retries;
   told: readonly ToldProblem[];
 }
@@ -17,11 +18,16 @@ interface Line {
 /**
  * Runs on every manager. Without a leader, the one with the lowest id among those that reach each other
  * reports it, and later its end. Nothing can be written then, so it remembers that only in memory.
+ * A manager with a full disk reports that in the same way. It is opened again afterwards, so the caller
+ * keeps the `lines`.
  */
-export async function watchQuorum(deps: NotifyDeps, signal: AbortSignal): Promise<void> {
+export async function watchQuorum(
+  deps: NotifyDeps,
+  signal: AbortSignal,
+  lines = new Map<string, Line>(),
+): Promise<void> {
   const { store, clock, logger, nodeId } = deps;
   const damper = new Damper(clock.monoMs());
-  const lines = new Map<string, Line>();
 
   const tell = async (receiver: Receiver, lasting: readonly Problem[]): Promise<void> => {
     const line = lines.get(receiver.id) ?? { retries: new Retries(), told: [] };

@@ -2,7 +2,7 @@ import { TaskGroup } from "../base/async.ts";
 import { type Clock, sleep, type Timer } from "../base/clock.ts";
 import type { Commands, LinePrograms } from "../base/commands.ts";
 import { deepEqual } from "../base/deep-equal.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
@@ -336,7 +336,10 @@ export class Overlay implements DataPath {
   async #open(): Promise<void> {
     const { logger, clock } = this.#deps;
     if (this.problem === "") {
-      await this.#auditor.auditEndpoints();
+      await this.#auditor.auditEndpoints().catch((error: unknown) => {
+        if (!isDiskFull(error)) throw error;
+        logger.warn("cannot record containers that have ended", { error: errorMessage(error) });
+      });
       // The rules that protect encryption come before anything else.
       const ready = this.#host.sync().then(() => {
         this.#program(this.#table.networkIds());
@@ -374,7 +377,7 @@ export class Overlay implements DataPath {
     await Promise.all([this.#commandPool.close(), this.#monitors.close()]);
     if (this.problem === "") {
       await this.#server.close();
-      await this.#state.saveTables(() => this.#table.snapshot());
+      await this.#saveTables();
     }
     await group.close();
   }

@@ -56,7 +56,7 @@ export class RaftDriver implements RaftNode {
   readonly #membership: Membership;
   readonly #failover: Failover;
   readonly #ticker: Ticker;
-  readonly #writer: LogWriter;
+  readonly #writer: LogWriter | null;
   readonly #stopping = new AbortController();
   readonly #failed = newDeferred<never>();
   readonly #listeners = new Set<(event: LeadershipEvent) => void>();
@@ -107,7 +107,7 @@ export class RaftDriver implements RaftNode {
     this.#handover = new Handover(context);
     this.#membership = new Membership(context, { pending, handover: this.#handover, signal });
     this.#failover = new Failover(context);
-    this.#writer = new LogWriter(deps, initial.hardState);
+    this.#writer = options.readOnly ? null : new LogWriter(deps, initial.hardState);
     this.#ticker = new Ticker(
       { tickMs: options.tickMs, pausedAfterMs: electionMs(options) },
       {
@@ -129,6 +129,10 @@ export class RaftDriver implements RaftNode {
 
   get raftId(): RaftId {
     return this.#core.id;
+  }
+
+  get readOnly(): SwarmError | null {
+    return this.#options.readOnly ?? null;
   }
 
   propose(data: Uint8Array, signal: AbortSignal): Promise<unknown> {
@@ -183,9 +187,8 @@ export class RaftDriver implements RaftNode {
     });
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    const { transport } = this.#deps;
-    transport.start({
+  #connect(): void {
+    this.#deps.transport.start({
       onMessage: message => {
         this.#ticker.catchUp();
         this.#guarded(() => {
@@ -199,12 +202,19 @@ export class RaftDriver implements RaftNode {
       lastIndex: () => this.#core.status().lastIndex,
     });
     this.#setPeers();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    if (this.readOnly === null) this.#connect();
     this.#ticker.start();
     const pump = this.#pump();
     this.#wake();
     try {
       await Promise.race([aborted(signal), this.#failed.promise]);
       await Promise.race([this.#leaveOffice(), this.#failed.promise]);
+    } catch (error) {
+      this.#pending.rejectAll(unknownOutcome(errorMessage(error)));
+      throw error;
     } finally {
       await this.#stop(pump);
     }
@@ -276,7 +286,7 @@ export class RaftDriver implements RaftNode {
         if (ready !== null) await this.#handle(ready);
         else if (!this.#woken) await this.#asleep();
       }
-      await this.#writer.flush();
+      await this.#writer?.flush();
     } catch (error) {
       this.#failed.reject(error);
     }
@@ -303,7 +313,7 @@ export class RaftDriver implements RaftNode {
     this.#send(ready.sendNow);
     // The messages leave this process at the end of the turn, before it prepares the write.
     if (ready.sendNow.length > 0 && ready.entries.length > 0) await this.#deps.nextTurn();
-    await this.#writer.write(ready);
+    await this.#writer?.write(ready);
     this.#send(ready.sendAfterPersist);
     if (ready.snapshot !== null) {
       this.#snapshots.installed(ready.snapshot);
@@ -317,6 +327,7 @@ export class RaftDriver implements RaftNode {
   }
 
   #send(messages: readonly Message[]): void {
+    if (this.readOnly !== null) return;
     for (const message of messages) {
       if (message.kind === "snap") this.#snapshots.send(message);
       else this.#deps.transport.send(message);
@@ -412,6 +423,7 @@ export class RaftDriver implements RaftNode {
   }
 
   #setPeers(): void {
+    if (this.readOnly !== null) return;
     const members = this.#deps.stateMachine.members();
     this.#deps.transport.setPeers(members.length > 0 ? members : this.#options.knownPeers);
   }

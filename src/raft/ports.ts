@@ -1,3 +1,4 @@
+import type { SwarmError } from "../base/errors.ts";
 import type { ConfState, RaftId, RaftRole, RaftStatus } from "./core/types.ts";
 
 /** A member, as the transport needs to know it. */
@@ -40,6 +41,8 @@ export interface LeadershipEvent {
 /** The replicated log, as the rest of the daemon sees it. `driver.ts` implements it. */
 export interface RaftNode {
   readonly raftId: RaftId;
+  /** If set, all changes are refused with this error (`DriverOptions.readOnly`). */
+  readonly readOnly?: SwarmError | null;
   /**
    * Replicates `data`. When it is committed and applied here, resolves with the result of
    * `StateMachine.apply`. Rejects with not_leader or resource_exhausted if nothing was written, and
@@ -59,6 +62,6 @@ export interface RaftNode {
   reachable(raftId: RaftId): boolean;
   /** Calls the listener at once, and at each change. Returns a function that ends this. */
   onLeadership(listener: (event: LeadershipEvent) => void): () => void;
-  /** Runs until the signal aborts. Rejects if storage fails; then the process must end. */
+  /** Runs until the signal aborts. Rejects if storage fails; then the member must be opened again. */
   run(signal: AbortSignal): Promise<void>;
 }

@@ -261,13 +261,13 @@ export class Agent implements AgentPort {
   async #endAll(signal: AbortSignal): Promise<void> {
     this.#returning.clear();
     for (const runner of this.#runners.values()) runner.drop();
-    await this.#deps.store.save(this.tasks(), []);
+    await this.#keep("leaving", this.#deps.store.save(this.tasks(), []));
     if (this.#runners.size > 0) {
       this.#emptied ??= newDeferred();
       await withSignal(this.#emptied.promise, signal);
     }
     await this.#audit.removeAll(signal);
-    await this.#deps.store.clear();
+    await this.#keep("left", this.#deps.store.clear());
   }
 
   /** A node may leave right after it has joined or started. */

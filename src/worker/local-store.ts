@@ -1,5 +1,7 @@
+import { existsSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
-import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
+import { errnoOf, errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
+import { withLevelCopy } from "../files/level-scratch.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
 import type { NodeDescription, TaskStatus } from "../model/state/rows.ts";
 import { registryAuthOf, withoutCredentials } from "./core/credentials.ts";
@@ -57,24 +59,36 @@ export class LevelLocalStore implements LocalStore {
   #writing: Promise<void> = Promise.resolve();
   #next: Promise<void> | null = null;
   /** After a failure of the disk, LevelDB refuses all writes until it is opened again. */
-  #mustReopen = false;
+  #mustReopen: boolean;
 
   private constructor(db: ClassicLevel<string, string>) {
     this.#db = db;
+    this.#mustReopen = db.status !== "open";
   }
 
   /**
    * Opens or creates the store. Throws data_loss if it is damaged, and unavailable if it cannot be
-   * used now, for example because the disk is full.
+   * used now. On a full disk it can be read, and each write tries to open it.
    */
   static async open(dir: string): Promise<LevelLocalStore> {
     const db = new ClassicLevel<string, string>(dir, MEMORY);
-    await open(db);
+    await open(db).catch((error: unknown) => {
+      if (!isDiskFull(error) || !existsSync(dir)) throw error;
+    });
     return new LevelLocalStore(db);
   }
 
+  #read<T>(read: (db: ClassicLevel<string, string>) => Promise<T>): Promise<T> {
+    if (this.#db.status === "open") return read(this.#db);
+    return withLevelCopy(this.#db.location, async dir => {
+      const copy = new ClassicLevel<string, string>(dir, MEMORY);
+      await open(copy);
+      return read(copy).finally(() => copy.close());
+    });
+  }
+
   async load(): Promise<readonly TaskRecord[]> {
-    const values = await this.#db.values({ gt: TASK_PREFIX, lt: TASK_END }).all();
+    const values = await this.#read(db => db.values({ gt: TASK_PREFIX, lt: TASK_END }).all());
     const records = values.map(value => JSON.parse(value) as TaskRecord);
     await this.#removeCredentials(records);
     return records;
@@ -86,7 +100,7 @@ export class LevelLocalStore implements LocalStore {
    */
   async #removeCredentials(records: readonly TaskRecord[]): Promise<void> {
     const old = records.filter(({ assigned }) => registryAuthOf(assigned));
-    if (old.length === 0) return;
+    if (old.length === 0 || this.#mustReopen) return;
     await this.save(old, []);
     await this.#db.compactRange(TASK_PREFIX, TASK_END);
   }
@@ -133,7 +147,7 @@ export class LevelLocalStore implements LocalStore {
   }
 
   async loadDescription(): Promise<NodeDescription | null> {
-    const value = await this.#db.get(DESCRIPTION_KEY);
+    const value = await this.#read(db => db.get(DESCRIPTION_KEY));
     return value === undefined ? null : (JSON.parse(value) as NodeDescription);
   }
 

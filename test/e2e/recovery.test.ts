@@ -99,7 +99,7 @@ t.test("recovery", { skip }, async t => {
   await createSecret(m1, "first");
   await untilRunning(m1, "app", 4);
 
-  await t.test("a full disk ends the manager, not the cluster", t => fullDisk(t, lab));
+  await t.test("a manager with a full disk stands back, and returns", t => fullDisk(t, lab));
 
   await t.test("a manager without its log cannot return", async t => {
     await m2.stop();
@@ -184,21 +184,17 @@ async function fullDisk(t: Test, lab: Lab): Promise<void> {
   const before = await census(lab.hosts());
   const filler = join(m1.paths.data, "filler");
   await m1.tryExec(["dd", "if=/dev/zero", `of=${filler}`, "bs=64k"]);
-  for (let i = 0; (await m1.pid()) !== null && i < 40; i += 1) {
-    await createSecret(m2, `filling-${i}`, BIG).catch(() => undefined);
-  }
-  await untilEnded(m1);
-  const log = words(await logOf(m1));
-  t.match(
-    log,
-    /cannot write the Raft log in .*(ENOSPC|No space left).* Free space and start swarmd/,
-  );
+  // The leader fails during this write, so its outcome is open.
+  await createSecret(m2, "filling", BIG).catch(() => undefined);
+  const full = /the disk of this manager is full/;
+  await until("m1 reports its disk", async () => full.test(await logOf(m1)));
   const leader = await leaderOf(lab, [m2, lab.host("m3")]);
   t.not(leader.name, "m1");
   await createSecret(leader, "while-the-disk-is-full");
   t.same(await disturbances(lab, before), [], "no container was stopped or restarted");
+  t.match(await swarmd(m1, ["secret", "ls"]), { code: 1, stderr: full }, "it shows no old state");
+  t.match(await swarmd(m1, ["leave"]), { code: 1, stderr: /use --force/ });
   await m1.exec(["rm", filler]);
-  await m1.start();
   await untilManagers(leader, 3);
   await until("m1 has caught up", async () =>
     (await secretsOf(m1)).includes("while-the-disk-is-full"),

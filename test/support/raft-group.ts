@@ -61,7 +61,11 @@ export class RaftGroup {
     this.#seed = seed;
   }
 
-  async start(raftId: number, start: DriverOptions["start"]): Promise<GroupMember> {
+  async start(
+    raftId: number,
+    start: DriverOptions["start"],
+    readOnly: SwarmError | null = null,
+  ): Promise<GroupMember> {
     this.#starts += 1;
     const disk = this.#disks.get(raftId) ?? new MemoryDisk();
     this.#disks.set(raftId, disk);
@@ -70,7 +74,14 @@ export class RaftGroup {
     const machine = parts.machine ?? new ListMachine();
     const storage = new MemoryRaftStorage(disk, { keepOldSnapshots: 1 });
     const transport = new MemoryRaftTransport({ self, clusterId: CLUSTER_ID }, this.network);
-    const options = { ...DRIVER_DEFAULTS, ...this.#options, clusterId: CLUSTER_ID, self, start };
+    const options = {
+      ...DRIVER_DEFAULTS,
+      ...this.#options,
+      clusterId: CLUSTER_ID,
+      self,
+      start,
+      readOnly,
+    };
     const driver = await RaftDriver.open(options, {
       storage,
       transport,

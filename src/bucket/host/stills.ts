@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { isSwarmError, orMissing, orNull, SwarmError } from "../../base/errors.ts";
+import { isDiskFull, isSwarmError, orMissing, orNull, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { formatBytes } from "../../model/service/resources.ts";
@@ -62,6 +62,7 @@ export class Stills {
       try {
         return await this.#takeOnce(names, limitMs, signal);
       } catch (error) {
+        if (isDiskFull(error)) throw noRoomForCopy(names, error);
         // A task has started or ended meanwhile, for example in an update.
         if (attempt === ATTEMPTS_MAX || !isSwarmError(error, "unavailable")) throw error;
       }
@@ -128,6 +129,13 @@ export class Stills {
     if (willPause) await prepareNextRound(to, flushedAtMs, signal);
     return still;
   }
+}
+
+function noRoomForCopy(names: readonly string[], cause: unknown): SwarmError {
+  const text =
+    `the node's disk is full, and a backup first copies ${names.join(", ")} there: free space on ` +
+    "that node (see `docker system df`). Earlier backups are not affected";
+  return new SwarmError("resource_exhausted", text, {}, cause);
 }
 
 const CLONE = ["cp", "--archive", "--reflink=always"];

@@ -1,8 +1,9 @@
-import { constants } from "node:fs";
-import { access, mkdir, readFile, stat, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { constants, existsSync } from "node:fs";
+import { access, mkdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { errorMessage, isDiskFull, SwarmError } from "../../base/errors.ts";
+import { withScratchDir } from "../../files/level-scratch.ts";
 
 /** Mode bits that give other users access. */
 const OTHERS = 0o077;
@@ -33,14 +34,34 @@ export async function lockDataDir(dataDir: string): Promise<DataDirLock> {
     );
   }
   const pidFile = join(dataDir, "daemon.pid");
-  const lock = new ClassicLevel(join(dataDir, "lock"));
-  try {
-    await lock.open();
-  } catch (error) {
+  const lock = await openLock(join(dataDir, "lock")).catch(async (error: unknown) => {
     throw await lockError(dataDir, pidFile, error);
-  }
-  await writeFile(pidFile, `${process.pid}\n`, { mode: 0o600 });
+  });
+  await writeFile(pidFile, `${process.pid}\n`, { mode: 0o600 }).catch((error: unknown) => {
+    if (!isDiskFull(error)) throw error;
+    // Only the message of a second daemon needs it.
+    return rm(pidFile, { force: true });
+  });
   return { release: () => lock.close() };
+}
+
+/** On a full disk, a database in memory locks the same file. So every release is excluded. */
+async function openLock(dir: string): Promise<ClassicLevel> {
+  const openAt = async (location: string): Promise<ClassicLevel> => {
+    const db = new ClassicLevel(location);
+    await db.open();
+    return db;
+  };
+  try {
+    return await openAt(dir);
+  } catch (error) {
+    const file = resolve(dir, "LOCK");
+    if (!isDiskFull(error) || !existsSync(file)) throw error;
+    return withScratchDir(async scratch => {
+      await symlink(file, join(scratch, "LOCK"));
+      return openAt(scratch);
+    });
+  }
 }
 
 /** Node's recursive mkdir never returns where the kernel refuses new names, as below /proc. */

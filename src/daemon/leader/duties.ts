@@ -66,7 +66,7 @@ export class LeaderDuties {
 
   /** Runs until the signal aborts. Rejects if a part fails during the term. */
   async run(signal: AbortSignal): Promise<void> {
-    const { raft, store, planners, clock, ids, logger } = this.#deps;
+    const { raft, store, clock, ids, logger } = this.#deps;
     // Planning needs everything that earlier leaders committed.
     await raft.readBarrier(signal);
     await founded(store, signal);
@@ -76,6 +76,25 @@ export class LeaderDuties {
       audit.needsRenewal(node, cluster);
     const options = { nodeId: this.#nodeId };
     const dispatcher = new Dispatcher(options, { store, clock, ids, logger, needsRenewal });
+    group.start("dispatcher", inner => dispatcher.run(inner));
+    const fullNodeId = raft.readOnly ? this.#nodeId : "";
+    group.start("disks", inner =>
+      relieveDisks({ store, clock, logger, carrier: dispatcher, fullNodeId }, inner),
+    );
+    if (!raft.readOnly) this.#startWriters(group, dispatcher, audit);
+    this.#dispatcher = dispatcher;
+    try {
+      await Promise.race([group.done, aborted(signal)]);
+    } finally {
+      this.#dispatcher = null;
+      await group.close();
+    }
+  }
+
+  /** The duties that change the state. */
+  #startWriters(group: TaskGroup, dispatcher: Dispatcher, audit: CertificateAudit): void {
+    const { raft, store, planners, clock, ids, logger } = this.#deps;
+    const options = { nodeId: this.#nodeId };
     const rotation = new RootRotation({ store, clock, ids, logger }, audit);
     const mesh = new MeshRotation({ store, newKey: newMeshKey, clock, logger });
     const onNotes = (planner: string, notes: readonly PlanNote[]): void =>
@@ -86,7 +105,6 @@ export class LeaderDuties {
     const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
     const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });
     const roles = new RoleManager({ store, raft, clock, logger });
-    group.start("dispatcher", inner => dispatcher.run(inner));
     group.start("planners", inner => loop.run(inner));
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
@@ -107,18 +125,8 @@ export class LeaderDuties {
     if (probeNetwork !== undefined) {
       group.start("network probes", inner => watchNetwork(probeNetwork, this.#deps, inner));
     }
-    group.start("disks", inner =>
-      relieveDisks({ store, clock, logger, carrier: dispatcher }, inner),
-    );
     group.start("notifications", inner => notifier.run(inner));
     group.start("roles", inner => roles.run(inner));
-    this.#dispatcher = dispatcher;
-    try {
-      await Promise.race([group.done, aborted(signal)]);
-    } finally {
-      this.#dispatcher = null;
-      await group.close();
-    }
   }
 }
 

@@ -2,17 +2,19 @@ import { dirname } from "node:path";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import { aborted, type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import { sleep } from "../../base/clock.ts";
-import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
+import { errorMessage, isDiskFull, SwarmError, toSwarmError } from "../../base/errors.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import { isNodeRemoved } from "../../model/node/removed-node.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
+import type { Line } from "../../notify/quorum-watch.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
 import type { PeerInfo } from "../../raft/ports.ts";
 import type { AskGroupRequest } from "../../rpc/gen/swarmd/v1/group.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import type { DaemonConfig } from "../config.ts";
 import { eraseLog } from "../disk/folders.ts";
+import { untilSpace } from "../disk/free-space.ts";
 import { adoptNewGroup } from "../disk/new-group.ts";
 import type { NodeRecord } from "../disk/node-record.ts";
 import type { NodeState } from "../disk/node-state.ts";
@@ -36,6 +38,14 @@ export function newRaftId(rng: Rng): number {
   return (rng.uint32() & RAFT_ID_HIGH_MASK) * RAFT_ID_LOW_BITS + rng.uint32() || 1;
 }
 
+function diskFull(dataDir: string): SwarmError {
+  return new SwarmError(
+    "resource_exhausted",
+    `the disk of this manager is full (${dataDir}: no space left on device), so it accepts no ` +
+      "changes. Free space on its host (see `docker system df`): it then continues by itself",
+  );
+}
+
 export interface ManagerSideDeps extends ManagerDeps {
   readonly identity: IdentityStore;
   readonly record: NodeRecord;
@@ -52,7 +62,10 @@ export class ManagerSide {
   #manager: Manager | null = null;
   #problem = "";
   #patient = true;
-  readonly #opened: Deferred<Manager> = newDeferred();
+  /** Set from a write that found no space until the manager works again. */
+  #diskFull: SwarmError | null = null;
+  readonly #told = new Map<string, Line>();
+  #opened: Deferred<Manager> = newDeferred();
   readonly #ready: Deferred<void> = newDeferred();
 
   constructor(config: DaemonConfig, deps: ManagerSideDeps) {
@@ -73,7 +86,7 @@ export class ManagerSide {
 
   /** The reason why this node cannot be a manager now; empty if there is none. */
   get problem(): string {
-    return this.#problem;
+    return this.#problem || (this.#diskFull?.message ?? "");
   }
 
   /** Resolves when the manager has joined the group and knows the cluster. */
@@ -110,7 +123,7 @@ export class ManagerSide {
     if (identity.current().role === "worker") await this.#forgetGroup(signal);
     while (!signal.aborted) {
       await this.#untilRole("manager", signal);
-      const retiredBy = await this.#manageUntilDemoted(signal, mode);
+      const retiredBy = await this.#outlastFullDisks(signal, mode);
       if (retiredBy !== null) await this.#learnRole(retiredBy, signal);
       if (signal.aborted) return;
       const { role } = identity.current();
@@ -132,7 +145,60 @@ export class ManagerSide {
       await identity.protect(null);
     };
     await this.#persist("remove the log of the former manager", forget, signal);
+    this.#diskFull = null;
     this.#problem = "";
+  }
+
+  /** After a failed write, only the disk knows the log. So each attempt has a new manager. */
+  async #outlastFullDisks(signal: AbortSignal, start: StartMode): Promise<string | null> {
+    const { record, logger } = this.#deps;
+    for (let mode = start; ; mode = "restart") {
+      try {
+        // This may be the write that has failed.
+        if (this.#diskFull !== null) await record.save({});
+        return await this.#manageUntilDemoted(signal, mode);
+      } catch (error) {
+        if (!this.#patient || !isDiskFull(error)) throw error;
+        this.#problem = "";
+        this.#diskFull = diskFull(this.#config.dataDir);
+        logger.error(this.#diskFull.message, { error: errorMessage(error) });
+        await this.#readUntilSpace(this.#diskFull, signal);
+        logger.info("the disk has space again");
+      }
+    }
+  }
+
+  async #readUntilSpace(refusal: SwarmError, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#deps;
+    const group = new TaskGroup(signal);
+    group.start("read-only manager", inner =>
+      this.#manageReadOnly(refusal, inner).catch((error: unknown) => {
+        if (inner.aborted) return;
+        logger.error("cannot read the state on a full disk", { error: errorMessage(error) });
+      }),
+    );
+    await untilSpace(this.#config.dataDir, clock, signal).finally(() => group.close());
+  }
+
+  /**
+   * Every such manager tells the receivers. Only a single one answers requests: the state of others
+   * gets out of date.
+   */
+  async #manageReadOnly(refusal: SwarmError, signal: AbortSignal): Promise<void> {
+    if (!this.#state.raftJoined) return;
+    const manager = await this.#openManager("restart", refusal);
+    const group = new TaskGroup(signal);
+    group.start("manager", inner => manager.run(inner));
+    group.start("requests", async inner => {
+      while (manager.raft.status().role !== "leader") await nextLeader(manager.raft, inner);
+      await this.#listen(manager, inner);
+      this.#serve(manager);
+    });
+    try {
+      await Promise.race([group.done, aborted(signal)]);
+    } finally {
+      await group.close().finally(() => this.#serve(null));
+    }
   }
 
   /**
@@ -155,15 +221,13 @@ export class ManagerSide {
       );
       if (retiredBy !== null) return retiredBy;
       group.start("admission", async inner => {
-        await this.#persist("listen on the cluster port", () => manager.listen(), inner);
-        this.#opened.resolve(manager);
+        await this.#listen(manager, inner);
         if (!this.#state.raftJoined) {
           await this.#persist("join the managers", () => this.#joinGroup(manager, inner), inner);
           await this.#deps.record.save({ raftJoined: true });
         }
-        this.#problem = "";
+        this.#diskFull = null;
         this.#serve(manager);
-        this.#ready.resolve();
         admitted.resolve();
         this.#patient = true;
         await this.#keepAnnounced(manager, inner);
@@ -178,10 +242,21 @@ export class ManagerSide {
     }
   }
 
+  async #listen(manager: Manager, signal: AbortSignal): Promise<void> {
+    await this.#persist("listen on the cluster port", () => manager.listen(), signal);
+    this.#opened.resolve(manager);
+    // Later callers must not get an earlier manager.
+    this.#opened = newDeferred();
+    this.#opened.resolve(manager);
+  }
+
   #serve(manager: Manager | null): void {
     this.#manager = manager;
     this.#deps.events.follow(manager?.events ?? null);
     this.#deps.credentials.follow(manager?.store ?? null);
+    if (manager === null) return;
+    this.#problem = "";
+    this.#ready.resolve();
   }
 
   /**
@@ -245,7 +320,7 @@ export class ManagerSide {
     }
   }
 
-  async #openManager(start: StartMode): Promise<Manager> {
+  async #openManager(start: StartMode, readOnly: SwarmError | null = null): Promise<Manager> {
     const { dataDir, socket, raftTickMs: tickMs } = this.#config;
     const runDir = dirname(socket);
     const { record, logger, ...deps } = this.#deps;
@@ -261,8 +336,18 @@ export class ManagerSide {
     const member = raftJoined ? "restart" : "join";
     const mode = start === "bootstrap" ? start : member;
     return Manager.open(
-      { dataDir, runDir, clusterId, self, listenAddr, start: mode, knownPeers: [], tickMs },
-      { ...deps, logger: logger.child({ part: "manager" }) },
+      {
+        dataDir,
+        runDir,
+        clusterId,
+        self,
+        listenAddr,
+        start: mode,
+        knownPeers: [],
+        tickMs,
+        readOnly,
+      },
+      { ...deps, told: this.#told, logger: logger.child({ part: "manager" }) },
     );
   }
 

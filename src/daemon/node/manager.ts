@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { aborted, TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
@@ -25,7 +26,7 @@ import { ImageGiver } from "../../images/giver.ts";
 import { ImageOffers } from "../../images/offers.ts";
 import type { NodeImages } from "../../images/taker.ts";
 import type { NotifyDeps } from "../../notify/notifier.ts";
-import { watchQuorum } from "../../notify/quorum-watch.ts";
+import { type Line, watchQuorum } from "../../notify/quorum-watch.ts";
 import { callWebhook } from "../../notify/webhook.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import { Stalls } from "../../orchestrator/stalls.ts";
@@ -84,6 +85,8 @@ export interface ManagerOptions {
   /** For a new manager: the members that the leader reported. */
   readonly knownPeers: readonly PeerInfo[];
   readonly tickMs: number;
+  /** As in `DriverOptions`. */
+  readonly readOnly?: SwarmError | null;
 }
 
 export interface ManagerDeps {
@@ -93,6 +96,8 @@ export interface ManagerDeps {
   readonly clients: RpcClients;
   /** For Raft streams: notices a silent peer quickly. */
   readonly raftClients: RpcClients;
+  /** What earlier managers of this process have sent to receivers. */
+  readonly told?: Map<string, Line>;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly ids: IdSource;
@@ -260,8 +265,11 @@ export class Manager {
     const onSubmitted = (tookMs: number): void => record.submitted(tookMs);
     const store = new ReplicatedStore({ freezesRows: false }, { clock, logger, onSubmitted });
     const keepOldSnapshots = (): number => oldSnapshotsOf(store.view);
-    const storage = new LevelRaftStorage({ dir: raftDir, keepOldSnapshots }, { sealer, clock });
-    const { clusterId, self } = options;
+    const { clusterId, self, readOnly = null } = options;
+    const storage = new LevelRaftStorage(
+      { dir: raftDir, keepOldSnapshots, readOnly },
+      { sealer, clock },
+    );
     const transport = new GrpcRaftTransport(
       { clusterId, self },
       {
@@ -278,6 +286,7 @@ export class Manager {
         clusterId,
         self,
         start: options.start,
+        readOnly,
         knownPeers: options.knownPeers,
         tickMs: options.tickMs,
       },
@@ -326,10 +335,11 @@ export class Manager {
       { raftDir },
       { ...this.#deps, store: this.store, sealer: this.#sealer },
     );
-    group.start("quorum", inner => watchQuorum(this.#notify, inner));
-    group.start("keys", inner => guard.run(inner));
-    const { store } = this;
-    group.start("images", inner => keepCopies({ ...this.#deps, store }, inner));
+    group.start("quorum", inner => watchQuorum(this.#notify, inner, this.#deps.told));
+    if (this.raft.readOnly === null) {
+      group.start("keys", inner => guard.run(inner));
+      group.start("images", inner => keepCopies({ ...this.#deps, store: this.store }, inner));
+    }
     try {
       await Promise.race([group.done, aborted(signal)]);
     } finally {
@@ -337,13 +347,13 @@ export class Manager {
       stopCommits();
       await endLeadership();
       this.#planFile.close();
-      await group.close().finally(() => {
+      await group.close().finally(async () => {
         this.control.close();
         this.tunnels.close();
-        return this.#server.close(SERVER_GRACE_MS);
+        await this.#server.close(SERVER_GRACE_MS);
+        this.events.close();
+        this.feed.close();
       });
-      this.events.close();
-      this.feed.close();
     }
   }
 }

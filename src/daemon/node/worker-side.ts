@@ -5,7 +5,7 @@ import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { aborted, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
-import { errorMessage, type SwarmError, toSwarmError } from "../../base/errors.ts";
+import { errorMessage, isDiskFull, type SwarmError, toSwarmError } from "../../base/errors.ts";
 import { RngIdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
@@ -341,7 +341,10 @@ export class WorkerSide {
   async stopTasks(signal: AbortSignal): Promise<void> {
     await this.#agent.shutdownAll(signal);
     await this.#edge.clear();
-    await this.#dataPath.clear(signal);
+    await this.#dataPath.clear(signal).catch((error: unknown) => {
+      // Its last step is to save files that a node removes when it leaves.
+      if (!isDiskFull(error)) throw error;
+    });
   }
 }
 

@@ -84,6 +84,7 @@ export class Membership {
   }
 
   #requireLeader(): void {
+    if (this.#context.options.readOnly) throw this.#context.options.readOnly;
     if (this.#context.leadership().role !== "leader") throw notLeader(this.#context);
   }
 

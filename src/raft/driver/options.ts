@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import type { SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { RaftDeps } from "../core/state.ts";
@@ -21,6 +22,12 @@ export interface DriverOptions {
   readonly clusterId: string;
   readonly self: PeerInfo;
   readonly start: StartMode;
+  /**
+   * For a member whose disk is full. It writes nothing, and so it exchanges no messages: they would
+   * promise what it forgets. The only voter still elects itself, in memory, and answers reads. All
+   * changes are refused with this error.
+   */
+  readonly readOnly?: SwarmError | null;
   /** For a new member: managers that it can answer before the log contains them. */
   readonly knownPeers: readonly PeerInfo[];
   readonly tickMs: number;

@@ -99,6 +99,7 @@ export class Proposals {
 
   #refusal(data: Uint8Array, signal: AbortSignal): Error | null {
     if (signal.aborted) return canceled(signal.reason);
+    if (this.#context.options.readOnly) return this.#context.options.readOnly;
     if (this.#closed) return closing();
     if (data.length === 0) return new SwarmError("invalid_argument", "a change is never empty");
     if (data.length > MAX_ENTRY_BYTES) {

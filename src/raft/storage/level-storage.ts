@@ -1,7 +1,15 @@
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Clock } from "../../base/clock.ts";
-import { assert, errnoOf, errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import {
+  assert,
+  errnoOf,
+  errorMessage,
+  isDiskFull,
+  isSwarmError,
+  SwarmError,
+} from "../../base/errors.ts";
+import { withLevelCopy } from "../../files/level-scratch.ts";
 import type { Entry, HardState, SnapshotMeta } from "../core/types.ts";
 import { BlockLog } from "./block-log.ts";
 import { type Files, nodeFiles } from "./files.ts";
@@ -46,6 +54,8 @@ export interface LevelStorageOptions {
   readonly dir: string;
   /** Number of older snapshots to keep beside the present one. Default: none. */
   readonly keepOldSnapshots?: () => number;
+  /** If set, `open` needs no space on the disk, and all writes fail with this error. */
+  readonly readOnly?: SwarmError | null;
 }
 
 export interface LevelStorageDeps {
@@ -71,7 +81,7 @@ export class LevelRaftStorage implements RaftStorage {
   readonly #options: LevelStorageOptions;
   readonly #sealer: Sealer;
   readonly #clock: Clock;
-  readonly #newDb: () => LogDb;
+  readonly #newDb: (dir: string) => LogDb;
   #opened: LogDb | null = null;
   readonly #fs: Files;
   readonly #files: SnapshotFiles;
@@ -82,7 +92,7 @@ export class LevelRaftStorage implements RaftStorage {
   #snapshot: SnapshotRecord | null = null;
   #hardState: HardState = NO_HARD_STATE;
   #sequence = 0;
-  #failure: SwarmError | null = null;
+  #failure: SwarmError | null;
   /** The last write. The next one waits for it. */
   #last: Promise<void> = Promise.resolve();
   #appends = 0;
@@ -96,7 +106,8 @@ export class LevelRaftStorage implements RaftStorage {
     const { sealer, clock, newDb = newLevelDb, files = nodeFiles } = deps;
     this.#sealer = sealer;
     this.#clock = clock;
-    this.#newDb = () => newDb(this.#logDir);
+    this.#newDb = newDb;
+    this.#failure = options.readOnly ?? null;
     this.#fs = files;
     this.#files = new SnapshotFiles({ dir: join(options.dir, "snap") }, { sealer, files });
   }
@@ -110,8 +121,15 @@ export class LevelRaftStorage implements RaftStorage {
     return join(this.#options.dir, "log");
   }
 
-  async open(expected: StorageIdentity): Promise<StoredState | null> {
-    await this.#openDatabase();
+  open(expected: StorageIdentity): Promise<StoredState | null> {
+    if (!this.#options.readOnly) return this.#openAt(this.#logDir, expected);
+    return withLevelCopy(this.#logDir, copy =>
+      this.#openAt(copy, expected).finally(() => this.close()),
+    );
+  }
+
+  async #openAt(dbDir: string, expected: StorageIdentity): Promise<StoredState | null> {
+    await this.#openDatabase(dbDir);
     try {
       return await this.#load(expected);
     } catch (error) {
@@ -120,13 +138,13 @@ export class LevelRaftStorage implements RaftStorage {
     }
   }
 
-  async #openDatabase(): Promise<void> {
+  async #openDatabase(dbDir: string): Promise<void> {
     try {
       await this.#fs.ensureDir(this.#logDir);
       const damage = await findDamagedTable(this.#logDir, this.#fs);
       if (damage !== null) throw damaged(damage.path, damage.why);
       // The object is created here, because LevelDB begins to open the database at once.
-      this.#opened = this.#newDb();
+      this.#opened = this.#newDb(dbDir);
       await this.#opened.open();
       await this.#fs.syncDir(this.#options.dir);
     } catch (error) {
@@ -155,7 +173,7 @@ export class LevelRaftStorage implements RaftStorage {
     this.#hardState = withCommitOf(log.snapshot?.meta ?? null, log.tail.hardState);
     this.#sequence = log.tail.sequence;
     const meta = log.snapshot?.meta ?? null;
-    await this.#files.removeUnreferenced(meta);
+    if (!this.#options.readOnly) await this.#files.removeUnreferenced(meta);
     const { identity, entries } = log;
     return { identity, hardState: this.#hardState, snapshot: meta, entries };
   }
@@ -181,12 +199,15 @@ export class LevelRaftStorage implements RaftStorage {
     const current = this.#snapshot?.meta ?? meta;
     // A block stays as long as one of its entries is needed.
     this.#blocks.dropBefore(Math.min(keepFrom, current.index + 1));
-    await this.#db.clear({ gte: FIRST_ENTRY_KEY, lt: entryKey(this.#blocks.firstIndex) });
+    const range = { gte: FIRST_ENTRY_KEY, lt: entryKey(this.#blocks.firstIndex) };
+    // If this leaves half of a record, LevelDB accepts later ones, but cannot read them again.
+    await this.#serially(() => this.#db.clear(range));
     await this.#removeOldSnapshots(current);
   }
 
   newSnapshot(meta: SnapshotMeta): Promise<SnapshotWriter> {
-    return this.#files.newWriter(meta);
+    const { readOnly } = this.#options;
+    return readOnly ? Promise.reject(readOnly) : this.#files.newWriter(meta);
   }
 
   readSnapshot(meta: SnapshotMeta): AsyncIterable<Uint8Array> {
@@ -363,11 +384,11 @@ function openError(dir: string, error: unknown): SwarmError {
 
 function writeError(dir: string, error: unknown): SwarmError {
   const why = errorMessage(causeOf(error));
-  const full = /ENOSPC|no space left/i.test(why);
+  const full = isDiskFull(error);
   return new SwarmError(
     full ? "resource_exhausted" : "unavailable",
-    `cannot write the Raft log in ${dir}: ${why}. ` +
-      (full ? "Free space and start swarmd again" : "Check the disk and start swarmd again"),
+    `cannot write the Raft log in ${dir}: ${why}` +
+      (full ? "" : ". Check the disk and start swarmd again"),
     { dir },
     error,
   );

@@ -46,7 +46,7 @@ export interface StorageStats {
 /**
  * The durable part of a Raft member. A resolved promise means that the data is synced to disk.
  * Writes happen in the order of the calls. After a failed write all later ones fail with the same
- * error: the content of the disk is unknown, and the process must end and read it again.
+ * error: the content of the disk is unknown, and a new storage must read it again.
  */
 export interface RaftStorage {
   /**

@@ -265,6 +265,17 @@ t.test("disks", async t => {
   t.match(linesWith(50 * GIB, 0), [/^urgent: .*100% of its inodes/]);
 });
 
+t.test("of a manager that is away while its node is ready, the full disk is named", async t => {
+  const disk = { totalBytes: GIB, freeBytes: 0, totalInodes: 0, freeInodes: 0 };
+  const { description } = aNode({ id: "m3" });
+  const cluster = new Cluster()
+    .add()
+    .setNode("m3", { description: description && { ...description, disk } });
+  t.match(cluster.lines({ managers: managers(["m3"]) }), [
+    /^urgent: The disk of m3 .* its manager is unreachable; the cluster cannot lose another/,
+  ]);
+});
+
 t.test("updates, runs and data", async t => {
   const linesOf = (state: "paused" | "rollback_completed", message: string): readonly string[] =>
     new Cluster({ updateStatus: { state, message, startedAtMs: 0, completedAtMs: 0 } })

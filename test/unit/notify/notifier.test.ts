@@ -7,7 +7,7 @@ import { MS_PER_S } from "../../../src/base/units.ts";
 import type { Receiver } from "../../../src/model/state/receiver-rows.ts";
 import type { News } from "../../../src/notify/core/news.ts";
 import { Notifier, type NotifyDeps } from "../../../src/notify/notifier.ts";
-import { watchQuorum } from "../../../src/notify/quorum-watch.ts";
+import { type Line, watchQuorum } from "../../../src/notify/quorum-watch.ts";
 import type { CallWebhook } from "../../../src/notify/webhook.ts";
 import { aSpec } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
@@ -301,6 +301,19 @@ t.test("one of the remaining managers reports the loss of the quorum, and its en
   t.same(await world.pass(600), ["ops +There is no leader"]);
   world.awayManagers = [];
   t.same(await world.pass(600), ["ops -There is no leader"]);
+});
+
+t.test("a manager reports its full disk, and the one that follows it the end", async t => {
+  const world = new World(t);
+  world.addReceiver("ops");
+  const lines = new Map<string, Line>();
+  for (const isReadOnly of [true, false]) {
+    const stop = new AbortController();
+    const own = { nodeId: "m1", leader: true, voter: true, reachable: true, isReadOnly };
+    void watchQuorum({ ...world.deps("m1"), managers: () => [own] }, stop.signal, lines);
+    t.same(await world.pass(600), [`ops ${isReadOnly ? "+" : "-"}The disk of manager m1 is full`]);
+    stop.abort();
+  }
 });
 
 t.test("users add, test, list and remove receivers, and never see a URL again", async t => {

@@ -1,6 +1,7 @@
 import t from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
 import { type Clock, sleep } from "../../../src/base/clock.ts";
+import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import { MAX_ENTRY_BYTES } from "../../../src/raft/driver/options.ts";
@@ -521,6 +522,32 @@ t.test("a member that cannot write to its disk ends at once", async t => {
   const tookMs = await group.until(() => group.leader > 1, "the others go on");
   t.ok(tookMs <= 300, `the others elect a leader within 300 ms: ${tookMs} ms`);
   await group.stopAll();
+});
+
+t.test("a read-only member promises nothing, and answers reads only if it is alone", async t => {
+  const full = new SwarmError("resource_exhausted", "full");
+  for (const voters of [1, 2]) {
+    const group = new RaftGroup();
+    await group.startVoters(voters);
+    await group.propose("before");
+    group.kill(1);
+    const { driver, storage, machine } = await group.start(1, "restart", full);
+    storage.fail("it has written");
+    await group.pass(5_000);
+    t.equal(group.leader, voters === 1 ? 1 : 0, "nobody gets its vote");
+    const read = await group.settle(outcomeOf(driver.readBarrier(group.never)));
+    t.equal(read, voters === 1 ? "ok" : "unavailable");
+    if (voters === 1) t.same(machine.texts, ["before"]);
+    await t.rejects(driver.propose(Buffer.from("refused"), group.never), full);
+    await t.rejects(driver.addMember(peerOf(3), group.never), full);
+    t.equal(await group.stop(1), null);
+    const again = await group.start(1, "restart");
+    await group.until(() => group.leader !== 0, "one leads");
+    await group.propose("after");
+    await group.until(() => group.agreed, "agreement");
+    t.same(again.machine.texts, ["before", "after"]);
+    await group.stopAll();
+  }
 });
 
 t.test("a member without its log cannot return with its old id", async t => {

@@ -10,6 +10,7 @@ import {
 import { basename, join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import t from "tap";
+import { SwarmError } from "../../../src/base/errors.ts";
 import type { Entry, SnapshotMeta } from "../../../src/raft/core/types.ts";
 import { crc32c } from "../../../src/raft/storage/crc32c.ts";
 import { nodeFiles } from "../../../src/raft/storage/files.ts";
@@ -377,8 +378,44 @@ t.test("after a failed write, all later ones are refused", async t => {
   await storage.close();
   const failing = storageIn(dir, broken);
   await failing.open(IDENTITY);
-  const expected = { code: "resource_exhausted", message: /Free space and start swarmd again/ };
+  const expected = {
+    code: "resource_exhausted",
+    message: /cannot write the Raft log .* no space left/,
+  };
   await t.rejects(failing.append({ ...EMPTY_BATCH, entries: [entry(1)] }), expected);
   await t.rejects(failing.append(EMPTY_BATCH), expected);
   await failing.close();
+});
+
+t.test("a failed removal of old entries counts as a failed write", async t => {
+  const dir = join(t.testdir(), "raft");
+  await writeSample(dir);
+  const newDb = (at: string) =>
+    Object.assign(
+      new ClassicLevel<Uint8Array, Uint8Array>(at, { keyEncoding: "view", valueEncoding: "view" }),
+      {
+        clear: () => Promise.reject(new Error("No space left on device")),
+      },
+    );
+  const storage = new LevelRaftStorage({ dir }, { sealer: plainSealer, clock: realClock, newDb });
+  await storage.open(IDENTITY);
+  await t.rejects(storage.compact(META, META.index));
+  await t.rejects(storage.append(EMPTY_BATCH), { code: "resource_exhausted" });
+  await storage.close();
+});
+
+t.test("a read-only storage reads the log, and leaves its files alone", async t => {
+  const dir = join(t.testdir(), "raft");
+  await writeSample(dir);
+  const files = readdirSync(dir, { recursive: true });
+  const readOnly = new SwarmError("resource_exhausted", "full");
+  const reader = new LevelRaftStorage({ dir, readOnly }, { sealer: plainSealer, clock: realClock });
+  const state = await reader.open(IDENTITY);
+  await t.rejects(reader.append(EMPTY_BATCH), readOnly);
+  await t.rejects(reader.newSnapshot(META), readOnly);
+  await reader.close();
+  t.same(readdirSync(dir, { recursive: true }), files);
+  const writer = storageIn(dir);
+  t.same(await writer.open(IDENTITY), state);
+  await writer.close();
 });

@@ -17,6 +17,8 @@ export interface ManagerStanding {
   readonly leader: boolean;
   readonly voter: boolean;
   readonly reachable: boolean;
+  /** Its disk is full. Only that manager itself knows it. */
+  readonly isReadOnly?: boolean;
 }
 
 /** A cluster needs so many managers to survive the loss of one. */
@@ -48,6 +50,13 @@ export function hostProblems(
       isAway && isAtLimit ? "the cluster cannot lose another manager" : "",
       affected.length > 0 ? `short of tasks: ${listed(affected)}` : "",
     ];
+    // Its daemon answers, so the disk is the likely reason why its manager does not.
+    const disk = node.status.state === "ready" ? diskProblem(view, node) : null;
+    if (disk?.level === "urgent") {
+      const detail = [disk.detail, "its manager is unreachable", ...effects.filter(Boolean)];
+      problems.push({ ...disk, detail: detail.join("; ") });
+      continue;
+    }
     const isOwn = (volume: string): boolean =>
       homesOf(view, volume).some(({ nodeId }) => nodeId === node.id);
     problems.push(withRestore(absence(view, node, effects), backups, isOwn));
@@ -55,11 +64,13 @@ export function hostProblems(
   return problems.filter(problem => problem !== null);
 }
 
-/** Null while this manager knows a leader. */
+/** Null while this manager knows a leader, and can write. */
 export function quorumProblem(
   view: StateView,
   managers: readonly ManagerStanding[],
 ): Problem | null {
+  const full = managers.find(({ isReadOnly }) => isReadOnly);
+  if (full !== undefined) return readOnlyProblem(view, full);
   if (managers.some(({ leader }) => leader)) return null;
   const away = managers.filter(({ reachable }) => !reachable).map(one => hostOf(view, one.nodeId));
   const reason = away.length > 0 ? `unreachable managers: ${listed(away)}. ` : "";
@@ -71,6 +82,21 @@ export function quorumProblem(
     detail: `${reason}Containers keep running, but nothing is changed or replaced`,
     command: "swarmd info",
     link: "#/managers",
+    owner: "",
+  };
+}
+
+function readOnlyProblem(view: StateView, { nodeId, leader }: ManagerStanding): Problem {
+  const name = hostOf(view, nodeId);
+  const effect = leader ? "nothing is changed, replaced or backed up" : "it does not vote";
+  return {
+    key: `read-only/${nodeId}`,
+    kind: "quorum",
+    level: "urgent",
+    text: `The disk of manager ${name} is full`,
+    detail: `containers keep running, but ${effect} until there is space`,
+    command: `swarmd host ssh ${name} docker system df`,
+    link: `#/hosts/${nodeId}`,
     owner: "",
   };
 }

@@ -1,0 +1,30 @@
+import { copyFile, mkdtemp, readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+/*
+ * LevelDB must write in order to open a database, even for reading. On a full disk, it gets a folder
+ * in memory instead.
+ */
+const SCRATCH_PREFIX = "/dev/shm/swarmd-";
+/** A database's folder may contain other things, too. */
+const DATABASE_FILE = /^(CURRENT|MANIFEST-\d+|\d+\.(log|ldb|sst))$/;
+
+/** Gives `use` an empty, private folder in memory, and removes it afterwards. */
+export async function withScratchDir<T>(use: (dir: string) => Promise<T>): Promise<T> {
+  const dir = await mkdtemp(SCRATCH_PREFIX);
+  try {
+    return await use(dir);
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}
+
+/** The same with a copy of the closed database in `dir`. */
+export function withLevelCopy<T>(dir: string, use: (copy: string) => Promise<T>): Promise<T> {
+  return withScratchDir(async copy => {
+    for (const name of await readdir(dir)) {
+      if (DATABASE_FILE.test(name)) await copyFile(join(dir, name), join(copy, name));
+    }
+    return use(copy);
+  });
+}
