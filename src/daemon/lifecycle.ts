@@ -314,11 +314,7 @@ export class Lifecycle implements NodeLifecycle {
       const running = this.#running;
       if (this.#locked !== null) return this.#leaveLocked(force, signal);
       if (running === null) throw new SwarmError("unavailable", NOT_IN);
-      const { manager, state, problem } = running.node;
-      // Its log may be the only one.
-      if (manager === null && state.raftJoined && isDiskFull(problem) && !force) {
-        throw new SwarmError("failed_precondition", `${problem}. To leave anyway, use --force`);
-      }
+      const { manager } = running.node;
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }

@@ -1,5 +1,8 @@
+import { execFile } from "node:child_process";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { promisify } from "node:util";
+import { toSwarmError } from "../base/errors.ts";
 
 /** For files that only this node reads. */
 const OWNER_ONLY = 0o600;
@@ -13,6 +16,16 @@ export async function syncDir(path: string): Promise<void> {
     await directory.sync();
   } finally {
     await directory.close();
+  }
+}
+
+/** Writes what programs have changed in the folder's file system to disk, also through mapped memory. */
+export async function flush(dir: string, signal: AbortSignal): Promise<void> {
+  try {
+    await promisify(execFile)("sync", ["--file-system", dir], { signal });
+  } catch (error) {
+    signal.throwIfAborted();
+    throw toSwarmError(error, "failed_precondition");
   }
 }
 

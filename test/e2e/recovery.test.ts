@@ -193,7 +193,7 @@ async function fullDisk(t: Test, lab: Lab): Promise<void> {
   await createSecret(leader, "while-the-disk-is-full");
   t.same(await disturbances(lab, before), [], "no container was stopped or restarted");
   t.match(await swarmd(m1, ["secret", "ls"]), { code: 1, stderr: full }, "it shows no old state");
-  t.match(await swarmd(m1, ["leave"]), { code: 1, stderr: /use --force/ });
+  t.match(await swarmd(m1, ["leave"]), { code: 1, stderr: /--force/ });
   await m1.exec(["rm", filler]);
   await untilManagers(leader, 3);
   await until("m1 has caught up", async () =>

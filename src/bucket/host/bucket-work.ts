@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { MS_PER_HOUR } from "../../base/units.ts";
+import { flush } from "../../files/durable.ts";
 import type {
   BackupJob,
   BackupPart,
@@ -19,7 +20,7 @@ import { CLUSTER_PATH } from "../../recovery/repositories.ts";
 import { type Engine, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
 import { bytesOf, filesOf, lengthOf } from "../../volumes/host/measure.ts";
-import { flush, outputOf } from "../../volumes/host/programs.ts";
+import { outputOf } from "../../volumes/host/programs.ts";
 import { hasRsync } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
 import { tagsOf } from "../core/snapshots.ts";

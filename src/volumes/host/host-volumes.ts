@@ -3,6 +3,7 @@ import type { Duplex } from "node:stream";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { flush } from "../../files/durable.ts";
 import type {
   BackupJob,
   BackupPart,
@@ -20,7 +21,6 @@ import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { Jobs } from "./jobs.ts";
 import { writeMarks } from "./marks.ts";
 import { VolumeMeter } from "./measure.ts";
-import { flush } from "./programs.ts";
 import { removeVolume } from "./removal.ts";
 import { receiveFolder, sendFolder, type Transfer } from "./rsync.ts";
 import { Stages } from "./stages.ts";

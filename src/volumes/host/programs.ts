@@ -161,8 +161,3 @@ function textOf(stream: Readable | null): Promise<string> {
     else stream.on("close", () => resolve(text));
   });
 }
-
-/** Writes what programs have changed in the folder's file system to disk, also through mapped memory. */
-export async function flush(dir: string, signal: AbortSignal): Promise<void> {
-  await outputOf(["sync", "--file-system", dir], signal);
-}

@@ -7,12 +7,12 @@ import { FileLists, LOST_TIME_S, listOfFolder, listOfStream, sendList } from "./
 import { isEmptyFolder } from "./folders.ts";
 import {
   failureOf,
-  flush,
   outputOf,
   type ProgramOptions,
   runProgram,
   WITH_DAEMON,
 } from "./programs.ts";
+import { flush } from "../../files/durable.ts";
 
 /** Copies a folder with rsync, through a stream or on this host. docs/design/volumes.md has the reasons. */
 

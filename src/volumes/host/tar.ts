@@ -1,7 +1,8 @@
 import { statfs } from "node:fs/promises";
 import { SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
-import { failureOf, flush, outputOf, runProgram } from "./programs.ts";
+import { flush } from "../../files/durable.ts";
+import { failureOf, outputOf, runProgram } from "./programs.ts";
 import type { Transfer } from "./rsync.ts";
 
 /** Writes and reads archives of volumes with GNU tar. */
