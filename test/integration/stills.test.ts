@@ -201,3 +201,12 @@ t.test("a still touches no unchanged file, and none behind a link", { skip }, as
   t.same(changedAt(), before);
   t.equal(sh(DESCRIBE_FILES, copy), sh(DESCRIBE_FILES, source));
 });
+
+t.test("a full disk is named, with what to do", { skip }, async t => {
+  const { disk, still } = world(t);
+  // The probe beside the copy is the first thing that a backup writes.
+  const copy = await still();
+  sh('ln -s /dev/full "$1/../probe"', copy);
+  await t.rejects(still(), /the node's disk is full, and a backup first copies data there: free/);
+  t.equal(disk.paused.size, 0);
+});

@@ -3,16 +3,10 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { MIB } from "../../base/units.ts";
+import { flush } from "../../files/durable.ts";
 import { FileLists, LOST_TIME_S, listOfFolder, listOfStream, sendList } from "./file-list.ts";
 import { isEmptyFolder } from "./folders.ts";
-import {
-  failureOf,
-  outputOf,
-  type ProgramOptions,
-  runProgram,
-  WITH_DAEMON,
-} from "./programs.ts";
-import { flush } from "../../files/durable.ts";
+import { failureOf, outputOf, type ProgramOptions, runProgram, WITH_DAEMON } from "./programs.ts";
 
 /** Copies a folder with rsync, through a stream or on this host. docs/design/volumes.md has the reasons. */
 
