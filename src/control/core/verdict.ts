@@ -31,6 +31,8 @@ const LOOP_CRASHES = 3;
 const RECOVERY_MS = 30_000;
 /** A step may listen for a moment, as a database does while it is set up. */
 const STEP_MS = 10 * MS_PER_MINUTE;
+/** A worker opens no port, so only its time tells it from a step. */
+const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
 
 interface Outcome extends Pick<ServiceVerdict, "state" | "reason"> {
   /** Of a `short` service: a task is unhealthy, or has missed the deadline for its start. */
@@ -98,7 +100,7 @@ export function isStoppedServer(view: StateView, task: Task): boolean {
   const spec = specOfTask(view, task)?.spec;
   const { isJob, stateful, ports, hostRoutes } = readService(spec);
   const isServer = stateful || listening !== undefined || ports.length + hostRoutes.length > 0;
-  return isServer && !isJob && lifetimeOf(spec) === "once";
+  return (isServer || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
 }
 
 /** A loop ends with an update, or when the task has clearly outlasted those that crashed. */

@@ -213,6 +213,7 @@ t.test("a step that has completed and is not restarted is not missing", async t 
   };
   t.same(ended(5_000), []);
   t.same(ended(3_600_000), []);
+  t.match(ended(86_400_000), [/^urgent: web has 0 of 1 task/], "a worker that was stopped is");
   t.match(
     ended(3_600_000, { listening: [5432] }),
     [/^urgent: web has 0 of 1 task/],
