@@ -26,7 +26,7 @@ const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 export const CI_E2E = [
   ...SHORT_E2E,
   ...[
-    ...["attention", "bucket", "bucket-drill", "clients", "compose", "databases", "moves"],
+    ...["attention", "bucket", "bucket-drill", "clients", "compose", "databases", "disks", "moves"],
     ...["overlay-encrypted", "overlay-faults", "recovery", "services", "up", "upgrade"],
   ].map(name => `test/e2e/${name}.test.ts`),
 ].sort();
