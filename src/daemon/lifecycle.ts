@@ -59,7 +59,8 @@ const NOT_IN = "This node is not part of a swarm";
 const JOIN_SLOW =
   "Timeout was reached before node joined. The attempt to join the swarm will continue in the " +
   'background. Use the "docker info" command to see the current swarm status of your node.';
-const INIT_WAIT_MS = 20_000;
+/** It takes a second, but 30 on a very slow host. */
+const INIT_WAIT_MS = 120_000;
 const LEAVE_WAIT_MS = 60_000;
 /** A manager needs longer only if something is wrong. Then the API must be there to say what. */
 const RESUME_WAIT_MS = 5_000;

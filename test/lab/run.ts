@@ -94,7 +94,7 @@ export function describeFailure(
   command: readonly string[],
   result: RunResult,
 ): string {
-  const output = `${result.stderr}${result.stdout}`.trim().slice(-MAX_QUOTED_CHARS);
+  const output = `${result.stdout}${result.stderr}`.trim().slice(-MAX_QUOTED_CHARS);
   const said = output === "" ? "it printed nothing" : output;
   return `${where}: \`${command.join(" ")}\` exited with ${result.code}: ${said}`;
 }

@@ -18,7 +18,7 @@ import {
 } from "./recover.ts";
 
 /** A single manager leads at once. The time is for slow disks. */
-const LEAD_WAIT_MS = 20_000;
+const LEAD_WAIT_MS = 120_000;
 /** Clients send this if the user gives no listen address. */
 const DEFAULT_LISTEN_ADDR = "0.0.0.0:2377";
 
