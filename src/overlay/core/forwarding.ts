@@ -4,14 +4,19 @@ import { UPLINK } from "./names.ts";
 export const USER_CHAIN = "DOCKER-USER";
 export const FORWARD_CHAIN = "FORWARD";
 
+/** Whether the Engine's rules for containers are in use, given the output of `iptables -S`. */
+export function hasEngineRules(listing: string): boolean {
+  return /^-A FORWARD .*-j DOCKER/m.test(listing);
+}
+
 /**
- * Whether somebody removed the Engine's rules for containers, as `iptables -F` does, given the output
- * of `iptables -S`. Its chains and the policy stay then.
+ * Whether somebody removed them. `iptables -F` leaves the chains and the policy. `nft flush ruleset`
+ * leaves nothing, so only `wereSeen` tells it from an Engine that does not use iptables.
  */
-export function lacksEngineRules(listing: string): boolean {
+export function lacksEngineRules(listing: string, wereSeen: boolean): boolean {
+  if (hasEngineRules(listing)) return false;
   const lines = listing.split("\n").map(line => line.trim());
-  const isInUse = lines.some(line => line.startsWith("-A FORWARD ") && line.includes(" -j DOCKER"));
-  return !isInUse && lines.includes("-N DOCKER") && lines.includes("-P FORWARD DROP");
+  return wereSeen || (lines.includes("-N DOCKER") && lines.includes("-P FORWARD DROP"));
 }
 
 /** Rules of iptables that accept packets of published ports, without their chain. */

@@ -10,6 +10,7 @@ import {
   ACCEPT_RULES,
   FORWARD_CHAIN,
   forwardChanges,
+  hasEngineRules,
   lacksEngineRules,
   USER_CHAIN,
 } from "../core/forwarding.ts";
@@ -24,7 +25,7 @@ import { inOrder } from "./namespaces.ts";
 
 const NO_ENGINE_RULES =
   "containers on this node may not reach other networks: the Engine's firewall rules were removed " +
-  "(iptables -F). Restart the Engine to recreate them";
+  "(iptables -F or nft flush ruleset). Restart the Engine to recreate them";
 
 const DELETE_TABLE6 = ["nft", "delete", "table", "ip6", HOST_TABLE];
 
@@ -61,6 +62,7 @@ export class HostProgram {
   #isRemoved = false;
   #isForwardingOpen = false;
   #auditsWithoutEngineRules = 0;
+  #hasSeenEngineRules = false;
   /** Null while the rules of an earlier daemon are unknown. */
   #hadIpv6: boolean | null = null;
 
@@ -182,7 +184,8 @@ export class HostProgram {
 
   /** An Engine that restarts has no rules for a moment, so a second audit must agree. */
   #watchEngineRules(listing: string): void {
-    this.#auditsWithoutEngineRules = lacksEngineRules(listing)
+    this.#hasSeenEngineRules ||= hasEngineRules(listing);
+    this.#auditsWithoutEngineRules = lacksEngineRules(listing, this.#hasSeenEngineRules)
       ? this.#auditsWithoutEngineRules + 1
       : 0;
     if (this.#auditsWithoutEngineRules !== 2) return;

@@ -207,3 +207,21 @@ t.test("packets of published ports are accepted after the rules of users", async
   await program.remove();
   t.same(nft.filter, [...head, jump, users]);
 });
+
+t.test("the Engine's firewall rules are missed also if their chains have gone", async t => {
+  const { nft, program, publish } = await programmed(t);
+  const warningsWith = async (...filter: string[]): Promise<readonly string[]> => {
+    nft.filter = filter;
+    await program.audit();
+    await program.audit();
+    return program.warnings;
+  };
+  const engine = ["-P FORWARD DROP", "-N DOCKER", "-A FORWARD -j DOCKER-USER"];
+  publish(80);
+  await program.sync();
+  t.same(await warningsWith("-P FORWARD ACCEPT"), [], "an Engine need not use iptables");
+  t.same(await warningsWith(...engine), []);
+  // The state after `nft flush ruleset`.
+  t.match(await warningsWith("-P FORWARD ACCEPT"), [/Restart the Engine/]);
+  t.same(await warningsWith(...engine), []);
+});
