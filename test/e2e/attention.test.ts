@@ -188,7 +188,7 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     const [stamp = ""] = (await must(manager, "logs", "-t", "loop")).split(" ");
     t.match(await must(manager, "logs", "--raw", "--until", stamp, "loop"), /^failure 1\n$/);
     // The task may have been killed in the middle of its last line.
-    t.match(await must(manager, "logs", "--raw", "--tail", "2", "chatty"), /^ {9999}x\n +x?\n$/);
+    t.match(await must(manager, "logs", "--raw", "--tail", "2", "chatty"), /^ {9999}x\n +x?\n?$/);
     t.match(await swarmd(manager, ["logs", "never"]), {
       code: 1,
       stderr: /no such task or service/,
