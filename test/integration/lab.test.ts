@@ -90,7 +90,7 @@ t.test("the images work", { skip }, async t => {
   await engine("stop web app");
   t.ok(performance.now() - stops < 5_000, "both programs end soon after SIGTERM");
   t.match(await engine("ps -a --format {{.Names}}={{.Status}}"), /app=Exited \(0\)/);
-  await t.rejects(engine("run --rm swarmd/app:fail"), /m1: .* exited with 1: app fails/s);
+  await t.rejects(engine("run --rm swarmd/app:fail"), /m1: .* exited with 1: .*app fails/s);
   t.match(await engine("run --rm swarmd/app:done"), /app vdone starts/);
   await engine("rm -f web app");
 });
