@@ -1,4 +1,3 @@
-import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
 import { ENCRYPTED_PORT } from "../../model/state/overlay.ts";
 import { MESH_PREFIX } from "./names.ts";
 import { HOST_TABLE } from "./nft.ts";
@@ -36,20 +35,22 @@ export function iptablesChanges(listing: string, isOpen: boolean): readonly Comm
 
 export interface ForeignChain {
   readonly name: readonly [family: string, table: string, chain: string];
-  readonly hook: "input" | "output";
+  readonly hook: string;
 }
 
-/** The chains of plain nftables that filter the host's own packets, given `nft -j list chains`. */
-export function foreignChains(json: string): readonly ForeignChain[] {
-  const { nftables } = fieldsOf(JSON.parse(json || "{}"));
-  return (Array.isArray(nftables) ? nftables : []).flatMap((item: unknown) => {
-    const { family, type, hook, ...rest } = fieldsOf(fieldsOf(item)["chain"]);
-    if (type !== "filter" || (hook !== "input" && hook !== "output")) return [];
-    if (family !== "ip" && family !== "inet") return [];
-    const [table, chain] = [textOf(rest["table"]), textOf(rest["name"])];
-    const isOfIptables = family === "ip" && chain === hook.toUpperCase();
-    if (isOfIptables || table === "firewalld" || table.startsWith(HOST_TABLE)) return [];
-    return { name: [family, table, chain], hook };
+const IPV4_TABLE = /^table (ip|inet) (\S+) \{(.*?)^\}/gms;
+const OWN_PACKETS = /chain (\S+) \{[^}]*?type filter hook (input|output) /g;
+
+/** The chains of plain nftables that filter the host's own packets, given `nft list chains`. */
+export function foreignChains(listing: string): readonly ForeignChain[] {
+  return [...listing.matchAll(IPV4_TABLE)].flatMap(([, family = "", table = "", chains = ""]) => {
+    if (table === "firewalld" || table.startsWith(HOST_TABLE)) return [];
+    return [...chains.matchAll(OWN_PACKETS)].flatMap(
+      ([, chain = "", hook = ""]): ForeignChain[] => {
+        const isOfIptables = family === "ip" && chain === hook.toUpperCase();
+        return isOfIptables ? [] : [{ name: [family, table, chain], hook }];
+      },
+    );
   });
 }
 

@@ -27,7 +27,7 @@ export async function passFirewall(
     ...iptablesChanges(await read("iptables", "-w", "-S"), isOpen),
     ...firewalldChanges(await read(...FIREWALLD_TABLE), [1, 2].map(meshDevice), isOpen),
   ];
-  for (const chain of foreignChains(await read("nft", "-j", "list", "chains"))) {
+  for (const chain of foreignChains(await read("nft", "list", "chains"))) {
     const listing = await read("nft", "-a", "list", "chain", ...chain.name);
     changes.push(...nftChanges(chain, listing, isOpen));
   }
