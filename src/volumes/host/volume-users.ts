@@ -100,7 +100,7 @@ function judge(
 ): void {
   const user = users.find(({ id }) => id === ID);
   // The Engine records an event after the fact. Of the others, the caller learns when it resumes them.
-  if (timeNano / NS_PER_MS >= endMs && !user?.isPaused) return;
+  if (timeNano >= endMs * NS_PER_MS && !user?.isPaused) return;
   if (user !== undefined) throw notPaused(user.name);
   const container = Attributes?.container?.slice(0, SHORT_ID_CHARS);
   throw new SwarmError("unavailable", `container ${container} used volume ${ID} during the copy`);
