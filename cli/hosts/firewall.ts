@@ -29,7 +29,7 @@ export interface FirewallOptions {
   /** `--open-firewall`. */
   readonly opensFirewall: boolean;
   readonly isDryRun: boolean;
-  /** `--yes`: nothing is asked, but it is no consent to change a firewall. */
+  /** `--yes`: nothing is asked, but no firewall is changed. */
   readonly isSure: boolean;
 }
 
@@ -53,7 +53,7 @@ export function clusterPorts(tcp: readonly number[], dataPathPort: number | unde
 }
 
 /**
- * Prints the commands that are missing, and runs them if the user agrees. Closed ports are no error here:
+ * Prints the commands that are missing, and runs them if the user agrees. Closed ports do not fail here:
  * rules that are not understood may open them, and the tests of the network have the last word.
  */
 export async function openFirewalls(

@@ -98,7 +98,7 @@ export function fromGrpcError(error: ServiceError): SwarmError {
 function parseSent(raw: Buffer): SwarmError | null {
   if (raw.length > MAX_ERROR_BYTES) return null;
   const sent = jsonOf(raw.toString("utf8"));
-  // The peer is no swarmd, so its gRPC status is used.
+  // The peer is not swarmd, so its gRPC status is used.
   if (sent === undefined) return null;
   if (typeof sent !== "object" || sent === null) return null;
   const { code, message, details } = sent as Record<string, unknown>;
