@@ -9,7 +9,13 @@ export interface Finished {
 }
 
 /** Waits in tests end earlier, and print the reason. */
-const SILENCE_LIMIT_MS = 10 * 60_000;
+const SILENT_MINUTES = 10;
+
+interface Options {
+  readonly env?: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal;
+  readonly silentMinutes?: number;
+}
 
 /**
  * Runs a program and resolves with any exit code. Ends the processes that it has left. Kills it on
@@ -17,7 +23,7 @@ const SILENCE_LIMIT_MS = 10 * 60_000;
  */
 export function runProgram(
   command: readonly string[],
-  options: { readonly env?: Readonly<Record<string, string>>; readonly signal: AbortSignal },
+  { silentMinutes = SILENT_MINUTES, ...options }: Options,
 ): Promise<Finished> {
   const [program = "", ...args] = command;
   const startedMs = performance.now();
@@ -31,9 +37,9 @@ export function runProgram(
     options.signal.addEventListener("abort", kill);
     const chunks: Buffer[] = [];
     const silence = setTimeout(() => {
-      chunks.push(Buffer.from(`\nstopped: silent for ${SILENCE_LIMIT_MS / 60_000} minutes\n`));
+      chunks.push(Buffer.from(`\nstopped: silent for ${silentMinutes} minutes\n`));
       kill();
-    }, SILENCE_LIMIT_MS);
+    }, silentMinutes * 60_000);
     const keep = (chunk: Buffer): void => {
       chunks.push(chunk);
       silence.refresh();

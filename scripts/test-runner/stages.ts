@@ -240,7 +240,9 @@ function testFile(file: string, engine = ""): Step {
         [OWNER_VARIABLE]: owner,
         ...(engine !== "" && { SWARMD_LAB_ENGINE: engine }),
       };
-      const finished = await runProgram(words, { env, signal });
+      // Under emulation, one command can take half an hour.
+      const patience = path.startsWith(`${KERNEL_STAGE}/`) && { silentMinutes: 60 };
+      const finished = await runProgram(words, { env, signal, ...patience });
       return [{ name, outcome: outcomeOfFile(file, finished.code, finished.output), finished }];
     },
   };
