@@ -1,0 +1,94 @@
+import { SeededRng } from "../../../../src/base/rng.ts";
+import { Chance } from "../../../sim/chance.ts";
+
+/** What happens to a project, in the lab and in the simulator. The seed decides all of it. */
+
+export const ACTIONS = [
+  "deploy",
+  "deploy-broken",
+  "deploy-slow",
+  "rename",
+  "change-mounts",
+  "change-secret",
+  "rollback",
+  "run",
+  "down-up",
+  "scale",
+  "drain",
+  "move",
+  "backup",
+  "restore",
+  "replace-host",
+  "drill",
+] as const;
+export type Action = (typeof ACTIONS)[number];
+
+export const FAULTS = [
+  "kill-command",
+  "kill-leader",
+  "kill-engine",
+  "power-cut",
+  "cut-off",
+  "full-disk",
+  "full-bucket",
+  "bucket-fails",
+  "clock-jump",
+] as const;
+export type FaultKind = (typeof FAULTS)[number];
+
+export interface Step {
+  readonly user: 0 | 1;
+  readonly action: Action;
+  /** From the start of the round. */
+  readonly afterMs: number;
+  /** Seeds the choices that depend on the cluster, such as the target of a move. */
+  readonly seed: number;
+}
+
+export interface Fault {
+  readonly kind: FaultKind;
+  readonly afterMs: number;
+  readonly forMs: number;
+  readonly seed: number;
+}
+
+/** A round ends when its fault is over and the cluster is at rest. So any round can be left out. */
+export interface Round {
+  readonly number: number;
+  readonly steps: readonly Step[];
+  readonly fault: Fault | null;
+}
+
+/** Longer than the delay of any message about an outage. */
+const LONG_FAULT_MS = 240_000;
+
+/** Deals all items before it repeats one, so that a short run meets as many kinds as it can. */
+function* deck<T>(chance: Chance, items: readonly T[]): Generator<T, never> {
+  for (;;) yield* chance.shuffle(items);
+}
+
+export function* roundsOf(seed: number): Generator<Round, never> {
+  const chance = new Chance(new SeededRng(seed));
+  const [actions, faults] = [deck(chance, ACTIONS), deck(chance, FAULTS)];
+  const soon = (): number => Math.round(chance.logUniform(300, 10_000));
+  const step = (user: 0 | 1, afterMs: number): Step => {
+    return { user, action: actions.next().value, afterMs, seed: chance.rng.uint32() };
+  };
+  const fault = (): Fault => ({
+    kind: faults.next().value,
+    afterMs: soon(),
+    forMs: chance.is(0.04) ? LONG_FAULT_MS : chance.int(2_000, 25_000),
+    seed: chance.rng.uint32(),
+  });
+  for (let number = 1; ; number += 1) {
+    const [first, second] = chance.is(0.5) ? ([0, 1] as const) : ([1, 0] as const);
+    const steps = [step(first, 0), ...(chance.is(0.5) ? [step(second, soon())] : [])];
+    yield { number, steps, fault: chance.is(0.65) ? fault() : null };
+  }
+}
+
+export function roundText({ number, steps, fault }: Round): string {
+  const parts = steps.map(({ user, action, afterMs }) => `user ${user} ${action} at ${afterMs} ms`);
+  if (fault !== null) parts.push(`${fault.kind} at ${fault.afterMs} ms for ${fault.forMs} ms`);
+  return `round ${number}: ${parts.join(", ")}`;
+}

@@ -1,0 +1,22 @@
+import type { Violation } from "../../core/history.ts";
+import { checkExitCodes, checkReleases } from "./check-commands.ts";
+import { checkBackups, checkData, checkOneWriter } from "./check-data.ts";
+import { checkRest, checkTruth } from "./check-truth.ts";
+import type { ProjectHistory } from "./history.ts";
+
+const RULES = {
+  data: checkData,
+  "one writer": checkOneWriter,
+  backups: checkBackups,
+  "exit codes": checkExitCodes,
+  truth: checkTruth,
+  releases: checkReleases,
+  rest: checkRest,
+};
+
+/** The earliest first. */
+export function violationsOf(history: ProjectHistory): readonly Violation[] {
+  return Object.entries(RULES)
+    .flatMap(([rule, check]) => check(history).map(finding => ({ rule, ...finding })))
+    .sort((a, b) => a.atMs - b.atMs);
+}

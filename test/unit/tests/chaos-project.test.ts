@@ -1,0 +1,162 @@
+import t from "tap";
+import type {
+  Command,
+  ContainerRun,
+  PlayedRound,
+  ProjectHistory,
+  Rest,
+  Visit,
+} from "../../chaos/project/core/history.ts";
+import { meetingsOf, meetingsTable } from "../../chaos/project/core/meetings.ts";
+import { ACTIONS, type Action, FAULTS, roundsOf } from "../../chaos/project/core/plan.ts";
+import { violationsOf } from "../../chaos/project/core/rules.ts";
+
+/** Each rule of a project's life refuses a wrong history, and accepts the nearest right one. */
+
+const EMPTY = {
+  rounds: [],
+  visits: [],
+  restores: [],
+  readings: [],
+  backups: [],
+  containers: [],
+  statuses: [],
+  messages: [],
+  ending: null,
+};
+const POWER_CUT = { kind: "power-cut", afterMs: 0, forMs: 1, seed: 0 } as const;
+
+const broken = (history: Partial<ProjectHistory>) =>
+  violationsOf({ ...EMPTY, ...history }).map(({ rule }) => rule);
+/** Record N is written at second N. */
+const visit = (record: number, more: Partial<Visit> = {}): Visit => {
+  const startMs = record * 1_000;
+  return {
+    target: "sqlite",
+    record,
+    startMs,
+    endMs: startMs + 10,
+    error: "",
+    server: "a",
+    ...more,
+  };
+};
+const rest = (version: string, problems: string[] = []): Rest => ({
+  facts: { version },
+  problems,
+  isWorking: true,
+});
+const command = (more: Partial<Command> = {}): Command => ({
+  ...{ action: "deploy", line: "up", code: 0, output: "", startMs: 0, endMs: 5_000 },
+  ...{ effect: { version: "2" }, seen: { version: "2" }, ...more },
+});
+const rounds = (more: Partial<PlayedRound> = {}, action: Action = "deploy"): PlayedRound[] => [
+  {
+    ...{ number: 1, startMs: 0, endMs: 9_000, fault: null, faulty: null },
+    steps: [{ user: 0, action, afterMs: 0, seed: 0 }],
+    ...{ commands: [command()], before: rest("1"), after: rest("2"), ...more },
+  },
+];
+const container = (startMs: number, more: Partial<ContainerRun> = {}): ContainerRun => {
+  return { role: "database", host: "m1", isKilled: false, startMs, endMs: startMs + 10, ...more };
+};
+
+t.test("data", async t => {
+  const visits = [visit(1), visit(2), visit(3, { error: "503" }), visit(5), visit(9)];
+  const read = (...sqlite: number[]) => ({
+    visits,
+    readings: [{ atMs: 8_000, contents: { sqlite } }],
+  });
+  const restore = { stores: ["sqlite"], toMs: 1_500, startMs: 3_000, endMs: 4_000 } as const;
+  t.same(broken(read(1, 2, 5)), []);
+  t.same(broken(read(1, 5)), ["data"]);
+  t.same(broken({ ...read(1, 5), restores: [restore] }), []);
+  t.same(broken({ ...read(5), restores: [restore] }), ["data"], "before the named time");
+  t.same(broken({ ...read(1), restores: [restore] }), ["data"], "after the restore");
+  t.same(broken({ ...read(1, 5), restores: [{ ...restore, stores: ["uploads"] }] }), ["data"]);
+});
+
+t.test("one writer", async t => {
+  const by = (servers: string) => ({
+    visits: [...servers].map((server, i) => visit(i, { server })),
+  });
+  t.same(broken(by("aabb")), []);
+  t.same(broken(by("aba")), ["one writer"]);
+  t.same(broken({ containers: [container(0), container(10), container(5, { host: "m2" })] }), []);
+  t.same(broken({ containers: [container(0), container(5)] }), ["one writer"]);
+});
+
+t.test("backups", async t => {
+  const visits = [visit(1), visit(2), visit(3, { target: "uploads" })];
+  const of = (sqlite: number[], uploads: number[], error = "") =>
+    broken({ visits, backups: [{ atMs: 1_500, contents: { sqlite, uploads }, error }] });
+  t.same([of([1], []), of([1, 2], [3])], [[], []]);
+  t.same(of([], []), ["backups"], "older than listed");
+  t.same(of([1], [3]), ["backups"], "two moments");
+  t.same(of([1], [], "malformed"), ["backups"]);
+});
+
+t.test("exit codes", async t => {
+  const of = (...commands: Partial<Command>[]) =>
+    broken({ rounds: rounds({ commands: commands.map(command) }) });
+  const stale = { seen: { version: "1" } };
+  t.same(of({}), []);
+  t.same(of(stale), ["exit codes"]);
+  t.same(of(stale, {}), [], "another user may have changed it");
+  t.same(of(stale, { startMs: 6_000 }), ["exit codes"], "but not later");
+  t.same(of({ effect: { version: "broken" }, seen: {} }), ["exit codes"]);
+  t.same(of({ effect: {} }), ["exit codes"], "a side effect");
+  t.same(of({ code: 1, output: "no leader" }), ["exit codes"]);
+  t.same([of({ code: 1, output: "the release goes on" }), of({ code: null })], [[], []]);
+});
+
+t.test("truth", async t => {
+  const visits = [0, 100, 400].map(second => visit(second, { error: "503" }));
+  const named = [{ atMs: 140_000, problems: ["host/1"] }];
+  const resolved = [...named, { atMs: 300_000, problems: [] }];
+  t.same(broken({ visits, statuses: named, messages: named }), []);
+  t.same(broken({ visits: visits.slice(0, 2) }), [], "within the delay");
+  t.same(broken({ visits }), ["truth", "truth"]);
+  t.same(broken({ visits, statuses: named, messages: resolved }), ["truth"], "resolved too early");
+  const after = rest("2", ["tasks/1"]);
+  t.same(broken({ rounds: rounds({ after }) }), ["truth"], "a false alarm");
+  t.same(broken({ rounds: rounds({ after, fault: POWER_CUT }) }), []);
+  const ending = { ...rest("1"), atMs: 400_000, leftovers: [] };
+  t.same(broken({ ending, statuses: resolved, messages: resolved }), []);
+  t.same(broken({ ending, statuses: resolved, messages: named }), ["truth"], "never resolved");
+});
+
+t.test("releases", async t => {
+  const visits = [visit(1, { target: "page", error: "502" })];
+  const containers = [container(0, { role: "migration", isKilled: true })];
+  t.same(broken({ visits, rounds: rounds() }), ["releases"]);
+  t.same(broken({ visits, rounds: rounds({}, "down-up") }), []);
+  t.same(broken({ containers, rounds: rounds() }), ["releases"]);
+  t.same(broken({ visits, containers, rounds: rounds({ fault: POWER_CUT }) }), []);
+  t.same(broken({ rounds: rounds({ after: rest("broken-2") }) }), ["releases"]);
+});
+
+t.test("rest", async t => {
+  const ending = { ...rest("1"), atMs: 0, leftovers: [] };
+  t.same(broken({ ending }), []);
+  for (const wrong of [{ isWorking: false }, { problems: ["disk/1"] }, { leftovers: ["a lock"] }])
+    t.same(broken({ ending: { ...ending, ...wrong } }), ["rest"]);
+});
+
+t.test("a seed gives one plan, which soon has all actions and faults", async t => {
+  const planOf = (seed: number) => {
+    const all = roundsOf(seed);
+    return Array.from({ length: 25 }, () => all.next().value);
+  };
+  const plan = planOf(1);
+  t.same(plan, planOf(1));
+  t.notSame(plan, planOf(2));
+  t.same(new Set(plan.flatMap(({ steps }) => steps.map(({ action }) => action))), new Set(ACTIONS));
+  t.same(new Set(plan.flatMap(({ fault }) => fault?.kind ?? [])), new Set(FAULTS));
+});
+
+t.test("a fault that comes after the command has not met it", async t => {
+  const at = (startMs: number) => rounds({ fault: POWER_CUT, faulty: { startMs, endMs: 8_000 } });
+  const table = meetingsTable(meetingsOf([...at(1_000), ...at(2_000), ...at(6_000)]));
+  t.match(table, /^deploy +1 +\. +\. +\. +2 +\./m);
+});
