@@ -105,7 +105,7 @@ function api(): string {
   );
   const intro =
     "The daemon's socket serves these endpoints in addition to Docker's API. Errors are as in " +
-    "[errors.md](../errors.md).\n\n";
+    "[errors.md](../design/errors.md).\n\n";
   return intro + table(["request", "what it does"], rows);
 }
 

@@ -10,7 +10,7 @@ export interface HttpError {
 }
 
 /**
- * The status of each error (moby daemon/server/httpstatus). docs/errors.md has the same table with
+ * The status of each error (moby daemon/server/httpstatus). docs/design/errors.md has the same table with
  * advice.
  */
 const HTTP_STATUS: Readonly<Record<ErrorCode, number>> = {

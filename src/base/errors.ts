@@ -1,6 +1,6 @@
 /**
  * Errors that a caller can expect and handle. A broken invariant is no such error: it fails an
- * `assert` and ends the process. docs/errors.md has the gRPC and HTTP status of each code, and
+ * `assert` and ends the process. docs/design/errors.md has the gRPC and HTTP status of each code, and
  * advice.
  */
 export const ERROR_CODES = [

@@ -18,7 +18,7 @@ const MAX_MESSAGE_CHARS = 4_096;
 const MAX_DETAILS = 32;
 const MAX_ERROR_BYTES = 16 * 1024;
 
-/** The gRPC status for each code of SwarmError (docs/errors.md). */
+/** The gRPC status for each code of SwarmError (docs/design/errors.md). */
 const GRPC_STATUS: Readonly<Record<ErrorCode, status>> = {
   invalid_argument: status.INVALID_ARGUMENT,
   not_found: status.NOT_FOUND,

@@ -1,4 +1,4 @@
-import { writeFile } from "node:fs/promises";
+import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
 import { importProgram, programsUnavailable } from "../lab/programs.ts";
@@ -12,9 +12,8 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
-import { exampleIn } from "../support/examples.ts";
 
-/** Tests PostgreSQL and Redis on one host, as in docs/stateful.md. */
+/** Tests PostgreSQL and Redis on one host, with a migration, a scheduled dump and a companion. */
 
 const SQL = ["psql", "-U", "postgres", "-At", "-c"];
 const skip = labUnavailable() ?? programsUnavailable() ?? false;
@@ -27,7 +26,7 @@ t.test("PostgreSQL and Redis", { skip }, async t => {
   await importProgram("redis", [m1], ["redis:8"]);
   await importProgram("redis-exporter", [m1], ["oliver006/redis_exporter"]);
   const file = join(lab.dir, "shop.yml");
-  await writeFile(file, exampleIn("stateful.md", "## Example: PostgreSQL and Redis"));
+  await copyFile(new URL("databases.yaml", import.meta.url), file);
   const settings = ["env", "PASSWORD=example", "SHOP=swarmd/web:1"];
   const deploy = (): Promise<string> =>
     m1.exec([...settings, "swarmd", "stack", "deploy", "-c", file, "shop"]);

@@ -9,7 +9,7 @@ interface Origin {
   readonly by?: string;
 }
 
-/** A line of the feed (docs/monitoring.md). */
+/** A line of the feed (docs/design/feed.md). */
 export type FeedLine =
   | (FeedChange & Origin)
   | { readonly kind: "reset"; readonly index: number }

@@ -210,9 +210,9 @@ async function accessTable(): Promise<string> {
   return [...head, ...rows].join("\n");
 }
 
-t.test("docs/errors.md lists the permitted callers", async t => {
+t.test("docs/design/errors.md lists the permitted callers", async t => {
   const table = await accessTable();
-  const page = readFileSync(new URL("../../../docs/errors.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/design/errors.md", import.meta.url), "utf8");
   const written = page.split("\n").filter(line => /^\| (call|`[A-Z]\w+\.\w+`) \|/.test(line));
   t.same(
     written,
