@@ -7,6 +7,10 @@ export interface ChaosOptions {
   readonly keep: boolean;
   /** Whether to watch connections through the edge, instead of the history of requests to managers. */
   readonly edge: boolean;
+  /** Whether to play the life of a compose project instead. */
+  readonly project: boolean;
+  /** The only rounds of that life to play. Empty: all, until the time is up. */
+  readonly rounds: readonly number[];
 }
 
 const DEFAULT_MINUTES = 3;
@@ -14,11 +18,13 @@ export const DEFAULT_SEED = 1;
 const MAX_MINUTES = 24 * 60;
 const MAX_SEED = 0xffff_ffff;
 
-export const USAGE = `usage: npm run chaos -- [--minutes N] [--seed S] [--keep] [--edge]
+export const USAGE = `usage: npm run chaos -- [--minutes N] [--seed S] [--keep] [--edge | --project [--rounds A,B]]
   --minutes N   how long faults go on (default ${DEFAULT_MINUTES}; fractions are fine)
   --seed S      0..${MAX_SEED} (default ${DEFAULT_SEED}); the same seed chooses the same faults and requests
   --keep        leave the lab up and the records in .chaos/S, whatever comes out
-  --edge        watch long connections to host names, while hosts and tasks fail in a fixed order`;
+  --edge        watch long connections to host names, while hosts and tasks fail in a fixed order
+  --project     two users deploy, move and restore a compose project, while visitors write to it
+  --rounds A,B  play only these rounds of the seed, however long they take`;
 
 /** Throws an Error that names the wrong argument. */
 export function parseChaosArgs(args: readonly string[]): ChaosOptions {
@@ -27,16 +33,25 @@ export function parseChaosArgs(args: readonly string[]): ChaosOptions {
     seed: DEFAULT_SEED,
     keep: false,
     edge: false,
+    project: false,
+    rounds: [],
   };
   const rest = [...args];
   for (let flag = rest.shift(); flag !== undefined; flag = rest.shift()) {
     if (flag === "--keep") options = { ...options, keep: true };
     else if (flag === "--edge") options = { ...options, edge: true };
+    else if (flag === "--project") options = { ...options, project: true };
+    else if (flag === "--rounds") options = { ...options, rounds: roundsOf(rest.shift()) };
     else if (flag === "--minutes") options = { ...options, minutes: minutesOf(rest.shift()) };
     else if (flag === "--seed") options = { ...options, seed: seedOf(rest.shift()) };
     else throw new Error(`unknown argument "${flag}"`);
   }
   return options;
+}
+
+function roundsOf(text = ""): readonly number[] {
+  if (/^\d{1,4}(,\d{1,4})*$/.test(text)) return text.split(",").map(Number);
+  throw new Error(`--rounds takes numbers such as 3,7, not "${text}"`);
 }
 
 function minutesOf(text: string | undefined): number {

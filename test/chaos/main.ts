@@ -1,3 +1,5 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { cp, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
@@ -5,6 +7,7 @@ import { Lab } from "../lab/lab.ts";
 import { type LongOptions, watchConnections } from "../support/edge/long-connections.ts";
 import { type ChaosOptions, parseChaosArgs, USAGE } from "./args.ts";
 import { formatTimeline, formatViolations, summary } from "./core/report.ts";
+import { writeClockWrapper } from "./project/clock.ts";
 import { dropRecords, keepLogs, keepRecords } from "./records.ts";
 import { ChaosRun, type RunResult } from "./run.ts";
 
@@ -24,7 +27,7 @@ const CHAOS_DIR = join(CHECKOUT, ".chaos");
 const LAB_DIR = process.env["SWARMD_CHAOS_LAB_DIR"] ?? join(CHAOS_DIR, "lab");
 
 async function main(options: ChaosOptions, signal: AbortSignal): Promise<number> {
-  const dir = join(CHAOS_DIR, String(options.seed));
+  const dir = join(CHAOS_DIR, `${options.project ? "project-" : ""}${options.seed}`);
   await mkdir(CHAOS_DIR, { recursive: true });
   await dropRecords(dir);
   const lab = Lab.open(LAB_DIR);
@@ -47,6 +50,7 @@ async function onLab(
     console.log(`${((Date.now() - startedMs) / 1_000).toFixed(1).padStart(7)}  ${text}`);
   let run: ChaosRun | null = null;
   try {
+    if (options.project) return await playProject(lab, dir, options, signal);
     await lab.up({ swarmdBin: await copyOfBuild(dir) });
     say(`a cluster of ${lab.hosts().length} hosts is up, seed ${options.seed}`);
     signal.throwIfAborted();
@@ -63,6 +67,33 @@ async function onLab(
     console.error(failureAdvice(dir, options));
     return EXIT_FAILURE;
   }
+}
+
+async function playProject(
+  lab: Lab,
+  dir: string,
+  options: ChaosOptions,
+  signal: AbortSignal,
+): Promise<number> {
+  const swarmdBin = join(dir, "swarmd.mjs");
+  await mkdir(dir, { recursive: true });
+  await writeClockWrapper(swarmdBin, resolve(await copyOfBuild(dir)));
+  // Hosts would start it without the wrapper.
+  delete process.env["SWARMD_BIN"];
+  await lab.up({ swarmdBin, mode: "bare" });
+  const script = [process.execPath, "--import=tsx", join(import.meta.dirname, "project/main.ts")];
+  const [program = "", ...args] = lab.clientCommand([
+    ...script,
+    lab.dir,
+    dir,
+    ...process.argv.slice(2),
+  ]);
+  const [code] = await once(spawn(program, args, { stdio: "inherit", signal }), "exit");
+  signal.throwIfAborted();
+  if (code === 0) return 0;
+  await keepLogs(dir, lab);
+  console.log(failureAdvice(dir, options));
+  return EXIT_FAILURE;
 }
 
 /** Prints the connections that were lost without a good reason, and requests that went wrong. */
@@ -110,9 +141,9 @@ async function report(
   return EXIT_FAILURE;
 }
 
-function failureAdvice(dir: string, { minutes, seed }: ChaosOptions): string {
+function failureAdvice(dir: string, { minutes, seed, project }: ChaosOptions): string {
   return (
-    `seed ${seed}; again: npm run chaos -- --minutes ${minutes} --seed ${seed}\n` +
+    `seed ${seed}; again: npm run chaos --${project ? " --project" : ""} --minutes ${minutes} --seed ${seed}\n` +
     `logs and history: ${dir}`
   );
 }

@@ -60,6 +60,14 @@ export class LabHost {
     if (this.#hasDaemon) await startService(this.#lab.dir, this.#daemon);
   }
 
+  /** Boots a host that is off as a new server, without any of its data. */
+  async reinstall(): Promise<void> {
+    if (this.isPoweredOn()) throw new LabError(`${this.name} is powered on`);
+    const { data, docker, disk } = this.paths;
+    for (const path of [data, docker, disk]) await rm(path, { recursive: true, force: true });
+    await this.create();
+  }
+
   /** swarmd's pid as seen from outside the host; null when it does not run. */
   pid(): Promise<number | null> {
     return servicePid(this.#lab.dir, this.#daemon);
@@ -173,9 +181,9 @@ export class LabHost {
   }
 
   /** Reboots the host with its data on a small file system, which only the host itself sees. */
-  async useOwnDisk(): Promise<void> {
+  async useOwnDisk(sizeMb = 512): Promise<void> {
     await this.poweroff();
-    await makeOwnDisk(this.#lab.dir, this.name).finally(() => this.poweron());
+    await makeOwnDisk(this.#lab.dir, this.name, sizeMb).finally(() => this.poweron());
   }
 
   /**

@@ -9,18 +9,17 @@ import { must } from "./run.ts";
  * cache. Only that host mounts it, so the loop device goes with the host's power.
  */
 
-const SIZE = "512M";
 const TIMEOUT_MS = 60_000;
 
-/** Arguments: the disk's file, the host's folder. */
+/** Arguments: the disk's file, the host's folder, the size. */
 const MAKE = `set -e
-mkfs.ext4 -q -F -T default -m 0 "$1.new" ${SIZE}
+mkfs.ext4 -q -F -T default -m 0 "$1.new" "$3"
 mount -o loop "$1.new" /mnt
 cp -a "$2/data" "$2/docker" /mnt
 umount /mnt
 mv "$1.new" "$1"`;
 
-/** The same arguments, on the host. A commit of the journal could hide a missing flush. */
+/** The first two arguments, on the host. A commit of the journal could hide a missing flush. */
 const MOUNT = `set -e
 mkdir /run/.disk
 mount -o loop,commit=300 "$1" /run/.disk
@@ -41,10 +40,10 @@ open(my $backing, "<", "/sys/dev/block/$numbers/loop/backing_file")
 ioctl($dir, 0x8004587D, my $flags = pack("L", 2)) or die "ioctl: $!\\n";`;
 
 /** The host must be off. */
-export async function makeOwnDisk(labDir: string, host: string): Promise<void> {
+export async function makeOwnDisk(labDir: string, host: string, sizeMb: number): Promise<void> {
   const { disk, dir } = hostPaths(labDir, host);
   if (existsSync(disk)) throw new LabError(`${host} has its own disk already`);
-  const command = ["unshare", "--mount", "sh", "-c", MAKE, "sh", disk, dir];
+  const command = ["unshare", "--mount", "sh", "-c", MAKE, "sh", disk, dir, `${sizeMb}M`];
   await must(host, command, { timeoutMs: TIMEOUT_MS });
 }
 

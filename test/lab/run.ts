@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { gatherOutput } from "../../src/system/output.ts";
 import { LabError } from "./errors.ts";
 
@@ -7,6 +7,7 @@ export interface RunOptions {
   readonly timeoutMs?: number;
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string;
+  readonly onStart?: (child: ChildProcess) => void;
 }
 
 export interface RunResult {
@@ -18,7 +19,7 @@ export interface RunResult {
 const DEFAULT_TIMEOUT_MS = 60_000;
 const MAX_OUTPUT_BYTES = 16 * 1024 * 1024;
 const MAX_QUOTED_CHARS = 2_000;
-const TIMED_OUT_CODE = 124;
+export const TIMED_OUT_CODE = 124;
 const SIGNAL_CODE_BASE = 128;
 
 const PASSED_ON = ["HOME", "LANG", "LC_ALL", "TERM", "USER", "TMPDIR"];
@@ -45,6 +46,7 @@ export function run(command: readonly string[], options: RunOptions = {}): Promi
       detached: true,
       stdio: "pipe",
     });
+    options.onStart?.(child);
     const stdout = gatherOutput(child.stdout, MAX_OUTPUT_BYTES);
     const stderr = gatherOutput(child.stderr, MAX_OUTPUT_BYTES);
     let timedOut = false;

@@ -27,20 +27,25 @@ export class FaultyS3 {
     this.#target = new URL(address.slice("s3:".length));
   }
 
-  static async start(address: string): Promise<FaultyS3> {
+  static async start(address: string, listenAddr = "127.0.0.1"): Promise<FaultyS3> {
     const proxy = new FaultyS3(address);
-    await once(proxy.#server.listen(0, "127.0.0.1"), "listening");
+    await once(proxy.#server.listen(0, listenAddr), "listening");
     return proxy;
   }
 
   get address(): string {
-    const { port } = this.#server.address() as AddressInfo;
-    return `s3:http://127.0.0.1:${port}${this.#target.pathname}`;
+    const { address, port } = this.#server.address() as AddressInfo;
+    return `s3:http://${address}:${port}${this.#target.pathname}`;
   }
 
   async during<T>(dir: string, trouble: Trouble, work: () => Promise<T>): Promise<T> {
     this.#troubles.set(dir, { ...trouble, hits: new Map() });
     return work().finally(() => this.#troubles.delete(dir));
+  }
+
+  /** Ends the requests that a time-out has left open, and all others. */
+  hangUp(): void {
+    this.#server.closeAllConnections();
   }
 
   stop(): void {

@@ -251,12 +251,21 @@ t.test("the meaning of answers", async t => {
 });
 
 t.test("command line", async t => {
-  t.same(parseChaosArgs([]), { minutes: 3, seed: DEFAULT_SEED, keep: false, edge: false });
+  t.same(parseChaosArgs([]), {
+    minutes: 3,
+    seed: DEFAULT_SEED,
+    keep: false,
+    edge: false,
+    project: false,
+    rounds: [],
+  });
   t.same(parseChaosArgs(["--minutes", "0.5", "--seed", "42", "--keep"]), {
     minutes: 0.5,
     seed: 42,
     keep: true,
     edge: false,
+    project: false,
+    rounds: [],
   });
   t.match(parseChaosArgs(["--edge"]), { edge: true });
   t.throws(() => parseChaosArgs(["--minutes", "0"]), /--minutes takes/);

@@ -7,6 +7,7 @@ import type {
   Rest,
   Visit,
 } from "../../chaos/project/core/history.ts";
+import { FOREIGN_RECORD } from "../../chaos/project/core/history.ts";
 import { meetingsOf, meetingsTable } from "../../chaos/project/core/meetings.ts";
 import { ACTIONS, type Action, FAULTS, roundsOf } from "../../chaos/project/core/plan.ts";
 import { violationsOf } from "../../chaos/project/core/rules.ts";
@@ -69,6 +70,7 @@ t.test("data", async t => {
   });
   const restore = { stores: ["sqlite"], toMs: 1_500, startMs: 3_000, endMs: 4_000 } as const;
   t.same(broken(read(1, 2, 5)), []);
+  t.same(broken(read(1, 2, 5, FOREIGN_RECORD)), ["data"]);
   t.same(broken(read(1, 5)), ["data"]);
   t.same(broken({ ...read(1, 5), restores: [restore] }), []);
   t.same(broken({ ...read(5), restores: [restore] }), ["data"], "before the named time");

@@ -10,7 +10,7 @@ import type { Action, FaultKind } from "./plan.ts";
 
 /** How a command that fails says that something has changed, or may have. */
 const ADMITS_CHANGE =
-  /goes on|go on|continues|may have|keep trying|^Remov|rolled back|returned to/im;
+  /goes on|go on|continu(es|ing)|may have|keep trying|^Remov|rolled back|returned to|is back at|has replaced release| on \S+ now/im;
 
 /** These change nothing that the start-first service needs. */
 const GOOD_RELEASES: readonly Action[] = [
@@ -23,6 +23,10 @@ const GOOD_RELEASES: readonly Action[] = [
 ];
 /** These leave all hosts and daemons alone. */
 const OUTER_FAULTS: readonly FaultKind[] = ["kill-command", "full-bucket", "bucket-fails"];
+
+export function mayHaveChanged({ code, output }: Command): boolean {
+  return code === 0 || code === null || ADMITS_CHANGE.test(output);
+}
 
 function falseSuccesses({ commands }: PlayedRound, command: Command): readonly string[] {
   // The work of a command that has failed may go on after its end.
@@ -41,9 +45,7 @@ function falseSuccesses({ commands }: PlayedRound, command: Command): readonly s
 }
 
 function silentChanges({ commands, before, after }: PlayedRound): readonly string[] {
-  const open = commands.filter(
-    ({ code, output }) => code === 0 || code === null || ADMITS_CHANGE.test(output),
-  );
+  const open = commands.filter(mayHaveChanged);
   return Object.entries(after.facts).flatMap(([name, value]) => {
     const earlier = before.facts[name] ?? value;
     if (value === earlier || open.some(({ effect }) => name in effect)) return [];

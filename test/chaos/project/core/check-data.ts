@@ -1,6 +1,7 @@
 import { listed } from "../../../../src/base/text.ts";
 import {
   type Finding,
+  FOREIGN_RECORD,
   overlap,
   type ProjectHistory,
   type Reading,
@@ -30,9 +31,17 @@ function losses(history: ProjectHistory, { atMs, contents }: Reading): readonly 
   });
 }
 
+function foreignData({ contents }: Reading): readonly string[] {
+  const stores = STORES.filter(store => contents[store]?.includes(FOREIGN_RECORD));
+  return stores.map(store => `${store} has the data of a drill or of a checkout`);
+}
+
 export function checkData(history: ProjectHistory): readonly Finding[] {
   return history.readings.flatMap(reading =>
-    losses(history, reading).map(text => ({ atMs: reading.atMs, text })),
+    [...losses(history, reading), ...foreignData(reading)].map(text => ({
+      atMs: reading.atMs,
+      text,
+    })),
   );
 }
 

@@ -22,6 +22,9 @@ export interface Visit extends Span {
   readonly server: string;
 }
 
+/** Only drills and developers write it. */
+export const FOREIGN_RECORD = 999_999_999;
+
 /** The records in some stores. */
 export type Contents = { readonly [Name in Store]?: readonly number[] };
 

@@ -1,0 +1,51 @@
+import { cp, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+const SHOP = join(import.meta.dirname, "shop");
+
+export const DATABASES = ["db", "database"] as const;
+/** Further mounts of the service `notes`. The last one needs Docker Engine 26. */
+export const MOUNTS = [
+  "./web:/web:ro",
+  "./uploads:/public:ro",
+  "./uploads/files:/uploads/files",
+] as const;
+
+export interface Edits {
+  /** Its first word says how the release behaves: see `shop/web/start`. */
+  readonly version: string;
+  readonly database: string;
+  readonly mount: string;
+  readonly token: string;
+}
+
+/** One user's copy of the project. Nobody merges, so each deployment undoes the other user's edits. */
+export class Checkout {
+  readonly dir: string;
+  edits: Edits = { version: "", database: DATABASES[0], mount: MOUNTS[0], token: "first" };
+
+  private constructor(dir: string) {
+    this.dir = dir;
+  }
+
+  static async create(dir: string): Promise<Checkout> {
+    await cp(SHOP, dir, { recursive: true });
+    const checkout = new Checkout(dir);
+    await checkout.edit({ version: "good-0" });
+    return checkout;
+  }
+
+  async edit(edits: Partial<Edits>): Promise<void> {
+    this.edits = { ...this.edits, ...edits };
+    const file = await readFile(join(SHOP, "compose.yaml"), "utf8");
+    await this.write(
+      "compose.yaml",
+      file.replace(/@(\w+)@/g, (_, name: keyof Edits) => this.edits[name]),
+    );
+    await this.write("token", this.edits.token);
+  }
+
+  write(path: string, text: string): Promise<void> {
+    return writeFile(join(this.dir, path), text);
+  }
+}

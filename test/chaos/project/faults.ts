@@ -1,0 +1,130 @@
+import { SeededRng } from "../../../src/base/rng.ts";
+import type { NodeView } from "../../lab/cluster.ts";
+import type { LabHost } from "../../lab/lab.ts";
+import { Chance } from "../../sim/chance.ts";
+import { FAULTS, REQUEST_KINDS, type Trouble } from "../../support/faulty-s3.ts";
+import { pause } from "../pause.ts";
+import { setClock } from "./clock.ts";
+import type { Span } from "./core/history.ts";
+import type { Fault, FaultKind } from "./core/plan.ts";
+import { NEVER } from "./user.ts";
+import { BUCKET_FOLDER, type World } from "./world.ts";
+
+const JUMP_MS = 3 * 3_600_000;
+/** `fallocate` leaves the last blocks. */
+const FILL = `fallocate -l $(($(df -k --output=avail "$1" | tail -n 1) - 4096))K "$1/filler"; ! cat /dev/zero >>"$1/filler"`;
+
+interface Scene {
+  readonly world: World;
+  readonly chance: Chance;
+  readonly leader: string | undefined;
+  /** Says where the fault is, and resolves when it should end. */
+  readonly last: (where: string) => Promise<void>;
+}
+
+type Act = (host: LabHost) => Promise<unknown>;
+
+function onHost(
+  { world, chance, last }: Scene,
+  begin: Act,
+  end: Act,
+  name?: string,
+): Promise<void> {
+  const host = world.sound.find(one => one.name === name) ?? chance.pick(world.sound);
+  return world.claim(host, async () => {
+    await begin(host);
+    await last(host.name);
+    await end(host);
+  });
+}
+
+async function inBucket(
+  { world, last }: Scene,
+  { kind, fault }: Omit<Trouble, "onHit">,
+): Promise<void> {
+  await world.bucket.during(BUCKET_FOLDER, { kind, fault, onHit: () => undefined }, () =>
+    last(`${kind}: ${fault}`),
+  );
+  if (fault === "time-out") world.bucket.hangUp();
+}
+
+const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> = {
+  "kill-command": async ({ world, chance }) => {
+    const signal = chance.pick(["SIGINT", "SIGKILL"] as const);
+    world.say(`FAULT ${signal} to ${world.running.size} commands`);
+    for (const child of world.running) child.kill(signal);
+  },
+  "kill-leader": scene =>
+    onHost(
+      scene,
+      host => host.kill(),
+      host => host.start(),
+      scene.leader,
+    ),
+  "kill-engine": scene =>
+    onHost(
+      scene,
+      host => host.killEngine(),
+      host => host.startEngine(),
+    ),
+  "power-cut": scene =>
+    onHost(
+      scene,
+      host => host.poweroff({ losesCache: true }),
+      host => host.poweron(),
+    ),
+  // Visitors and the bucket still reach the host.
+  "cut-off": scene => {
+    const { lab, hosts } = scene.world;
+    const links =
+      (change: "partition" | "unpartition"): Act =>
+      host =>
+        Promise.all(hosts.filter(one => one !== host).map(one => lab[change](host.name, one.name)));
+    return onHost(scene, links("partition"), links("unpartition"));
+  },
+  "full-disk": scene =>
+    onHost(
+      scene,
+      host => host.exec(["sh", "-c", FILL, "sh", host.paths.docker]),
+      host => host.exec(["rm", `${host.paths.docker}/filler`]),
+    ),
+  // As providers answer at the limit of an account.
+  "full-bucket": scene => inBucket(scene, { kind: "PUT", fault: "403" }),
+  "bucket-fails": scene =>
+    inBucket(scene, { kind: scene.chance.pick(REQUEST_KINDS), fault: scene.chance.pick(FAULTS) }),
+  "clock-jump": async scene => {
+    const { world, chance, leader } = scene;
+    const jump = {
+      byMs: chance.pick([JUMP_MS, -JUMP_MS]),
+      startMs: Date.now(),
+      endMs: Date.now() + JUMP_MS / 2,
+    };
+    world.jumps.push(jump);
+    const last = (name: string) => scene.last(`${name}, by ${jump.byMs} ms`);
+    await onHost(
+      { ...scene, last },
+      host => setClock(host, jump.byMs),
+      host => setClock(host, 0),
+      chance.is(0.5) ? leader : undefined,
+    );
+    jump.endMs = Date.now();
+  },
+};
+
+/** Call it at the start of the round. Returns when the fault is over. */
+export async function inject(
+  world: World,
+  { kind, afterMs, forMs, seed }: Fault,
+  nodes: readonly NodeView[],
+): Promise<Span> {
+  const leader = nodes.find(node => node.ManagerStatus?.Leader)?.Description?.Hostname;
+  await pause(afterMs, NEVER);
+  const startMs = Date.now();
+  const last = async (where: string): Promise<void> => {
+    world.say(`FAULT ${kind}: ${where}`);
+    await pause(forMs, NEVER);
+    world.say(`FAULT ${kind} ends`);
+  };
+  await INJECTIONS[kind]({ world, chance: new Chance(new SeededRng(seed)), leader, last });
+  return { startMs, endMs: Date.now() };
+}

@@ -1,0 +1,33 @@
+import { readdir } from "node:fs/promises";
+import type { World } from "./world.ts";
+
+/** While the project runs. */
+const OF_WORK = `
+docker volume ls -q | sed -n 's/^swarmd-stage-/volume &/p'
+docker ps --filter status=paused --format 'paused container {{.Names}}'
+ps -C rsync,restic,tar -o args= | sed 's/^/process /'`;
+
+/** After `compose down`. */
+const OF_PROJECT = `
+docker ps --filter name=shop_ --format 'container {{.Names}}'
+docker network ls --filter name=shop_ --format 'network {{.Name}}'
+ip -o link | awk -F '[:@] *' '$2 ~ /^veth/ { print "device " $2 }'`;
+
+async function onHosts({ hosts }: World, script: string): Promise<readonly string[]> {
+  const lists = hosts.map(async host => {
+    const lines = (await host.exec(["sh", "-ec", script])).split("\n").filter(Boolean);
+    return lines.map(line => `${line} on ${host.name}`);
+  });
+  return (await Promise.all(lists)).flat();
+}
+
+export async function leftoversOfWork(world: World, bucketDir: string): Promise<readonly string[]> {
+  const locks = (await readdir(bucketDir, { recursive: true })).filter(path =>
+    path.includes("/locks/"),
+  );
+  return [...(await onHosts(world, OF_WORK)), ...locks.map(path => `lock ${path}`)];
+}
+
+export function leftoversOfProject(world: World): Promise<readonly string[]> {
+  return onHosts(world, OF_PROJECT);
+}

@@ -1,0 +1,5 @@
+FROM busybox
+COPY start /start
+ARG VERSION
+ENV VERSION=$VERSION
+CMD ["sh", "/start"]
