@@ -1,6 +1,7 @@
 /** The architecture as rules: a rule that nothing enforces decays. See docs/architecture.md. */
-const CORE = "^(src/[^/]+|cli/(compose|from-swarm|hosts|project))/core/";
+const CORE = "^(src/[^/]+|cli/(compose|compose-file|from-swarm|hosts))/core/";
 const FOUNDATION = "^src/(base|model)/";
+const COMPOSE_READER = "^cli/(compose-file|stack/requests)/";
 
 module.exports = {
   forbidden: [
@@ -139,8 +140,8 @@ module.exports = {
       name: "compose-reader-stands-alone",
       comment: "Compose files become requests to the API, without the rest of the command line.",
       severity: "error",
-      from: { path: "^cli/compose/" },
-      to: { path: "^(src|cli)/", pathNot: [FOUNDATION, "^cli/compose/"] },
+      from: { path: COMPOSE_READER },
+      to: { path: "^(src|cli)/", pathNot: [FOUNDATION, COMPOSE_READER] },
     },
     {
       name: "system-at-the-edge",

@@ -1,6 +1,6 @@
 import { decodeText } from "../src/base/text.ts";
-import { literalValues, parseEnvFile } from "./compose/core/env-file.ts";
-import { readBytes } from "./compose/read-bytes.ts";
+import { literalValues, parseEnvFile } from "./compose-file/core/env-file.ts";
+import { readBytes } from "./compose-file/read-bytes.ts";
 import type { CliContext } from "./context.ts";
 
 /**

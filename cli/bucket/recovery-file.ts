@@ -2,7 +2,7 @@ import { open, stat, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDir } from "../../src/files/durable.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
-import { readBytes } from "../compose/read-bytes.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 
 /** The recovery file has all that is needed to read a bucket. A shell can run it to get the variables. */

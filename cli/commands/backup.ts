@@ -8,7 +8,7 @@ import type { ClusterImageView } from "../../src/model/answers/cluster-image-vie
 import { isRecoveryFile, readRecoveryFile } from "../bucket/recovery-file.ts";
 import type { Addresses } from "../bucket/restore.ts";
 import { restoreCluster } from "../bucket/restore.ts";
-import { readBytes } from "../compose/read-bytes.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { ensureDaemon } from "./swarm.ts";

@@ -1,20 +1,20 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { collect, passOn } from "../argv.ts";
+import type { ConfigFlags } from "../compose/config.ts";
+import type { DownFlags } from "../compose/down.ts";
+import type { ProjectFlags } from "../compose/open.ts";
+import type { RunFlags } from "../compose/run.ts";
+import type { ProjectExecFlags, ProjectLogFlags, PsFlags } from "../compose/services.ts";
+import type { UpFlags } from "../compose/up.ts";
 import type { CliContext } from "../context.ts";
 import { timeoutFlag } from "../follow.ts";
-import type { ConfigFlags } from "../project/config.ts";
-import type { DownFlags } from "../project/down.ts";
-import type { ProjectFlags } from "../project/open.ts";
-import type { RunFlags } from "../project/run.ts";
-import type { ProjectExecFlags, ProjectLogFlags, PsFlags } from "../project/services.ts";
-import type { UpFlags } from "../project/up.ts";
-import { interruptJobsFlag } from "../stack/job-wait.ts";
+import { interruptJobsFlag } from "../releases/job-wait.ts";
 import { addFormatFlags } from "./shared.ts";
 
 /** Other commands need not wait until the reader of compose files is loaded. */
-const load = (): Promise<typeof import("../project/commands.ts")> =>
-  import("../project/commands.ts");
+const load = (): Promise<typeof import("../compose/commands.ts")> =>
+  import("../compose/commands.ts");
 
 /** Scripts for docker compose have these flags, which ask for what swarmd does anyway. */
 function accepted(command: Command, ...flags: readonly string[]): Command {

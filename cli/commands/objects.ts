@@ -3,7 +3,7 @@ import { errorMessage } from "../../src/base/errors.ts";
 import { collect } from "../argv.ts";
 import { eachOf } from "../changes.ts";
 import { filtersQuery } from "../client.ts";
-import { readBytes } from "../compose/read-bytes.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { WaitFlags } from "../follow.ts";

@@ -3,9 +3,9 @@ import { csvFields } from "../../src/model/text/csv-pairs.ts";
 import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { timeoutFlag } from "../follow.ts";
+import { interruptJobsFlag } from "../releases/job-wait.ts";
 import { usage } from "../service/parse.ts";
 import type { ConfigFlags, DeployFlags, Surroundings } from "../stack/deploy.ts";
-import { interruptJobsFlag } from "../stack/job-wait.ts";
 
 /**
  * As in docker, the flag can be repeated and can contain several paths as CSV.

@@ -7,12 +7,12 @@ import {
 } from "../../src/model/state/old-swarm.ts";
 import { fingerprint } from "../../src/system/fingerprint.ts";
 import type { ApiClient } from "../client.ts";
-import { authHeader } from "../compose/service-image.ts";
 import { confirm } from "../confirm.ts";
 import { CliError } from "../errors.ts";
 import { untilReady } from "../hosts/check.ts";
 import { until } from "../hosts/until.ts";
 import { updateNode } from "../node/update.ts";
+import { authHeader } from "../stack/requests/service-image.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { moveContainers } from "./containers.ts";
 import { serviceCopies } from "./copy.ts";

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../src/base/errors.ts";
 import { csvPairs } from "../../src/model/text/csv-pairs.ts";
-import { readBytes } from "../compose/read-bytes.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 
 /** Docker's `ExternalCA`. */

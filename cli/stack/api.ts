@@ -1,5 +1,5 @@
 import { type ApiClient, orNull } from "../client.ts";
-import type { StackApi } from "../compose/api.ts";
+import type { StackApi } from "./requests/api.ts";
 
 /** The daemon's API for deployments of stacks. */
 export function stackApi(client: Pick<ApiClient, "get" | "call">): StackApi {

@@ -1,16 +1,16 @@
-import { checkStackName } from "../compose/core/names.ts";
-import { printFile, withEscapedDollars } from "../compose/core/print.ts";
-import { type DeployOptions, deployStack } from "../compose/deploy.ts";
-import { loadStackFiles, type StackFileDeps } from "../compose/files.ts";
-import { readBytes } from "../compose/read-bytes.ts";
-import { registryAuth } from "../compose/registry-auth.ts";
-import { writeYaml } from "../compose/yaml-write.ts";
+import { checkStackName } from "../compose-file/core/names.ts";
+import { printFile, withEscapedDollars } from "../compose-file/core/print.ts";
+import { loadStackFiles, type StackFileDeps } from "../compose-file/files.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
+import { writeYaml } from "../compose-file/yaml-write.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { waitForServices } from "../service/progress.ts";
 import { stackApi } from "./api.ts";
 import { composeFiles } from "./find-file.ts";
-import { type JobWaitFlags, waitForJobs } from "./job-wait.ts";
+import { type DeployOptions, deployStack } from "./requests/deploy.ts";
+import { registryAuth } from "./requests/registry-auth.ts";
 
 /** The parts of the caller's environment that compose files can refer to. */
 export interface Surroundings {

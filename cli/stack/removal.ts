@@ -1,12 +1,12 @@
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
 import { ApiError, filtersQuery } from "../client.ts";
-import { removeStack } from "../compose/remove.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
 import type { ApiNode, ApiTask } from "../types.ts";
 import { stackApi } from "./api.ts";
+import { removeStack } from "./requests/remove.ts";
 
 export function ofStack(stack: string, more: readonly string[] = []): string | undefined {
   return filtersQuery([...more, `label=${STACK_LABEL}=${stack}`]);

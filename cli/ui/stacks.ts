@@ -1,11 +1,11 @@
 import type { StackReport } from "../../src/model/answers/stack-report.ts";
 import type { ApiClient } from "../client.ts";
-import { composeError } from "../compose/core/errors.ts";
-import { checkStackName } from "../compose/core/names.ts";
-import { type DeployDeps, deployStack, planStack } from "../compose/deploy.ts";
-import { loadStackFiles } from "../compose/files.ts";
-import { removeStack } from "../compose/remove.ts";
+import { composeError } from "../compose-file/core/errors.ts";
+import { checkStackName } from "../compose-file/core/names.ts";
+import { loadStackFiles } from "../compose-file/files.ts";
 import { stackApi } from "../stack/api.ts";
+import { type DeployDeps, deployStack, planStack } from "../stack/requests/deploy.ts";
+import { removeStack } from "../stack/requests/remove.ts";
 
 /** Requests of the page that the page's server carries out itself, with many calls of the daemon. */
 

@@ -5,7 +5,7 @@ import { pack } from "tar-stream";
 import { errorMessage } from "../../src/base/errors.ts";
 import { MANIFEST, manifestText } from "../../src/model/volumes/fill-manifest.ts";
 import { NO_MANIFEST, SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
-import { journalsOf } from "../project/databases.ts";
+import { journalsOf } from "../compose/databases.ts";
 import { CHANGED, importFailure } from "./directory-archive.ts";
 
 const PERMISSIONS = 0o777;

@@ -5,7 +5,7 @@ import type { Logger } from "../base/logger.ts";
 import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { PeerInfo, RaftNode } from "../raft/ports.ts";
 import { NO_LEADER_TEXT, noLeader } from "./core/errors.ts";
-import { LogProgress } from "./core/log-progress.ts";
+import { LogProgress } from "./core/tasks/log-progress.ts";
 import {
   type ControlClient,
   OPERATIONS,

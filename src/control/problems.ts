@@ -6,10 +6,10 @@ import { heldCertificate } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import { parseCertificate, type Validity, validityOf } from "../pki/certificate.ts";
+import { withTraffic } from "./core/edge/site-traffic.ts";
+import { Sites } from "./core/edge/sites.ts";
 import type { CertificateSpan } from "./core/problems/expiry.ts";
 import { type ProblemFacts, problemsOf } from "./core/problems/problems.ts";
-import { withTraffic } from "./core/site-traffic.ts";
-import { Sites } from "./core/sites.ts";
 
 /** By row, because parsing takes longer than all the rest. */
 const VALIDITIES = new WeakMap<object, Validity | null>();

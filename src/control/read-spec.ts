@@ -6,9 +6,9 @@ import { knownSchedule } from "../model/service/schedule.ts";
 import type { StateView } from "../model/state/view.ts";
 import { normalizeServiceSpec, validateServiceSpec } from "../model/validation/service.ts";
 import { readDueTimes } from "../orchestrator/due-times.ts";
-import { withMainService } from "./core/companions.ts";
+import { resolveNetworks } from "./core/conflicts/references.ts";
 import { findService } from "./core/lookup.ts";
-import { resolveNetworks } from "./core/references.ts";
+import { withMainService } from "./core/services/companions.ts";
 
 export interface SentSpec {
   /** Docker's JSON, not validated yet. */

@@ -3,7 +3,7 @@ import type { IdSource } from "../base/ids.ts";
 import { TABLE_NAMES } from "../model/state/rows.ts";
 import { applyTransaction } from "../state/core/apply.ts";
 import type { OperationContext } from "./context.ts";
-import { copyOfState } from "./core/state-copy.ts";
+import { copyOfState } from "./core/planning/state-copy.ts";
 
 /** A context in which operations change a copy of the state, and nothing else. */
 export async function trialOf(ctx: OperationContext): Promise<OperationContext> {

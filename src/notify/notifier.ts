@@ -1,10 +1,10 @@
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
+import { askTraffic } from "../control/core/edge/site-traffic.ts";
 import { hostOf } from "../control/core/lookup.ts";
 import type { ManagerStanding } from "../control/core/problems/hosts.ts";
 import { isUnexamined } from "../control/core/problems/unexamined.ts";
-import { askTraffic } from "../control/core/site-traffic.ts";
 import { findProblems } from "../control/problems.ts";
 import { needsAttention, type Problem } from "../model/answers/problem.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";

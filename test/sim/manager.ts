@@ -4,7 +4,7 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { ForwardingClient } from "../../src/control/client.ts";
-import { newLeaderPlanners } from "../../src/control/core/leader-planners.ts";
+import { newLeaderPlanners } from "../../src/control/core/planning/leader-planners.ts";
 import type { LeaderTransport } from "../../src/control/ports.ts";
 import { ControlService } from "../../src/control/service.ts";
 import { Leadership } from "../../src/daemon/leader/leadership.ts";

@@ -1,6 +1,6 @@
 import { errorMessage, isSwarmError } from "../../src/base/errors.ts";
-import { createIngress } from "../../src/control/core/network-plan.ts";
-import { createServiceChanges } from "../../src/control/core/service-rows.ts";
+import { createIngress } from "../../src/control/core/networks/network-plan.ts";
+import { createServiceChanges } from "../../src/control/core/services/service-rows.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import { STATE_FEATURES } from "../../src/model/validation/state-features.ts";

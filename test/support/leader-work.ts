@@ -4,7 +4,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { errandsOf } from "../../src/bucket/core/agenda.ts";
 import { bucketView } from "../../src/bucket/core/standing.ts";
-import { newLeaderPlanners } from "../../src/control/core/leader-planners.ts";
+import { newLeaderPlanners } from "../../src/control/core/planning/leader-planners.ts";
 import { findProblems } from "../../src/control/problems.ts";
 import { ChangeEncoder } from "../../src/dispatcher/core/change-encoder.ts";
 import { EdgeSites } from "../../src/dispatcher/core/edge-sites.ts";

@@ -1,5 +1,8 @@
-import { checkAffinity } from "../../src/control/core/affinity.ts";
-import { createServiceChanges, updateServiceChanges } from "../../src/control/core/service-rows.ts";
+import { checkAffinity } from "../../src/control/core/conflicts/affinity.ts";
+import {
+  createServiceChanges,
+  updateServiceChanges,
+} from "../../src/control/core/services/service-rows.ts";
 import type { Labels, NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { Service, Task } from "../../src/model/state/rows.ts";
 import { isWanted } from "../../src/model/state/task-state.ts";

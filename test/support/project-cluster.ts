@@ -2,7 +2,7 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { checkOperation } from "../../src/control/access/rules.ts";
 import type { OperationContext } from "../../src/control/context.ts";
-import { newLeaderPlanners } from "../../src/control/core/leader-planners.ts";
+import { newLeaderPlanners } from "../../src/control/core/planning/leader-planners.ts";
 import {
   OPERATIONS,
   type OperationArgs,

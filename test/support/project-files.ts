@@ -10,9 +10,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import type { Project } from "../../cli/project/core/project.ts";
-import type { PathFacts } from "../../cli/project/core/sources.ts";
-import { type ProjectOptions, readProject } from "../../cli/project/read.ts";
+import type { Project } from "../../cli/compose/core/project.ts";
+import type { PathFacts } from "../../cli/compose/core/sources.ts";
+import { type ProjectOptions, readProject } from "../../cli/compose/read.ts";
 
 /** Contents by relative path. A path that ends with a slash is an empty directory. */
 export type Files = Readonly<Record<string, string | Uint8Array>>;

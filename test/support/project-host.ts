@@ -3,12 +3,12 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer, json } from "node:stream/consumers";
-import { NO_MEMORY, type PathMemory, pathMemory } from "../../cli/project/core/path-memory.ts";
-import { type Look, volumesToRead } from "../../cli/project/core/project-paths.ts";
-import type { ReadyImage } from "../../cli/project/core/sources.ts";
-import { sourcesOf, translate } from "../../cli/project/core/translate.ts";
-import { packFiles } from "../../cli/project/files-image.ts";
-import { lookAt } from "../../cli/project/path-content.ts";
+import { NO_MEMORY, type PathMemory, pathMemory } from "../../cli/compose/core/path-memory.ts";
+import { type Look, volumesToRead } from "../../cli/compose/core/project-paths.ts";
+import type { ReadyImage } from "../../cli/compose/core/sources.ts";
+import { sourcesOf, translate } from "../../cli/compose/core/translate.ts";
+import { packFiles } from "../../cli/compose/files-image.ts";
+import { lookAt } from "../../cli/compose/path-content.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";

@@ -1,7 +1,7 @@
 import { newAllocators } from "../../src/allocator/core/allocator.ts";
 import { RngIdSource } from "../../src/base/ids.ts";
 import { type Rng, randomInt, SeededRng } from "../../src/base/rng.ts";
-import { nodeRemoval } from "../../src/control/ops/nodes.ts";
+import { nodeRemoval } from "../../src/control/ops/nodes/nodes.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { NO_SPEC } from "../../src/model/api/service-spec.ts";
 import type { FoundVolume } from "../../src/model/node/volume-work.ts";

@@ -1,63 +1,50 @@
-import { isSwarmError } from "../../../src/base/errors.ts";
-import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
-import { parseImageReference } from "../../../src/model/text/reference.ts";
-import { composeError } from "./errors.ts";
+import { fnvHash } from "../../../src/base/hash.ts";
+import { isDnsName } from "../../../src/model/api/validate-names.ts";
+import { scoped } from "../../../src/model/state/stack-names.ts";
 
-export const IMAGE_LABEL = "com.docker.stack.image";
-export const DEFAULT_NETWORK = "default";
+/** Names that `swarmd compose` makes up. Volumes have them, so they must never change. */
 
-export function stackLabels(
-  stack: string,
-  own: Readonly<Record<string, string>> = {},
-): Record<string, string> {
-  return { ...own, [STACK_LABEL]: stack };
+const SLUG_MAX = 30;
+const HASH_DIGITS = 6;
+const NAME_MAX = 63;
+
+/** Lower-case letters and digits with single dashes between them, as all kinds of names allow. */
+function slug(text: string, max: number): string {
+  const words = text.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
+  return words.slice(-max).replaceAll(/^-|-$/g, "");
 }
 
-export function checkStackName(stack: string): void {
-  if (stack.replace(/^[\s"']+/, "") === "") {
-    throw composeError(`invalid stack name: ${JSON.stringify(stack)}`);
-  }
+/** A readable name that differs for different texts. */
+export function uniqueName(text: string, max = SLUG_MAX): string {
+  const hash = fnvHash(text).toString(16).padStart(HASH_DIGITS, "0").slice(-HASH_DIGITS);
+  return `${slug(text, max) || "root"}-${hash}`;
 }
 
-/** These networks exist on every Engine, and do not support aliases. */
-export function isBuiltInNetwork(name: string): boolean {
-  return ["default", "bridge", "host", "none"].includes(name) || name.startsWith("container:");
+/** Such a name ends with a hash and a slot. That of a project's path ends with the hash. */
+export function isAnonymousVolume(name: string): boolean {
+  return /-[0-9a-f]{6}-\d{1,5}$/.test(name);
 }
 
-export function checkImage(service: string, image: string): void {
-  const where = `invalid image reference for service ${service}`;
-  if (image === "") throw composeError(`${where}: no image specified`);
-  // Docker accepts the id of an image here.
-  if (/^[a-f0-9]{64}$/.test(image)) return;
-  try {
-    parseImageReference(image);
-  } catch (error) {
-    if (!isSwarmError(error)) throw error;
-    throw composeError(`${where}: ${error.message}`);
-  }
+/** Whether a project's path that ends with this name has such a volume. */
+export function isVolumeOfFile(volume: string, name: string): boolean {
+  return new RegExp(`[_-]${slug(name, SLUG_MAX)}-[0-9a-f]{6}$`).test(volume);
 }
 
-/**
- * Shortens the image's name and adds the tag `latest` if there is none. Returns an invalid
- * reference unchanged.
- */
-export function taggedImage(image: string): string {
-  try {
-    const { domain, path, tag, digest } = parseImageReference(image);
-    const hub = domain === "docker.io";
-    const short = hub ? path.replace(/^library\/(?=[^/]+$)/, "") : `${domain}/${path}`;
-    const withTag = tag === "" && digest === "" ? `${short}:latest` : short + suffix(":", tag);
-    return withTag + suffix("@", digest);
-  } catch (error) {
-    if (isSwarmError(error)) return image;
-    throw error;
-  }
+/** The name itself if the cluster accepts it for a service or network of the project, else a valid one. */
+export function innerName(project: string, name: string): string {
+  if (isDnsName(name) && isDnsName(scoped(project, name))) return name;
+  const room = NAME_MAX - scoped(project, "-").length - HASH_DIGITS;
+  return uniqueName(name, Math.max(1, Math.min(SLUG_MAX, room)));
 }
 
-function suffix(mark: string, text: string): string {
-  return text === "" ? "" : mark + text;
+/** Names of images allow fewer forms than those of projects and services. */
+export function repositoryName(project: string, name: string): string {
+  const full = scoped(project, name).toLowerCase();
+  const isValid = /^[a-z0-9]+(?:(?:__?|-+)[a-z0-9]+)*$/.test(full) && name === name.toLowerCase();
+  return isValid ? full : scoped(slug(project, NAME_MAX), uniqueName(name));
 }
 
-export function hasDigest(image: string): boolean {
-  return image.includes("@");
+/** The name of a service's first container under `docker compose`, unless it has `container_name`. */
+export function containerName(project: string, service: string): string {
+  return `${project}-${service}-1`;
 }

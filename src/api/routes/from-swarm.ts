@@ -1,6 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import { isId } from "../../base/ids.ts";
-import type { PastTask } from "../../control/core/past-tasks.ts";
+import type { PastTask } from "../../control/core/tasks/past-tasks.ts";
 import {
   CONFIG_SPEC_SHAPE,
   NETWORK_SPEC_SHAPE,

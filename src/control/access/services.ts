@@ -14,7 +14,7 @@ import { parseImageReference } from "../../model/text/reference.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { findService } from "../core/lookup.ts";
-import { previousSpecAfter } from "../core/previous-spec.ts";
+import { previousSpecAfter } from "../core/services/previous-spec.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import type { Ref } from "../views.ts";
 import { checkClaims } from "./claims.ts";

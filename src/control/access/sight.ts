@@ -13,7 +13,7 @@ import {
   type Service,
   taskError,
 } from "../../model/state/rows.ts";
-import { findTaskContainer } from "../core/task-containers.ts";
+import { findTaskContainer } from "../core/tasks/task-containers.ts";
 import type { ManagerInfo, NetworkView, NodeView, TaskContainer, TaskView } from "../views.ts";
 import { isShared } from "./networks.ts";
 import { type Asked, powersIn, powersOfTask, roleWith } from "./powers.ts";

@@ -4,7 +4,7 @@ import { isAtLeast, roleOn } from "../../model/access/projects.ts";
 import type { Labels } from "../../model/api/service-spec.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { findConfig, findNetwork, findSecret, findService, findTask } from "../core/lookup.ts";
-import { findTaskContainer } from "../core/task-containers.ts";
+import { findTaskContainer } from "../core/tasks/task-containers.ts";
 import type { Ref } from "../views.ts";
 import { isShared } from "./networks.ts";
 import { type Asked, powersIn, powersOfTask } from "./powers.ts";

@@ -12,7 +12,7 @@ import {
   findService,
   findTask,
 } from "../core/lookup.ts";
-import { findTaskContainer } from "../core/task-containers.ts";
+import { findTaskContainer } from "../core/tasks/task-containers.ts";
 import { operation } from "../operation.ts";
 import type { Ref } from "../views.ts";
 

@@ -8,10 +8,10 @@ import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { isKept, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
-import { checkCompanions } from "../core/companions.ts";
-import { checkConflicts, locksOf } from "../core/conflicts.ts";
+import { checkConflicts, locksOf } from "../core/conflicts/conflicts.ts";
 import type { Lock } from "../core/locks.ts";
 import { isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
+import { checkCompanions } from "../core/services/companions.ts";
 import { concerning, trialOf } from "../trial.ts";
 import { refuse } from "./data-places.ts";
 

@@ -8,7 +8,7 @@ import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { hostOf } from "../core/lookup.ts";
-import { answered, readyNodes, reportsOf } from "../ops/volume-reports.ts";
+import { answered, readyNodes, reportsOf } from "../ops/volumes/volume-reports.ts";
 
 export function keptVolumesOf(spec: NamedSpec): readonly string[] {
   return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];

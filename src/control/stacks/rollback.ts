@@ -14,7 +14,7 @@ import {
 } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { linesOf, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
-import { fetchEarlierImage } from "../ops/earlier-images.ts";
+import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
 import { againIfStale, idsFrom } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 

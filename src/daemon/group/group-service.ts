@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Rng } from "../../base/rng.ts";
-import { nodeRemoval } from "../../control/ops/nodes.ts";
+import { nodeRemoval } from "../../control/ops/nodes/nodes.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { NodeSpec } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";

@@ -4,7 +4,7 @@ import {
   nextMesh,
   nodesOfOneKey,
   untilRotation,
-} from "../../control/core/mesh-rotation.ts";
+} from "../../control/core/networks/mesh-rotation.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import type { Cluster } from "../../model/state/rows.ts";
 import { type Duty, type DutyDeps, onChanges } from "../../state/on-changes.ts";

@@ -7,7 +7,7 @@ import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Rng } from "../../base/rng.ts";
 import { NS_PER_MS } from "../../base/units.ts";
-import { choosePools, createIngress } from "../../control/core/network-plan.ts";
+import { choosePools, createIngress } from "../../control/core/networks/network-plan.ts";
 import type { Change } from "../../model/state/change.ts";
 import { normalizePem } from "../../model/state/external-ca.ts";
 import type { SwarmSpec } from "../../model/state/rows.ts";

@@ -10,7 +10,7 @@ import { Catalog } from "../../bucket/catalog.ts";
 import { ClusterBackup } from "../../bucket/cluster-backup.ts";
 import { lastOrderOf } from "../../bucket/core/marks.ts";
 import { ForwardingClient } from "../../control/client.ts";
-import { newLeaderPlanners } from "../../control/core/leader-planners.ts";
+import { newLeaderPlanners } from "../../control/core/planning/leader-planners.ts";
 import type { LogSource, NodeAsker } from "../../control/ports.ts";
 import { CONTROL_ACCESS, controlHandlers, RpcLeaderTransport } from "../../control/rpc.ts";
 import { ControlService } from "../../control/service.ts";

@@ -1,6 +1,6 @@
 import { remembered } from "../../base/lookups.ts";
 import { MS_PER_S } from "../../base/units.ts";
-import { Sites } from "../../control/core/sites.ts";
+import { Sites } from "../../control/core/edge/sites.ts";
 import { wantedNames } from "../../edge/core/orders.ts";
 import { fixedReplicas, TaskCounts } from "../../model/service/task-counts.ts";
 import type { SiteCertificate } from "../../model/state/rows.ts";

@@ -1,6 +1,6 @@
 /**
  * What a service can disagree about with the rest of the cluster. Each kind has a check
- * (`src/control/core/conflicts.ts`) and a lock of the same name. Every write that could change the
+ * (`src/control/core/conflicts/conflicts.ts`) and a lock of the same name. Every write that could change the
  * result of the check holds that lock.
  */
 export type ConflictKind =

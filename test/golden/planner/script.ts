@@ -1,6 +1,6 @@
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import type { IdSource } from "../../../src/base/ids.ts";
-import { statusAfter } from "../../../src/control/core/service-rows.ts";
+import { statusAfter } from "../../../src/control/core/services/service-rows.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { nextScheduleState, suspend } from "../../../src/model/service/schedule-state.ts";

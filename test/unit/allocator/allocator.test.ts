@@ -4,7 +4,7 @@ import { AddressPool } from "../../../src/allocator/core/address-pool.ts";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
-import { createIngress } from "../../../src/control/core/network-plan.ts";
+import { createIngress } from "../../../src/control/core/networks/network-plan.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { findPortConflict } from "../../../src/model/service/published-ports.ts";
 import { addressOwner } from "../../../src/model/service/stateful.ts";

@@ -3,7 +3,7 @@ import { appendFile, chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { isVolumeOfFile, uniqueName } from "../../../cli/project/core/names.ts";
+import { isVolumeOfFile, uniqueName } from "../../../cli/compose/core/names.ts";
 import { archiveOf } from "../../../cli/volume/directory-archive.ts";
 import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { taskToBlame } from "../../../cli/stack/release-wait.ts";
+import { taskToBlame } from "../../../cli/releases/release-wait.ts";
 import type { ApiTask } from "../../../cli/types.ts";
 
 const RELEASED_MS = 10;

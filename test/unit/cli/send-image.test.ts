@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { sendImage } from "../../../cli/project/send-image.ts";
+import { sendImage } from "../../../cli/compose/send-image.ts";
 import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
 import { tar } from "../../lab/tar.ts";
 import { runProgram } from "../../support/cli-rig.ts";

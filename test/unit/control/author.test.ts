@@ -3,7 +3,7 @@ import { eventOf, formatEvent } from "../../../cli/watch/events.ts";
 import {
   createServiceChanges,
   updateServiceChanges,
-} from "../../../src/control/core/service-rows.ts";
+} from "../../../src/control/core/services/service-rows.ts";
 import { SwarmEventLog } from "../../../src/control/swarm-events.ts";
 import { changesOf } from "../../../src/feed/core/changes.ts";
 import { Picture } from "../../../src/feed/core/picture.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { planText } from "../../../cli/commands/plan.ts";
-import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
+import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { SwarmEventLog } from "../../../src/control/swarm-events.ts";
 import { exposition } from "../../../src/metrics/core/exposition.ts";
 import { stateFamilies } from "../../../src/metrics/core/state-families.ts";

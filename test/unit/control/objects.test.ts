@@ -1,5 +1,5 @@
 import t from "tap";
-import { planNetwork } from "../../../src/control/core/network-plan.ts";
+import { planNetwork } from "../../../src/control/core/networks/network-plan.ts";
 import type { Network } from "../../../src/model/state/rows.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refusal, refused } from "../../support/control-calls.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { createWithPast, type PastTask } from "../../../src/control/core/past-tasks.ts";
+import { createWithPast, type PastTask } from "../../../src/control/core/tasks/past-tasks.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { withConstraint } from "../../../src/model/service/edit-spec.ts";
 import { AVAILABILITY_LABEL, FORMER_ID_LABEL } from "../../../src/model/state/old-swarm.ts";

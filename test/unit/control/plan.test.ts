@@ -1,7 +1,7 @@
 import t from "tap";
 import { planText } from "../../../cli/commands/plan.ts";
-import { REHEARSED_TASKS_MAX, rehearse } from "../../../src/control/core/rehearsal.ts";
-import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
+import { REHEARSED_TASKS_MAX, rehearse } from "../../../src/control/core/planning/rehearsal.ts";
+import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import type { ServicePlan, TasksPlan } from "../../../src/model/answers/service-plan.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { anId, aSpec, create, never, refused } from "../../support/control-calls.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { previousSpecAfter } from "../../../src/control/core/previous-spec.ts";
+import { previousSpecAfter } from "../../../src/control/core/services/previous-spec.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { Service, Task, UpdateState } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import { planText } from "../../../cli/commands/plan.ts";
 import { serviceDto } from "../../../src/api/dto/service.ts";
-import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
+import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { StartOrderPlanner } from "../../../src/orchestrator/core/start-order-planner.ts";

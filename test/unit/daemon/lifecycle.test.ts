@@ -9,7 +9,7 @@ import { newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
-import { nodeRemoval } from "../../../src/control/ops/nodes.ts";
+import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { NodeStateFile } from "../../../src/daemon/disk/node-state.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";

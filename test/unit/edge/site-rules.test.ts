@@ -1,6 +1,6 @@
 import t from "tap";
-import { askTraffic, withTraffic } from "../../../src/control/core/site-traffic.ts";
-import { edgeView } from "../../../src/control/core/sites.ts";
+import { askTraffic, withTraffic } from "../../../src/control/core/edge/site-traffic.ts";
+import { edgeView } from "../../../src/control/core/edge/sites.ts";
 import { EdgeSites } from "../../../src/dispatcher/core/edge-sites.ts";
 import { hexPrefixes } from "../../../src/edge/core/maps.ts";
 import { planOrders } from "../../../src/edge/core/orders.ts";

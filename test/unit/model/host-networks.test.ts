@@ -1,5 +1,5 @@
 import t from "tap";
-import { choosePools, planNetwork } from "../../../src/control/core/network-plan.ts";
+import { choosePools, planNetwork } from "../../../src/control/core/networks/network-plan.ts";
 import { resolverSettings, withoutNdots } from "../../../src/model/node/name-resolution.ts";
 import {
   clashAdvice,

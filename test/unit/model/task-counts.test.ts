@@ -2,7 +2,7 @@ import t from "tap";
 import { replicasText } from "../../../cli/format/human.ts";
 import { serviceTable } from "../../../cli/watch/tables.ts";
 import { serviceDto } from "../../../src/api/dto/service.ts";
-import { serviceStatus } from "../../../src/control/core/status.ts";
+import { serviceStatus } from "../../../src/control/core/services/status.ts";
 import { feedNode, feedService, feedTask } from "../../../src/feed/core/objects.ts";
 import { Picture } from "../../../src/feed/core/picture.ts";
 import { serviceCounts } from "../../../src/feed/core/service-counts.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { updateServiceChanges } from "../../../src/control/core/service-rows.ts";
+import { updateServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
-import { createServiceChanges } from "../../../src/control/core/service-rows.ts";
+import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { newPlanners } from "../../../src/orchestrator/core/planners.ts";

@@ -3,14 +3,14 @@ import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { randomInt } from "../../../src/base/rng.ts";
 import { NS_PER_S } from "../../../src/base/units.ts";
-import { checkCompanions } from "../../../src/control/core/companions.ts";
+import { checkStartOrder } from "../../../src/control/core/conflicts/start-order.ts";
+import { checkCompanions } from "../../../src/control/core/services/companions.ts";
 import {
   createServiceChanges,
   rollbackOf,
   type ServiceUpdate,
   updateServiceChanges,
-} from "../../../src/control/core/service-rows.ts";
-import { checkStartOrder } from "../../../src/control/core/start-order.ts";
+} from "../../../src/control/core/services/service-rows.ts";
 import type { NamedSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { readService } from "../../../src/model/service/read-service.ts";

@@ -11,8 +11,8 @@ import {
   type ProbeSetup,
   planProbes,
   unreachableFrom,
-} from "../../../src/control/core/doctor.ts";
-import { problemsOf } from "../../../src/control/core/network-status.ts";
+} from "../../../src/control/core/networks/doctor.ts";
+import { problemsOf } from "../../../src/control/core/networks/network-status.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { NetworkStatus } from "../../../src/model/answers/data-path-status.ts";
 import {

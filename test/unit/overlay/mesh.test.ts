@@ -11,7 +11,7 @@ import {
   nextMesh,
   nodesOfOneKey,
   untilRotation,
-} from "../../../src/control/core/mesh-rotation.ts";
+} from "../../../src/control/core/networks/mesh-rotation.ts";
 import { MeshRotation } from "../../../src/daemon/leader/mesh-rotation.ts";
 import { decodeDescription } from "../../../src/dispatcher/messages.ts";
 import { MESH_LAGGING_MAX, meshOf } from "../../../src/model/state/mesh.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeRemoval } from "../../../src/control/ops/nodes.ts";
+import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../src/volumes/core/listing.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { findTaskContainer } from "../../../src/control/core/task-containers.ts";
+import { findTaskContainer } from "../../../src/control/core/tasks/task-containers.ts";
 import type { TaskState } from "../../../src/model/state/task-state.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";

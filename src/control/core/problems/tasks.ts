@@ -6,8 +6,8 @@ import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
-import { isJob, isStuck } from "../status.ts";
-import { RECENT_MS, type Verdict, verdictOf } from "../verdict.ts";
+import { isJob, isStuck } from "../services/status.ts";
+import { RECENT_MS, type Verdict, verdictOf } from "../services/verdict.ts";
 
 /** What a problem of a service has besides its key, link and owner. */
 export type Finding = Omit<Problem, "key" | "link" | "owner">;

@@ -3,7 +3,7 @@ import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { releasesOf } from "../releases/history.ts";
-import { verdictOf } from "../verdict.ts";
+import { verdictOf } from "../services/verdict.ts";
 import type { ProblemFacts } from "./problems.ts";
 
 type Look = Pick<ProblemFacts, "managers" | "nowMs"> & { readonly listed: readonly Problem[] };

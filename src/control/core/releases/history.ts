@@ -10,8 +10,8 @@ import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
-import type { Moment } from "../service-rows.ts";
-import { isStoppedServer } from "../verdict.ts";
+import type { Moment } from "../services/service-rows.ts";
+import { isStoppedServer } from "../services/verdict.ts";
 import { standingOf } from "./standing.ts";
 
 /** The releases of a stack, and how its services differ from them. */

@@ -15,7 +15,7 @@ import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { checkReferences } from "../references.ts";
+import { checkReferences } from "../conflicts/references.ts";
 import { isStep, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { isJobRunning } from "./running-jobs.ts";
 import { type Standing, standingOf } from "./standing.ts";

@@ -1,7 +1,7 @@
 import type { ServiceStanding } from "../../../model/answers/stack-views.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { verdictOf, works } from "../verdict.ts";
+import { verdictOf, works } from "../services/verdict.ts";
 
 export interface Standing extends Omit<ServiceStanding, "name"> {
   readonly wakeAtMs?: number | undefined;

@@ -11,8 +11,12 @@ import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
-import { createServiceChanges, type Moment, updateServiceChanges } from "../service-rows.ts";
-import { objectNamed } from "../versions.ts";
+import {
+  createServiceChanges,
+  type Moment,
+  updateServiceChanges,
+} from "../services/service-rows.ts";
+import { objectNamed } from "../services/versions.ts";
 import { isStep, servicesOfStack } from "./history.ts";
 
 /** What happens to one service. Without `before` it is new, and without `after` it is removed. */

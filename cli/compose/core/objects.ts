@@ -1,0 +1,130 @@
+import { isDnsName } from "../../../src/model/api/validate-names.ts";
+import { USERS_LABEL } from "../../../src/model/service/options/host-guard.ts";
+import { scoped } from "../../../src/model/state/stack-names.ts";
+import { CONFIG_BYTES_END, SECRET_BYTES_END } from "../../../src/model/validation/objects.ts";
+import type { ApiObject } from "../../compose-file/core/api-object.ts";
+import { type PlannedObject, planObjects } from "../../compose-file/core/convert-objects.ts";
+import type { Dict } from "../../compose-file/core/dict.ts";
+import { composeError } from "../../compose-file/core/errors.ts";
+import {
+  type ComposeFile,
+  type FileReference,
+  fileObjectOf,
+  type ServiceVolume,
+} from "../../compose-file/core/model.ts";
+import { innerName } from "./names.ts";
+import type { Differ } from "./notes.ts";
+import type { Project } from "./project.ts";
+import { servicesOf, withServices } from "./services.ts";
+import type { PathFacts } from "./sources.ts";
+
+/** Secrets and configs. `docker compose` mounts their files, so it has no limits for them. */
+
+const KINDS = {
+  secrets: { kind: "secret", directory: "/run/secrets", bytesEnd: SECRET_BYTES_END },
+  configs: { kind: "config", directory: "", bytesEnd: CONFIG_BYTES_END },
+} as const;
+
+type Section = keyof typeof KINDS;
+
+export interface PlacedObjects {
+  readonly file: ComposeFile;
+  /** The files that became read-only mounts. */
+  readonly paths: readonly string[];
+}
+
+function usedObjects(file: ComposeFile, section: Section): Readonly<Record<string, Dict>> {
+  const references = servicesOf(file).flatMap(([, service]) => service[section] ?? []);
+  // The reverse proxy reads the users of a site, so no service needs to mount them.
+  const ofSites = servicesOf(file).map(
+    ([, { labels, deploy }]) => deploy?.labels?.[USERS_LABEL] ?? labels?.[USERS_LABEL],
+  );
+  const used = new Set([
+    ...references.map(({ source }) => source),
+    ...(section === "secrets" ? ofSites : []),
+  ]);
+  return Object.fromEntries(Object.entries(file[section]).filter(([key]) => used.has(key)));
+}
+
+function place(
+  { file, paths }: PlacedObjects,
+  section: Section,
+  project: string,
+  look: (path: string) => PathFacts,
+): PlacedObjects {
+  const { directory, bytesEnd } = KINDS[section];
+  const mounted = new Map<string, string>();
+  const objects: Record<string, Dict> = {};
+  for (const [key, object] of Object.entries(usedObjects(file, section))) {
+    const { file: path } = fileObjectOf(object);
+    const facts = path === undefined ? null : look(path);
+    const fits =
+      facts?.is === "file" ? facts.bytes > 0 && facts.bytes < bytesEnd : facts?.is === "missing";
+    const isValid = isDnsName(scoped(project, key).replaceAll(/\.(?!$)/g, "-"));
+    if (path !== undefined && !fits) mounted.set(key, path);
+    else
+      objects[key] = isValid
+        ? object
+        : { name: scoped(project, innerName(project, key)), ...object };
+  }
+  const mount = ({ source = "", target = source }: FileReference): readonly ServiceVolume[] => {
+    const path = mounted.get(source);
+    const full = target.startsWith("/") ? target : `${directory}/${target}`;
+    return path === undefined
+      ? []
+      : [{ type: "bind", source: path, target: full, read_only: true }];
+  };
+  const changed = withServices(file, service => {
+    const references = service[section] ?? [];
+    return {
+      ...service,
+      [section]: references.filter(({ source = "" }) => !mounted.has(source)),
+      volumes: [...(service.volumes ?? []), ...references.flatMap(mount)],
+    };
+  });
+  return { file: { ...changed, [section]: objects }, paths: [...paths, ...mounted.values()] };
+}
+
+/** Leaves out unused objects. A file that is empty, too large or a directory becomes a mount. */
+export function placeObjects(project: Project, look: (path: string) => PathFacts): PlacedObjects {
+  const { file, name } = project;
+  return place(place({ file, paths: [] }, "secrets", name, look), "configs", name, look);
+}
+
+export interface ContentReader {
+  /** Throws if the file cannot be read. */
+  bytes(path: string): Uint8Array;
+}
+
+function contentOf(
+  { name, content }: PlannedObject,
+  project: Project,
+  read: ContentReader,
+): Buffer {
+  if (content.is === "file") return Buffer.from(read.bytes(content.path));
+  if (content.is === "text") return Buffer.from(content.text);
+  if (content.is === "elsewhere")
+    throw composeError(`${name}: drivers of secrets are not supported`);
+  const value = project.variable(content.name);
+  if (value !== undefined) return Buffer.from(value);
+  throw composeError(
+    `the variable ${content.name} is not set, and ${name} takes its content from it`,
+  );
+}
+
+/** The specs with their content. */
+export function objectSpecs(
+  file: ComposeFile,
+  section: Section,
+  deps: { readonly project: Project; readonly read: ContentReader; readonly differ: Differ },
+): readonly ApiObject[] {
+  const { project, read, differ } = deps;
+  const { kind } = KINDS[section];
+  return planObjects(project.name, kind, usedObjects(file, section)).map(object => {
+    const content = contentOf(object, project, read);
+    if (content.length === 0)
+      differ(`${kind} ${object.name}: it cannot be empty, so it is one empty line`);
+    const data = content.length === 0 ? Buffer.from("\n") : content;
+    return { ...object.spec, Data: data.toString("base64") };
+  });
+}

@@ -1,0 +1,67 @@
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
+import { containerOption } from "../../../src/model/service/options/container-options.ts";
+import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
+import { composeError } from "../../compose-file/core/errors.ts";
+
+/** The limit for the name of a service. */
+const NAME_CHARS = 63;
+
+export interface RunSettings {
+  /** Makes the name unique. */
+  readonly suffix: string;
+  /** Empty: that of the service. */
+  readonly command: readonly string[];
+  readonly entrypoint?: readonly string[] | undefined;
+  /** `NAME=value` */
+  readonly env: readonly string[];
+  readonly user?: string | undefined;
+  readonly workdir?: string | undefined;
+  readonly tty: boolean;
+  readonly isAttached: boolean;
+}
+
+/**
+ * A job with one container like those of the service. It has no ports, host names or aliases, so that it
+ * gets none of the service's requests.
+ */
+export function oneOffOf(spec: ServiceSpec, run: RunSettings): ServiceSpec {
+  const { name, labels, container, networks, main, data } = readService(spec);
+  if (main !== null) throw composeError(`service ${name} runs only in the network of ${main}`);
+  const ending = `-run-${run.suffix}`;
+  const isKept = (key: string): boolean =>
+    key === STACK_LABEL || containerOption(key.replace(/^swarmd\./, "")) !== undefined;
+  const replaced = new Set(run.env.map(variableName));
+  const { entrypoint, command, isAttached } = run;
+  const { Hostname: _, ...ofService } = container;
+  const ContainerSpec = {
+    ...ofService,
+    ...(entrypoint && { Command: entrypoint.length > 0 ? entrypoint : [""], Args: [] }),
+    ...(command.length > 0 && { Args: command }),
+    ...(run.user && { User: run.user }),
+    ...(run.workdir && { Dir: run.workdir }),
+    Env: [...(container.Env ?? []).filter(one => !replaced.has(variableName(one))), ...run.env],
+    Healthcheck: { Test: ["NONE"] },
+    TTY: run.tty,
+    OpenStdin: isAttached,
+  };
+  const job: ServiceSpec = {
+    Name: name.slice(0, NAME_CHARS - ending.length) + ending,
+    Labels: {
+      ...Object.fromEntries(Object.entries(labels).filter(([key]) => isKept(key))),
+      ...(data !== "prefer" && { [DATA_LABEL]: data }),
+    },
+    TaskTemplate: {
+      ...spec.TaskTemplate,
+      ContainerSpec,
+      Networks: networks.map(({ Target }) => ({ Target })),
+    },
+  };
+  return asOneOff(job, isAttached);
+}
+
+function variableName(variable: string): string {
+  return variable.split("=", 1)[0] ?? "";
+}

@@ -1,0 +1,28 @@
+import type { Dict } from "../../compose-file/core/dict.ts";
+import type { LookUp } from "../../compose-file/core/interpolate.ts";
+import type { ComposeFile } from "../../compose-file/core/model.ts";
+
+/** A project as `docker compose` reads it. */
+export interface Project {
+  readonly name: string;
+  /** Absolute. */
+  readonly directory: string;
+  /** The compose files and the files with variables that were read, as shown to users. */
+  readonly files: readonly string[];
+  readonly envFiles: readonly string[];
+  /** One compose file with all the others, and with the services of active profiles only. */
+  readonly resolved: Dict;
+  /** The same, checked and decoded. */
+  readonly file: ComposeFile;
+  /** The services whose profiles are not active. They are not checked. */
+  readonly unselected: Dict;
+  /**
+   * The services to deploy. The others in `file` still decide what these mean: one that writes to a path
+   * makes it a volume, and one that awaits a service makes it a job.
+   */
+  readonly selected: ReadonlySet<string>;
+  /** The caller's variables, and those of the env files. */
+  readonly variable: LookUp;
+  /** The absolute paths that the files wrote as relative ones or with `~`, each in a form for users. */
+  readonly localPaths: ReadonlyMap<string, string>;
+}

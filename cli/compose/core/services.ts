@@ -1,0 +1,43 @@
+import { mapValues } from "../../compose-file/core/dict.ts";
+import { type ComposeFile, type ComposeService, serviceOf } from "../../compose-file/core/model.ts";
+import { containerName } from "./names.ts";
+
+/** Each step of the translation takes a loaded file, and returns one that is closer to a stack's. */
+
+export function servicesOf(file: ComposeFile): readonly (readonly [string, ComposeService])[] {
+  return Object.entries(file.services).map(([name, service]) => [name, serviceOf(service)]);
+}
+
+export function withServices(
+  file: ComposeFile,
+  change: (service: ComposeService, name: string) => ComposeService,
+): ComposeFile {
+  return {
+    ...file,
+    services: mapValues(file.services, (one, name) => change(serviceOf(one), name)),
+  };
+}
+
+export function isGlobal({ deploy }: ComposeService): boolean {
+  return deploy?.mode?.startsWith("global") === true;
+}
+
+export function isJob({ deploy }: ComposeService): boolean {
+  return deploy?.mode?.endsWith("-job") === true;
+}
+
+export function hasReplicas({ deploy }: ComposeService): boolean {
+  return (deploy?.replicas ?? 1) > 1;
+}
+
+/** The service whose container has this name under `docker compose`. Null if the file has none. */
+export function serviceOfContainer(
+  project: string,
+  file: ComposeFile,
+  container: string,
+): string | null {
+  const found = servicesOf(file).find(
+    ([name, { container_name = containerName(project, name) }]) => container_name === container,
+  );
+  return found?.[0] ?? null;
+}

@@ -1,0 +1,193 @@
+import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
+import { FILES_LABEL } from "../../../src/model/service/options/project-files.ts";
+import { scoped } from "../../../src/model/state/stack-names.ts";
+import {
+  ACCESS_LABEL,
+  DATA_PATHS_LABEL,
+  PATH_LABEL,
+} from "../../../src/model/volumes/file-marks.ts";
+import { type Dict, dictOf, listOf, textOf } from "../../compose-file/core/dict.ts";
+import { composeError, quoted } from "../../compose-file/core/errors.ts";
+import {
+  type ComposeFile,
+  type ComposeService,
+  type ServiceVolume,
+  serviceOf,
+  volumeOf,
+} from "../../compose-file/core/model.ts";
+import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
+import { uniqueName } from "./names.ts";
+import type { Project } from "./project.ts";
+import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
+import { hasReplicas, serviceOfContainer, withServices } from "./services.ts";
+import type { ReadyImage } from "./sources.ts";
+
+/** Gives all data a volume with a name, and replaces the mounts of the project's paths. */
+
+export interface StorageDeps {
+  readonly project: Project;
+  /** The image in the cluster for a source of files. */
+  filesOf(source: string): Pick<ReadyImage, "image" | "labels">;
+  /** The paths that the image of a service declares as volumes. */
+  volumesOf(service: string): readonly string[];
+}
+
+/** Begins the keys of generated volumes. Those of a file cannot have it. */
+const GENERATED = "/";
+
+/**
+ * The labels stay as they are deployed unless something is new. So a checkout without git, or without the
+ * owners that another one has set, changes nothing.
+ */
+function labelsOf(path: ProjectPath, deps: StorageDeps): Readonly<Record<string, string>> {
+  const { is, source, subpath, deployed } = path;
+  const files = source === null ? null : deps.filesOf(source.name);
+  const labels: Record<string, string> = {
+    ...path.labels,
+    ...files?.labels,
+    ...(files && { [FILES_LABEL]: files.image }),
+  };
+  const old = deployed.find(one =>
+    is === "kept"
+      ? one.image === null && one.subpath === subpath
+      : one.image !== null && one.image === (files?.image ?? one.image),
+  )?.labels;
+  // COMPAT(0.3): its mounts have none of these labels.
+  const isNew = (key: string): boolean =>
+    old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
+  const isHeld = is === "filled" && files === null;
+  return old !== undefined && (isHeld || ![ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew))
+    ? old
+    : labels;
+}
+
+function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): ServiceVolume {
+  const { target = "", read_only = false } = mount;
+  const { is, source, subpath } = path;
+  if (path.volume === null)
+    return {
+      type: "image",
+      source: deps.filesOf(source?.name ?? "").image,
+      target,
+      read_only: true,
+    };
+  const volume = {
+    labels: labelsOf(path, deps),
+    ...((is === "filled" || subpath !== "") && { nocopy: true }),
+    ...(subpath !== "" && { subpath }),
+  };
+  return { type: "volume", source: GENERATED + path.volume, target, read_only, volume };
+}
+
+/** A written path is a volume of its own. Services that mount a directory above it must see that too. */
+function nestedMounts(service: ComposeService, { paths }: ProjectPaths): readonly ServiceVolume[] {
+  const targets = mountTargets(service);
+  const written = [...paths.values()].filter(one => one.volume !== null && one.subpath === "");
+  return (service.volumes ?? []).flatMap(mount => {
+    const { type, source = "", target = "" } = mount;
+    if (type !== "bind" || !paths.has(source)) return [];
+    const deeper = targets.filter(one => one !== target && isWithin(target, one));
+    return written
+      .filter(({ path }) => path !== source && isWithin(source, path))
+      .map(({ path }) => ({
+        ...mount,
+        source: path,
+        target: cleanPath(`${target}/${relativePath(source, path)}`),
+      }))
+      .filter(nested => !deeper.some(one => isWithin(one, nested.target)));
+  });
+}
+
+/** Each replica has its own. The first one keeps its volume when the service gets more. */
+function named(
+  mount: ServiceVolume,
+  name: string,
+  service: ComposeService,
+  project: string,
+): ServiceVolume {
+  if (mount.type !== "volume" || (mount.source ?? "") !== "") return mount;
+  const slot = hasReplicas(service) ? "{{.Task.Slot}}" : "1";
+  const volume = scoped(project, `${uniqueName(`${name} ${mount.target}`)}-${slot}`);
+  return { ...mount, source: GENERATED + volume };
+}
+
+/** The service and the mode of each entry of `volumes_from`. */
+function lenders(
+  name: string,
+  file: ComposeFile,
+  project: Project,
+): readonly (readonly [string, boolean])[] {
+  const entries = listOf(dictOf(dictOf(project.resolved["services"])[name])["volumes_from"]);
+  return entries.map(textOf).map(entry => {
+    const [, container, other = "", mode = ""] = /^(container:)?([^:]*):?(.*)$/s.exec(entry) ?? [];
+    const lender = container === undefined ? other : serviceOfContainer(project.name, file, other);
+    if (lender !== null && Object.hasOwn(file.services, lender))
+      return [lender, mode.split(",").includes("ro")];
+    throw composeError(
+      `service ${name}: volumes_from: ${quoted(other)} is not a service of the project`,
+    );
+  });
+}
+
+export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFile {
+  const { file, paths } = planned;
+  const { project } = deps;
+  const done = new Map<string, readonly ServiceVolume[]>();
+  const mountsOf = (name: string): readonly ServiceVolume[] => {
+    const known = done.get(name);
+    if (known !== undefined) return known;
+    // This ends a circle, which only the names of containers can form.
+    done.set(name, []);
+    const service = serviceOf(dictOf(file.services[name]));
+    const odd = service.volumes?.find(({ target = "" }) => !target.startsWith("/"));
+    if (odd?.target?.includes(":")) {
+      throw composeError(
+        `service ${name}: ${quoted(odd.target)} is a path of Windows: give the volume a longer name`,
+      );
+    }
+    const own = [...(service.volumes ?? []), ...nestedMounts(service, planned)].map(mount => {
+      const path = mount.type === "bind" ? paths.get(mount.source ?? "") : undefined;
+      return path === undefined ? mount : pathMount(path, mount, deps);
+    });
+    const lent = lenders(name, file, project).flatMap(([lender, isReadOnly]) =>
+      mountsOf(lender)
+        .filter(({ type }) => type !== "tmpfs")
+        .map(mount => (isReadOnly ? { ...mount, read_only: true } : mount)),
+    );
+    const ofImage = deps.volumesOf(name).map(path => ({ type: "volume", target: cleanPath(path) }));
+    const taken = new Set(mountTargets({ ...service, volumes: own }));
+    const all = [...own];
+    for (const mount of [...lent.reverse(), ...ofImage]) {
+      if (!taken.has(mount.target ?? "")) all.push(mount);
+      taken.add(mount.target ?? "");
+    }
+    const mounts = all.map(mount => named(mount, name, service, project.name));
+    done.set(name, mounts);
+    return mounts;
+  };
+  const changed = withServices(file, (service, name) => ({ ...service, volumes: mountsOf(name) }));
+  const generated = [...done.values()]
+    .flat()
+    .flatMap(({ type, source = "" }): readonly [string, Dict][] =>
+      type === "volume" && source.startsWith(GENERATED)
+        ? [[source, { name: source.slice(GENERATED.length) }]]
+        : [],
+    );
+  return { ...changed, volumes: { ...file.volumes, ...Object.fromEntries(generated) } };
+}
+
+/** The name in the cluster of a volume of the file. */
+export function volumeName(project: string, file: ComposeFile, key: string): string {
+  return volumeOf(dictOf(file.volumes[key])).name || scoped(project, key);
+}
+
+/** The mounts of volumes whose data may exist on one host only. The cluster knows its drivers. */
+export function localVolumes(
+  file: ComposeFile,
+  { volumes = [] }: ComposeService,
+): readonly ServiceVolume[] {
+  return volumes.filter(({ type, source = "" }) => {
+    const { driver_opts: { type: system = "" } = {} } = volumeOf(dictOf(file.volumes[source]));
+    return type === "volume" && isLocalFileSystem(system);
+  });
+}

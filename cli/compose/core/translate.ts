@@ -1,0 +1,248 @@
+import {
+  STACK_REQUEST_SHAPE,
+  type StackRequest,
+} from "../../../src/model/answers/stack-request.ts";
+import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
+import { scoped } from "../../../src/model/state/stack-names.ts";
+import { decodeJson } from "../../../src/model/validation/decode.ts";
+import { type ApiObject, omitEmpty } from "../../compose-file/core/api-object.ts";
+import { mainServiceOf } from "../../compose-file/core/companions.ts";
+import { planNetworks } from "../../compose-file/core/convert-objects.ts";
+import { planServices } from "../../compose-file/core/convert-service.ts";
+import { startOrder } from "../../compose-file/core/depends-on.ts";
+import { dictOf } from "../../compose-file/core/dict.ts";
+import { unusedAddresses } from "../../compose-file/core/fixed-addresses.ts";
+import { type ComposeFile, type ComposeService, volumeOf } from "../../compose-file/core/model.ts";
+import { isBuiltInNetwork } from "../../compose-file/core/names.ts";
+import { isWithin } from "../../compose-file/core/paths.ts";
+import { hostTies } from "./host-ties.ts";
+import { ignoredIn } from "./ignored.ts";
+import { projectImages } from "./images.ts";
+import { exposedTcpPorts, withLabels } from "./labels.ts";
+import { withLifecycles } from "./lifecycle.ts";
+import { innerName } from "./names.ts";
+import { withNetworks } from "./networks.ts";
+import type { Differ, Notes, ServiceNote } from "./notes.ts";
+import { type ContentReader, objectSpecs } from "./objects.ts";
+import { filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
+import type { Project } from "./project.ts";
+import { type Look, type ProjectPath, type ProjectPaths, projectPaths } from "./project-paths.ts";
+import { servicesOf, withServices } from "./services.ts";
+import type { ImageSource, ReadyImage, ReadyImages, Sources } from "./sources.ts";
+import { localVolumes, volumeName, withStorage } from "./storage.ts";
+import { withUpdateOrders } from "./update-order.ts";
+
+export interface Translation {
+  /** Without RegistryAuth and Remove, and without the ids of secrets and configs. */
+  readonly request: StackRequest;
+  /** The full names by those in the file. */
+  readonly serviceNames: ReadonlyMap<string, string>;
+  /** Full names of the services that profiles or the command line leave out. */
+  readonly inactive: readonly string[];
+  /** The project's own volumes. A name may have `{{.Task.Slot}}`. */
+  readonly volumes: readonly string[];
+  /** Networks that must exist already. */
+  readonly externalNetworks: readonly string[];
+  /** Paths with data on this machine, whose volumes start empty. */
+  readonly localData: readonly {
+    readonly shown: string;
+    readonly volume: string;
+    readonly why: string;
+  }[];
+  readonly notes: Notes;
+}
+
+/** The name in the cluster of a service of the file. */
+export function fullName({ name: project }: Project, service: string): string {
+  return scoped(project, innerName(project, service));
+}
+
+/** The images and files that a project needs. `pull` replaces the policies of the file. */
+export function sourcesOf(
+  project: Project,
+  look: Look,
+  pull?: ImageSource["pull"],
+  memory = NO_MEMORY,
+): Sources {
+  const paths = selectedPaths(project, projectPaths(project, look, memory));
+  const order = startOrder(project.file).filter(name => project.selected.has(name));
+  return {
+    images: projectImages(project, order, pull).sources,
+    files: [...new Set(paths.flatMap(({ source }) => source ?? []))],
+  };
+}
+
+/** Those that selected services mount, also inside other paths. */
+function selectedPaths({ selected }: Project, { paths }: ProjectPaths): readonly ProjectPath[] {
+  const all = [...paths.values()];
+  const mounted = all.filter(({ services }) => services.some(name => selected.has(name)));
+  const isNested = ({ path, volume }: ProjectPath): boolean =>
+    volume !== null && mounted.some(one => isWithin(one.path, path));
+  return all.filter(one => mounted.includes(one) || isNested(one));
+}
+
+/** Where a service does not see what another one writes. */
+function unsharedPaths(
+  paths: readonly ProjectPath[],
+  { sent }: PathMemory,
+  stack: string,
+): readonly string[] {
+  return paths.flatMap(({ path, shown, volume, services }) => {
+    const writer = paths.find(one => one.volume !== null && isWithin(one.path, path));
+    if (volume === null && writer !== undefined) {
+      return (
+        `${shown} is sent read-only, so ${services.join(", ")} will not see ` +
+        `what containers write to it through ${writer.shown}`
+      );
+    }
+    if (volume !== null && sent.has(filesName(stack, shown))) {
+      return `${shown} becomes a volume, which its readers see after their next swarmd compose up`;
+    }
+    return [];
+  });
+}
+
+function withInnerNames(file: ComposeFile, project: string, differ: Differ): ComposeFile {
+  const inner = (name: string): string => innerName(project, name);
+  const renamed = (service: ComposeService): ComposeService => {
+    const main = mainServiceOf(service);
+    return {
+      ...service,
+      depends_on: (service.depends_on ?? []).map(one => ({ ...one, name: inner(one.name) })),
+      ...(main === null ? {} : { network_mode: `service:${inner(main)}` }),
+    };
+  };
+  const services = servicesOf(file).map(([name, service]) => {
+    if (inner(name) !== name)
+      differ(`service ${name}: its name in the cluster is ${scoped(project, inner(name))}`);
+    return [inner(name), renamed(service)] as const;
+  });
+  return { ...file, services: Object.fromEntries(services) };
+}
+
+/** The spec has the name of the image's source, which its label keeps. */
+function withImage(spec: ApiObject, ready: (source: string) => ReadyImage): ApiObject {
+  const task = dictOf(spec["TaskTemplate"]);
+  const container = dictOf(task["ContainerSpec"]);
+  const { image, platforms } = ready(String(container["Image"]));
+  const Placement = { ...dictOf(task["Placement"]), ...omitEmpty({ Platforms: platforms }) };
+  return {
+    ...spec,
+    TaskTemplate: { ...task, ContainerSpec: { ...container, Image: image }, Placement },
+  };
+}
+
+function volumesOf(
+  project: string,
+  file: ComposeFile,
+): { readonly own: string[]; readonly external: string[] } {
+  const mounted = new Set(
+    servicesOf(file).flatMap(([, { volumes = [] }]) => volumes.map(({ source }) => source)),
+  );
+  const isExternal = (key: string): boolean =>
+    volumeOf(dictOf(file.volumes[key])).external === true;
+  const keys = Object.keys(file.volumes);
+  const names = (some: readonly string[]): string[] => [
+    ...new Set(some.map(key => volumeName(project, file, key))),
+  ];
+  return {
+    own: names(keys.filter(key => !isExternal(key))),
+    external: names(keys.filter(key => isExternal(key) && mounted.has(key))),
+  };
+}
+
+function dataNotes(project: string, file: ComposeFile): Notes["data"] {
+  return servicesOf(file)
+    .filter(([, { deploy }]) => deploy?.labels?.[DATA_LABEL] === "keep")
+    .map(([service, one]) => {
+      const names = localVolumes(file, one).map(({ source = "" }) =>
+        volumeName(project, file, source),
+      );
+      return { service, volumes: [...new Set(names)] };
+    });
+}
+
+/**
+ * Translates a project into one request with the same meaning. Throws invalid_argument for what a cluster
+ * cannot do. A source that is not ready keeps its name, so an empty `ready` checks a project before any
+ * build. Variables come from the project.
+ */
+export function translate(
+  project: Project,
+  look: Look,
+  ready: ReadyImages,
+  read: ContentReader,
+  memory = NO_MEMORY,
+): Translation {
+  const { name: stack } = project;
+  const differences = [...ignoredIn(project)];
+  const differ: Differ = line => differences.push(line);
+  const images = projectImages(project, startOrder(project.file));
+  const sourceOf = (service: string): string => images.names.get(service) ?? "";
+  const built = new Set(images.sources.filter(({ build }) => build).map(({ name }) => name));
+  const readyOf = (source: string): ReadyImage =>
+    ready.get(source) ?? { image: source, platforms: [], volumes: [] };
+  const planned = projectPaths(project, look, memory);
+  const stored = withStorage(planned, {
+    project,
+    filesOf: readyOf,
+    volumesOf: service => readyOf(sourceOf(service)).volumes,
+  });
+  const ties = hostTies(
+    withLabels(withLifecycles(withNetworks(stored, project, differ), differ), differ),
+    differ,
+  );
+  const { file: whole, stopping } = withUpdateOrders(ties.file, {
+    builtImage: service => (built.has(sourceOf(service)) ? sourceOf(service) : null),
+  });
+  const others = Object.keys(whole.services).filter(name => !project.selected.has(name));
+  const file = {
+    ...whole,
+    services: Object.fromEntries(servicesOf(whole).filter(([name]) => project.selected.has(name))),
+  };
+  const isSelected = ({ service }: ServiceNote): boolean => project.selected.has(service);
+  const tied = ties.tied.filter(isSelected);
+  unusedAddresses(file).forEach(differ);
+  const networks = planNetworks(stack, withInnerNames(file, stack, differ));
+  // With --no-deps, a selected service still starts after others that are not.
+  const named = withInnerNames(
+    withServices(whole, (one, name) => ({ ...one, image: sourceOf(name) })),
+    stack,
+    () => undefined,
+  );
+  const deployed = new Set([...project.selected].map(name => fullName(project, name)));
+  const volumes = volumesOf(stack, file);
+  const request = {
+    Networks: [...networks.own.values()],
+    Secrets: objectSpecs(file, "secrets", { project, read, differ }),
+    Configs: objectSpecs(file, "configs", { project, read, differ }),
+    Services: planServices(stack, named)
+      .map(({ trial }) => withImage(trial, readyOf))
+      .filter(spec => deployed.has(String(spec["Name"]))),
+    Exposed: Object.fromEntries(
+      servicesOf(file).map(([name, one]) => [fullName(project, name), exposedTcpPorts(one).join()]),
+    ),
+    OnOneHost: tied.map(({ service }) => fullName(project, service)),
+    HostPaths: tied.length === 0 ? [] : ties.hostPaths,
+    ExternalVolumes: volumes.external,
+  };
+  const paths = selectedPaths(project, planned);
+  unsharedPaths(paths, memory, stack).forEach(differ);
+  return {
+    request: decodeJson(STACK_REQUEST_SHAPE, request) ?? {},
+    serviceNames: new Map(Object.keys(file.services).map(name => [name, fullName(project, name)])),
+    inactive: [...Object.keys(project.unselected), ...others].map(name => fullName(project, name)),
+    volumes: volumes.own,
+    externalNetworks: networks.external.filter(name => !isBuiltInNetwork(name)),
+    localData: paths.flatMap(({ shown, volume, localData: why }) =>
+      why === null || volume === null ? [] : [{ shown, volume, why }],
+    ),
+    notes: {
+      paths: paths.map(({ shown, services, is, volume }) => ({ shown, services, is, volume })),
+      data: dataNotes(stack, file),
+      tied,
+      stopping: stopping.filter(isSelected),
+      differences,
+    },
+  };
+}

@@ -1,0 +1,106 @@
+import { HOST_LABEL } from "../../../src/model/service/options/host-names.ts";
+import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
+import { isStateful } from "../../../src/model/service/options/stateful.ts";
+import { mainServiceOf } from "../../compose-file/core/companions.ts";
+import type { ComposeFile, ComposeService, ServiceVolume } from "../../compose-file/core/model.ts";
+import { hostPathsOf } from "./host-ties.ts";
+import type { ServiceNote } from "./notes.ts";
+import { hasReplicas, isJob, servicesOf, withServices } from "./services.ts";
+
+/**
+ * A service that takes requests starts its new task before the old one stops, if the file shows that two
+ * of them can run at once. A second database on the same files would destroy them.
+ */
+
+export interface OrderDeps {
+  /** The image of a service, if the project builds it. */
+  builtImage(service: string): string | null;
+}
+
+function takesRequests({ ports = [], expose = [], healthcheck, deploy }: ComposeService): boolean {
+  const hasCheck = healthcheck !== undefined && healthcheck.disable !== true;
+  return ports.length + expose.length > 0 || hasCheck || deploy?.labels?.[HOST_LABEL] !== undefined;
+}
+
+function isLongRunning(service: ComposeService): boolean {
+  return !isJob(service) && service.deploy?.labels?.[CRON_LABEL] === undefined;
+}
+
+/** Whether several processes of the same program write to the volume anyway. */
+function isShared(
+  mount: ServiceVolume,
+  name: string,
+  service: ComposeService,
+  file: ComposeFile,
+  deps: OrderDeps,
+): boolean {
+  if (hasReplicas(service)) return !mount.source?.includes("{{");
+  const image = deps.builtImage(name);
+  const mountsIt = ({ volumes = [] }: ComposeService): boolean =>
+    volumes.some(({ source, read_only }) => source === mount.source && !read_only);
+  return (
+    image !== null &&
+    servicesOf(file).some(
+      ([other, one]) =>
+        other !== name && isLongRunning(one) && deps.builtImage(other) === image && mountsIt(one),
+    )
+  );
+}
+
+/** Why only one task can run at a time. Null if two can. */
+function obstacle(
+  name: string,
+  service: ComposeService,
+  file: ComposeFile,
+  deps: OrderDeps,
+): string | null {
+  const { ports = [], devices = [], gpus = [], networks = {}, volumes = [], deploy = {} } = service;
+  if (service.network_mode === "host") return "uses the host's network";
+  if (mainServiceOf(service) !== null) return "shares the network of another service";
+  if (ports.some(({ mode }) => mode === "host")) return "publishes a port on its host";
+  if (
+    Object.values(networks).some(one => one?.ipv4_address || one?.ipv6_address || one?.mac_address)
+  ) {
+    return "has a fixed address";
+  }
+  const reserved = deploy.resources?.reservations?.devices ?? [];
+  if (devices.length + gpus.length + reserved.length > 0) return "uses a device";
+  if (isStateful(deploy.labels ?? {})) return "is stateful";
+  if (deploy.placement?.max_replicas_per_node) return "limits its tasks on each host";
+  const [path] = hostPathsOf(file, service);
+  if (path !== undefined) return `mounts ${path}`;
+  const own = volumes.find(
+    mount =>
+      mount.type === "volume" && !mount.read_only && !isShared(mount, name, service, file, deps),
+  );
+  return own === undefined ? null : `writes to a volume at ${own.target}`;
+}
+
+export function withUpdateOrders(
+  file: ComposeFile,
+  deps: OrderDeps,
+): { readonly file: ComposeFile; readonly stopping: readonly ServiceNote[] } {
+  const stopping: ServiceNote[] = [];
+  const changed = withServices(file, (service, name) => {
+    if (!isLongRunning(service)) return service;
+    const { update_config: update, rollback_config: rollback } = service.deploy ?? {};
+    let { order } = update ?? {};
+    if (order === undefined) {
+      // A new task brings new tasks of its companions.
+      const companions = servicesOf(file).filter(([, one]) => mainServiceOf(one) === name);
+      const [writer] =
+        companions.find(([, one]) => one.volumes?.some(({ read_only }) => !read_only)) ?? [];
+      const why =
+        obstacle(name, service, file, deps) ??
+        (writer === undefined ? null : `runs with ${writer}, which has data`);
+      if (why !== null && takesRequests(service)) stopping.push({ service: name, why });
+      order = why === null && takesRequests(service) ? "start-first" : "stop-first";
+    }
+    const configs = {
+      update_config: { ...update, order },
+      rollback_config: { order, ...rollback },
+    };
+    return { ...service, deploy: { ...service.deploy, ...configs } };
+  });
+  return { file: changed, stopping };
+}

@@ -1,0 +1,337 @@
+import { setMaxListeners } from "node:events";
+import {
+  contentDigest,
+  type ImageAnswer,
+  platformsFor,
+  volumesOf,
+} from "../../src/images/content.ts";
+import { platformsOf } from "../../src/model/api/raw-spec.ts";
+import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
+import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import { namedPaths } from "../../src/model/volumes/fill-plan.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { sendArchive } from "../image-push.ts";
+import { LocalDocker, type LocalImage } from "../local-docker.ts";
+import { authHeader } from "../stack/requests/service-image.ts";
+import type { ApiNode } from "../types.ts";
+import { Builds } from "./builds.ts";
+import { architectureOf, byFrequency } from "./core/architectures.ts";
+import { repositoryName, uniqueName } from "./core/names.ts";
+import type {
+  Build,
+  FileSource,
+  ImageSource,
+  ReadyImage,
+  ReadyImages,
+  Sources,
+  VolumeFill,
+} from "./core/sources.ts";
+import { type FilesImage, packFiles } from "./files-image.ts";
+import { sendImage, type UsedImage } from "./send-image.ts";
+
+const SENDS_AT_ONCE = 3;
+
+/** The image that a service runs now. */
+export interface HeldImage {
+  /** The name of the source from which it was deployed. */
+  readonly name: string;
+  readonly ready: ReadyImage;
+}
+
+export interface PrepareOptions {
+  readonly stack: string;
+  /** The project's directory. */
+  readonly directory: string;
+  /** For the `docker` command. */
+  readonly environment: NodeJS.ProcessEnv;
+  /** By the full names of services. */
+  readonly held: ReadonlyMap<string, HeldImage>;
+  /** The user's credentials for the image's registry, as in X-Registry-Auth; null if there are none. */
+  readonly authOf: (image: string) => Promise<string | null> | string | null;
+  /** Shows the output of a build only if it fails. */
+  readonly quiet: boolean;
+  readonly noBuild: boolean;
+  /** What the files change in their volume, for the plan. */
+  readonly changesOf?: (fills: VolumeFill, files: FilesImage) => Promise<readonly string[]>;
+}
+
+export interface PreparedSources {
+  /** For the plan. */
+  readonly lines: readonly string[];
+  /** What `send` will return, unless the manager's Engine shows an image differently. */
+  readonly ready: ReadyImages;
+  /** Sends what the manager lacks. */
+  send(): Promise<ReadyImages>;
+}
+
+interface Prepared {
+  readonly source: string;
+  readonly ready: ReadyImage;
+  readonly lines: readonly string[];
+  /** Absent: there is nothing to send. */
+  readonly send?: () => Promise<ReadyImage>;
+}
+
+/** Builds and looks up all images, and packs all files. It sends nothing. */
+export async function prepareSources(
+  context: CliContext,
+  sources: Sources,
+  options: PrepareOptions,
+): Promise<PreparedSources> {
+  const failed = new AbortController();
+  const signal = AbortSignal.any([context.interrupt, failed.signal]);
+  // Each image and each path has a request.
+  setMaxListeners(0, signal);
+  const nodes = await context.client().call<readonly ApiNode[]>("GET", "/nodes", { signal });
+  const architectures = byFrequency(
+    nodes.flatMap(({ Description }) => Description?.Platform?.Architecture || []),
+  );
+  const preparation = new Preparation(context, options, architectures, signal);
+  // The first failure ends the builds and requests that still run.
+  const all = await Promise.all([
+    ...sources.images.map(source => preparation.image(source)),
+    ...sources.files.map(source => preparation.files(source)),
+  ]).catch((error: unknown) => {
+    failed.abort();
+    throw error;
+  });
+  await preparation.checkBases();
+  const ready = new Map(all.map(one => [one.source, one.ready]));
+  const send = async (): Promise<ReadyImages> => {
+    const sent = new Map(ready);
+    const queue = all.values();
+    const work = async (): Promise<void> => {
+      for (const one of queue) if (one.send !== undefined) sent.set(one.source, await one.send());
+    };
+    await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work));
+    return sent;
+  };
+  return { lines: [...new Set(all.flatMap(({ lines }) => lines))], ready, send };
+}
+
+interface Resolution {
+  readonly ready: ReadyImage | null;
+  /** Why no registry gives the image. */
+  readonly reason: string;
+  readonly inUse: UsedImage | undefined;
+}
+
+class Preparation {
+  readonly #context: CliContext;
+  readonly #options: PrepareOptions;
+  /** Those of the hosts, the commonest first. */
+  readonly #architectures: readonly string[];
+  readonly #architecture: string;
+  readonly #docker: LocalDocker;
+  readonly #builds: Builds;
+  readonly #signal: AbortSignal;
+
+  constructor(
+    context: CliContext,
+    options: PrepareOptions,
+    architectures: readonly string[],
+    signal: AbortSignal,
+  ) {
+    this.#context = context;
+    this.#options = options;
+    this.#signal = signal;
+    this.#architectures = architectures;
+    this.#architecture = architectures[0] ?? "amd64";
+    this.#docker = new LocalDocker(options.environment, signal);
+    this.#builds = new Builds(context, this.#docker, { ...options, signal });
+  }
+
+  image(source: ImageSource): Promise<Prepared> {
+    const { build } = source;
+    if (build === undefined) return this.#lookUp(source);
+    return this.#options.noBuild ? this.#earlierBuild(source, build) : this.#build(source, build);
+  }
+
+  checkBases(): Promise<void> {
+    return this.#builds.checkBases();
+  }
+
+  async files(source: FileSource): Promise<Prepared> {
+    const { directory, changesOf } = this.#options;
+    const packed = await packFiles(source, directory, this.#architecture);
+    const { image, bytes, leftOut, databases, labels, archive } = packed;
+    const ready = { image, platforms: [], volumes: [], labels };
+    const { ready: there, inUse } = await this.#resolve(image);
+    const state = there === null ? `send ${formatBytes(bytes)}` : stateOf(image, inUse);
+    const without = leftOut.length === 0 ? "" : `, without ${namedPaths(leftOut)}`;
+    const changes = [
+      ...((source.fills && (await changesOf?.(source.fills, packed))) ?? []),
+      ...(databases.length === 0 ? [] : [`does not send the database ${namedPaths(databases)}`]),
+    ];
+    const lines = [`${state}${without}`, ...changes].map(line => `${source.shown}: ${line}`);
+    const send = async (): Promise<ReadyImage> => {
+      await sendArchive(this.#context, source.name, await archive());
+      return { ...ready, image: (await this.#arrived(image, source.name)).image };
+    };
+    return { source: source.name, ready, lines, ...(there === null && { send }) };
+  }
+
+  async #build(source: ImageSource, build: Build): Promise<Prepared> {
+    const { platform, services } = source;
+    const [name, architecture] = [sentName(this.#options.stack, source), this.#architecture];
+    const title = unscoped(this.#options.stack, services[0] ?? name);
+    if (
+      platform !== undefined &&
+      !this.#runsOnHosts({ Architecture: architectureOf(platform), Os: "linux" })
+    ) {
+      const present = this.#architectures.join(", ");
+      throw new CliError(
+        `${title} has platform ${platform}, and the hosts have ${present}: change or remove it`,
+      );
+    }
+    const local = await this.#builds.build({ name, title, build, platform, architecture });
+    const prepared = await this.#fromDocker(source, local, "built");
+    const others = platform === undefined ? this.#architectures.slice(1) : [];
+    const hosts = `the hosts with ${others.join(", ")}`;
+    const mixed = `images are built for ${architecture}, and do not run on ${hosts}`;
+    return others.length === 0 ? prepared : { ...prepared, lines: [...prepared.lines, mixed] };
+  }
+
+  /** What the services run comes first: a local image may be older than a colleague's release. */
+  async #earlierBuild(source: ImageSource, { tags }: Build): Promise<Prepared> {
+    const name = sentName(this.#options.stack, source);
+    const held = this.#heldOf(source);
+    const { ready } = held === null ? { ready: null } : await this.#resolve(held.image);
+    if (ready !== null) return this.#described(source, ready, "not built, unchanged");
+    for (const tag of new Set([...tags, name])) {
+      const local = await this.#docker.image(tag);
+      if (typeof local !== "string")
+        return this.#fromDocker(source, local, `not built, from ${tag}`);
+    }
+    throw new CliError(`${this.#shown(source)} has no image yet: leave out --no-build`);
+  }
+
+  async #lookUp(source: ImageSource): Promise<Prepared> {
+    const { name, pull } = source;
+    if (pull === "never")
+      return { source: name, ready: { image: name, platforms: [], volumes: [] }, lines: [] };
+    const held = pull === "missing" ? this.#heldOf(source) : null;
+    if (held?.image.includes("@") && !isClusterImage(held.image))
+      return { source: name, ready: held, lines: [] };
+    const { ready, reason } = await this.#resolve(name, await this.#options.authOf(name));
+    if (ready !== null && !isClusterImage(ready.image)) return this.#fromRegistry(source, ready);
+    const local = await this.#docker.image(name);
+    const isUsable = typeof local !== "string" && this.#runsOnHosts(local.found);
+    if (isUsable)
+      return this.#fromDocker(source, local, `${name} of this machine, as no registry gives it`);
+    if (ready !== null)
+      return this.#described(source, ready, `${name} of the manager, as no registry gives it`);
+    const here =
+      typeof local === "string"
+        ? "does not have it"
+        : `has it only for ${local.found.Architecture}`;
+    throw new CliError(
+      `image ${name} of ${this.#shown(source)} is not available: ${reason}\n` +
+        `This machine's Docker ${here}. Check the name, or use docker login if the image is private`,
+    );
+  }
+
+  /** A host pulls the variant for its own processor, so `platform` can only choose among the hosts. */
+  #fromRegistry(source: ImageSource, found: ReadyImage): Prepared {
+    const { name, platform } = source;
+    if (platform === undefined) return { source: name, ready: found, lines: [] };
+    const wanted = architectureOf(platform);
+    const platforms = found.platforms.filter(({ Architecture }) => Architecture === wanted);
+    if (platforms.length > 0 && this.#architectures.includes(wanted)) {
+      return { source: name, ready: { ...found, platforms }, lines: [] };
+    }
+    return this.#described(
+      source,
+      found,
+      `platform ${platform} is ignored, each host runs its own variant of ${name}`,
+    );
+  }
+
+  async #fromDocker(
+    source: ImageSource,
+    { env, found }: LocalImage,
+    origin: string,
+  ): Promise<Prepared> {
+    const name = sentName(this.#options.stack, source);
+    const image = `${name}@${contentDigest(found)}`;
+    const { ready: there, inUse } = await this.#resolve(image);
+    if (there !== null)
+      return this.#described(source, there, `${origin}, ${stateOf(image, inUse)}`);
+    const platforms = platformsOf(platformsFor({ architecture: found.Architecture, os: found.Os }));
+    const checkSame = (): Promise<void> => this.#docker.checkNotReplaced(name, { env, found });
+    const send = async (): Promise<ReadyImage> => {
+      // Another command may have taken the name since the build. containerd's store then drops the image.
+      await new LocalDocker(env, this.#signal).tag(found.Id, name).catch(async (error: unknown) => {
+        await checkSame();
+        throw error;
+      });
+      await sendImage(this.#context, name, { env, found }, inUse);
+      return this.#arrived(image, name, checkSame);
+    };
+    const ready = { image, platforms, volumes: volumesOf(found) };
+    return {
+      ...this.#described(source, ready, `${origin}, send up to ${formatBytes(found.Size)}`),
+      send,
+    };
+  }
+
+  /**
+   * The manager's digest counts: an Engine that is not Docker's may show the same image differently.
+   * `checkSame` rejects if another image may have been sent.
+   */
+  async #arrived(
+    image: string,
+    name: string,
+    checkSame?: () => Promise<void>,
+  ): Promise<ReadyImage> {
+    const { ready: expected } = await this.#resolve(image);
+    if (expected !== null) return expected;
+    await checkSame?.();
+    const { ready } = await this.#resolve(name);
+    if (ready !== null) return ready;
+    throw new CliError(`the manager does not have ${name} after it was sent: try again`);
+  }
+
+  #runsOnHosts(found: Pick<ImageAnswer, "Architecture" | "Os">): boolean {
+    const platforms = platformsFor({ architecture: found.Architecture, os: found.Os });
+    return platforms.some(({ architecture }) => this.#architectures.includes(architecture));
+  }
+
+  #shown({ services }: ImageSource): string {
+    return services.map(name => unscoped(this.#options.stack, name)).join(", ");
+  }
+
+  #described(source: ImageSource, ready: ReadyImage, text: string): Prepared {
+    return { source: source.name, ready, lines: [`${this.#shown(source)}: ${text}`] };
+  }
+
+  #heldOf({ name, services }: ImageSource): ReadyImage | null {
+    const all = services.map(service => this.#options.held.get(service));
+    return all.find(held => held?.name === name)?.ready ?? null;
+  }
+
+  async #resolve(Image: string, auth: string | null = null): Promise<Resolution> {
+    const input = { body: { Image }, headers: authHeader(auth), signal: this.#signal };
+    const { Found, Reason, InUse } = await this.#context
+      .client()
+      .own("POST /swarmd/v1/images/resolve", input);
+    const ready = Found && {
+      image: Found.Image,
+      platforms: Found.Platforms,
+      volumes: Found.Volumes,
+    };
+    return { ready, reason: Reason, inUse: InUse };
+  }
+}
+
+/** A name in the project, which a `deploy` key may push, and for which no registry is asked. */
+function sentName(stack: string, { name }: ImageSource): string {
+  return isProjectImage(name) ? name : `${repositoryName(stack, uniqueName(name))}:${BUILD_TAG}`;
+}
+
+function stateOf(image: string, inUse: UsedImage | undefined): string {
+  return inUse?.Image === image ? "unchanged" : "already on the manager";
+}

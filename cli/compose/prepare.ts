@@ -1,0 +1,135 @@
+import { remembered } from "../../src/base/lookups.ts";
+import type { StackRequest } from "../../src/model/answers/stack-request.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
+import { IMAGE_VOLUMES_LABEL } from "../../src/model/service/options/compose.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { repositoryOf } from "../../src/model/text/reference.ts";
+import { SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
+import { IMAGE_LABEL, taggedImage } from "../compose-file/core/names.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
+import type { CliContext } from "../context.ts";
+import { registryAuth } from "../stack/requests/registry-auth.ts";
+import type { Project } from "./core/project.ts";
+import type { Look } from "./core/project-paths.ts";
+import type { ImageSource, PathFacts, ReadyImages, Sources } from "./core/sources.ts";
+import { sourcesOf, type Translation, translate } from "./core/translate.ts";
+import { volumeChanges } from "./core/volume-changes.ts";
+import { lookAt } from "./path-content.ts";
+import { type HeldImage, prepareSources } from "./prepare-sources.ts";
+import { PathVolumes } from "./remember.ts";
+
+export interface PrepareFlags {
+  /** False with `--no-build`. */
+  readonly build?: boolean;
+  readonly pull?: ImageSource["pull"];
+  readonly quiet?: boolean | undefined;
+  /** The volumes of deployed services keep the files that they have. */
+  readonly keepsFiles?: boolean;
+}
+
+export interface PreparedProject {
+  /** What is built and sent, for the plan. */
+  readonly lines: readonly string[];
+  readonly planned: Translation;
+  /** Sends images and files. Returns the project with the digests that they have in the cluster. */
+  send(): Promise<Translation>;
+}
+
+/** Builds and packs what a project needs, and changes nothing. `deployed` are its present services. */
+export async function prepare(
+  context: CliContext,
+  project: Project,
+  deployed: readonly ServiceSpec[],
+  flags: PrepareFlags,
+): Promise<PreparedProject> {
+  const look = lookOnce(project.directory);
+  const volumes = new PathVolumes(context, project);
+  const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
+  const sources = sourcesOf(project, look, flags.pull, memory);
+  const translated = (ready: ReadyImages): Translation =>
+    withImageVolumes(translate(project, look, ready, { bytes: readBytes }, memory), sources, ready);
+  // Faults of the file need not wait for a build.
+  translated(new Map());
+  const prepared = await prepareSources(context, sources, {
+    stack: project.name,
+    directory: project.directory,
+    environment: process.env,
+    held: new Map(deployed.flatMap(heldImage)),
+    authOf: image => authOf(context, image),
+    quiet: flags.quiet === true,
+    noBuild: flags.build === false,
+    changesOf: async ({ volume, data, deployed: images }, { image, tree }) => {
+      if (images.includes(image)) return [];
+      const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
+      if (typeof view?.facts === "string")
+        return [`cannot be compared on ${view.host}: ${view.facts}`];
+      const paths = data.map(path => path || SINGLE_FILE);
+      return volumeChanges(view?.content ?? [], { image, tree: tree(), data: paths });
+    },
+  });
+  const send = async (): Promise<Translation> => translated(await prepared.send());
+  return { lines: prepared.lines, planned: translated(prepared.ready), send };
+}
+
+function lookOnce(directory: string): Look {
+  const known = new Map<string, PathFacts>();
+  return (path, covered = [], purpose = "read") => {
+    const key = JSON.stringify([path, covered, purpose]);
+    return remembered(known, key, () => lookAt(path, directory, covered, purpose));
+  };
+}
+
+/** None if another client has given the service another image. */
+function heldImage(spec: ServiceSpec): readonly (readonly [string, HeldImage])[] {
+  const { name: service, labels, image, placement, isCompose } = readService(spec);
+  const { [IMAGE_LABEL]: name = "", [IMAGE_VOLUMES_LABEL]: paths = "" } = labels;
+  const withoutDigest = (text: string): string => taggedImage(text.split("@", 1)[0] ?? "");
+  const isSame = isClusterImage(image) || withoutDigest(image) === withoutDigest(name);
+  const volumes = paths.split("\n").filter(path => path !== "");
+  const ready = { image, platforms: placement.platforms, volumes };
+  return isCompose && isSame ? [[service, { name, ready }]] : [];
+}
+
+function withImageVolumes(
+  translation: Translation,
+  { images }: Sources,
+  ready: ReadyImages,
+): Translation {
+  const { request } = translation;
+  const Services = (request.Services ?? []).map(spec => {
+    const source = images.find(({ services }) => services.includes(spec.Name ?? ""));
+    const paths = ready.get(source?.name ?? "")?.volumes.join("\n") ?? "";
+    return paths === ""
+      ? spec
+      : { ...spec, Labels: { ...spec.Labels, [IMAGE_VOLUMES_LABEL]: paths } };
+  });
+  return { ...translation, request: { ...request, Services } };
+}
+
+/** `{}` in base64: the user has no credentials for the registry. */
+const ANONYMOUS = "e30=";
+const credentials = new Map<string, Promise<string | null>>();
+
+/** A credential helper may ask the user, so it runs once for each repository. */
+function authOf({ warn }: CliContext, image: string): Promise<string | null> {
+  const key = repositoryOf(image);
+  const found =
+    credentials.get(key) ??
+    registryAuth(image, { environment: process.env, warn }).then(auth =>
+      auth === ANONYMOUS ? null : auth,
+    );
+  credentials.set(key, found);
+  return found;
+}
+
+/** Hosts pull with the user's credentials, as the user's own Docker would. */
+export async function withAuth(context: CliContext, request: StackRequest): Promise<StackRequest> {
+  const RegistryAuth: Record<string, string> = {};
+  for (const spec of request.Services ?? []) {
+    const { name, image } = readService(spec);
+    const auth = isClusterImage(image) ? null : await authOf(context, image);
+    if (auth !== null) RegistryAuth[name] = auth;
+  }
+  return { ...request, RegistryAuth };
+}

@@ -1,0 +1,196 @@
+import { basename, dirname, resolve } from "node:path";
+import {
+  type Dict,
+  dictOf,
+  isDict,
+  listOf,
+  mapValues,
+  textOf,
+  without,
+} from "../compose-file/core/dict.ts";
+import { composeError, quoted } from "../compose-file/core/errors.ts";
+import { Faults } from "../compose-file/core/faults.ts";
+import { substitute, type Variables } from "../compose-file/core/interpolate.ts";
+import { isWithin, relativePath } from "../compose-file/core/paths.ts";
+import { type Printed, withEscapedDollars } from "../compose-file/core/print.ts";
+import { combineFiles } from "../compose-file/core/project/combine.ts";
+import { completeService } from "../compose-file/core/project/complete.ts";
+import { loadResolved } from "../compose-file/core/project/load.ts";
+import { locateIn } from "../compose-file/core/project/places.ts";
+import { selectedServices } from "../compose-file/core/project/selection.ts";
+import { type ReadDeps, readTexts, withHints } from "../compose-file/read-files.ts";
+import { writeYaml } from "../compose-file/yaml-write.ts";
+import type { Project } from "./core/project.ts";
+import { findFiles } from "./find-files.ts";
+import { isFile, ProjectFiles } from "./project-files.ts";
+
+/** The flags of `docker compose`. Empty ones have its defaults. */
+export interface ProjectOptions {
+  /** "-" is standard input. */
+  readonly files: readonly string[];
+  readonly name?: string | undefined;
+  readonly envFiles: readonly string[];
+  readonly profiles: readonly string[];
+  readonly directory?: string | undefined;
+  /** Selects these services and their dependencies, and activates their profiles. */
+  readonly services: readonly string[];
+}
+
+export interface ProjectDeps extends ReadDeps {
+  readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+interface Start {
+  readonly paths: readonly string[];
+  readonly directory: string;
+  readonly variables: Variables;
+}
+
+function commaList(text: string | undefined): readonly string[] {
+  return (text ?? "")
+    .split(",")
+    .map(one => one.trim())
+    .filter(one => one !== "");
+}
+
+function callerVariables({ environment, cwd, warn }: ProjectDeps): Variables {
+  const values = new Map(Object.entries({ PWD: cwd, ...environment }));
+  const told = new Set<string>();
+  const onUnset = (name: string): void => {
+    if (!told.has(name)) warn(`The variable ${name} is not set, so it is empty`);
+    told.add(name);
+  };
+  return { lookUp: name => values.get(name), onUnset, isCompose: true };
+}
+
+/** `.env` may name the compose files, and these may lead to a directory with another `.env`. */
+function startOf(options: ProjectOptions, files: ProjectFiles, deps: ProjectDeps): Start {
+  const { cwd, environment, warn } = deps;
+  const absolute = (path: string): string => resolve(cwd, path);
+  const directoryOf = ([first]: readonly string[]): string =>
+    absolute(options.directory || (first === undefined ? "." : dirname(first)));
+  const named =
+    options.envFiles.length > 0 ? options.envFiles : commaList(environment["COMPOSE_ENV_FILES"]);
+  const isDisabled = /^(?:1|t|true)$/i.test(environment["COMPOSE_DISABLE_ENV_FILE"] ?? "");
+  const hasDefault = named.length === 0 && !isDisabled;
+  const given = options.files.map(absolute);
+  const start = directoryOf(given);
+  let variables = callerVariables(deps);
+  if (named.length > 0 || hasDefault)
+    variables = files.withEnvFiles(variables, named.map(absolute), start);
+  const paths =
+    given.length > 0 ? given : findFiles(start, { cwd, warn, lookUp: variables.lookUp });
+  const directory = directoryOf(paths);
+  if (hasDefault && directory !== start) variables = files.withEnvFiles(variables, [], directory);
+  return { paths, directory, variables };
+}
+
+function normalName(text: string): string {
+  return text
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9_-]/g, "")
+    .replace(/^[_-]+/, "");
+}
+
+function nameOf(options: ProjectOptions, start: Start, files: ProjectFiles): string {
+  const { paths, directory, variables } = start;
+  const given = options.name || variables.lookUp("COMPOSE_PROJECT_NAME") || "";
+  if (given !== normalName(given)) {
+    throw composeError(
+      `invalid project name ${quoted(given)}: use lower-case letters, digits, - and _, ` +
+        "and begin with a letter or digit",
+    );
+  }
+  if (given !== "") return given;
+  const written = paths
+    .map(path => files.readYaml(path).dict["name"])
+    .findLast(one => typeof one === "string");
+  const name =
+    normalName(substitute(written ?? "", "name", variables)) || normalName(basename(directory));
+  if (name === "") throw composeError(`${directory} gives the project no name. Use -p NAME`);
+  return name;
+}
+
+/** The forms do not depend on where the project lies, because they name its volumes. */
+function localPathsOf(
+  files: ProjectFiles,
+  directory: string,
+  home = "/",
+): ReadonlyMap<string, string> {
+  const shown = (path: string, isAtHome: boolean): string => {
+    const isInside = isWithin(directory, path);
+    if (isAtHome && !isInside) return `~/${relativePath(resolve(home), path)}`;
+    return `${isInside ? "./" : ""}${relativePath(directory, path)}`;
+  };
+  return new Map([...files.relative].map(([path, isAtHome]) => [path, shown(path, isAtHome)]));
+}
+
+function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: ProjectDeps): Project {
+  const start = startOf(options, files, deps);
+  const { paths, directory } = start;
+  const name = nameOf(options, start, files);
+  const variables: Variables = {
+    ...start.variables,
+    lookUp: key => (key === "COMPOSE_PROJECT_NAME" ? name : start.variables.lookUp(key)),
+  };
+  const { dict, origins } = combineFiles(paths, { directory, variables, trail: [] }, files);
+  const locate = locateIn(origins);
+  const { services: all = {} } = dict;
+  if (!isDict(all)) throw composeError("services must be a mapping");
+  const profiles =
+    options.profiles.length > 0
+      ? options.profiles
+      : commaList(variables.lookUp("COMPOSE_PROFILES"));
+  const { enabled, selected } = selectedServices(all, profiles, options.services);
+  const unselected = without(all, [...enabled]);
+  const faults = new Faults(locate);
+  const reading = {
+    variables,
+    faults,
+    warn: deps.warn,
+    exists: isFile,
+    readText: (path: string) => files.readText(path),
+  };
+  const services = mapValues(without(all, Object.keys(unselected)), (service, key) =>
+    isDict(service) ? completeService(key, service, reading) : service,
+  );
+  faults.check();
+  const resolved: Dict = { name, ...without(dict, ["name"]), services };
+  const inactive = mapValues(unselected, service =>
+    listOf(dictOf(service)["profiles"]).map(textOf),
+  );
+  return {
+    name,
+    directory,
+    files: [...files.composeFiles.values()].map(file => file.name),
+    envFiles: [...files.envFiles],
+    resolved,
+    file: {
+      ...loadResolved(resolved, directory, locate),
+      inactive: new Map(Object.entries(inactive)),
+    },
+    unselected,
+    selected,
+    variable: key => variables.lookUp(key) ?? files.values.get(key),
+    localPaths: localPathsOf(files, directory, deps.environment["HOME"]),
+  };
+}
+
+/** Reads a project like `docker compose`. Throws invalid_argument with the file and line of each fault. */
+export async function readProject(options: ProjectOptions, deps: ProjectDeps): Promise<Project> {
+  const files = new ProjectFiles(deps, deps.environment["HOME"]);
+  const [input] = options.files.includes("-") ? await readTexts(["-"], deps) : [];
+  if (input !== undefined) files.composeFiles.set(resolve(deps.cwd, "-"), input);
+  return withHints(() => resolveProject(options, files, deps), files.composeFiles);
+}
+
+function printed(value: unknown): Printed {
+  if (Array.isArray(value)) return value.map(printed);
+  if (!isDict(value)) return value as Printed;
+  return { pairs: Object.entries(value).map(([key, one]) => [key, printed(one)]) };
+}
+
+/** The project as one compose file. */
+export function printProject({ resolved }: Project): string {
+  return writeYaml(withEscapedDollars(printed(resolved)));
+}

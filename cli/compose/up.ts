@@ -1,0 +1,127 @@
+import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { formatPorts } from "../format/columns.ts";
+import { afterJobs, type JobWaitFlags } from "../releases/job-wait.ts";
+import { waitForRelease } from "../releases/release-wait.ts";
+import { ofStack } from "../stack/removal.ts";
+import type { ApiService } from "../types.ts";
+import { planText } from "./core/plan-text.ts";
+import type { Translation } from "./core/translate.ts";
+import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
+import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
+import {
+  askToTakeOver,
+  checkDatabasePorts,
+  checkNetworks,
+  importLines,
+  refuseSecondWriter,
+} from "./up-checks.ts";
+
+export interface UpFlags extends PrepareFlags, JobWaitFlags {
+  /** False with `--no-deps`. */
+  readonly deps?: boolean;
+  /** False with `--no-start`. */
+  readonly start?: boolean;
+  readonly yes?: boolean;
+  readonly detach?: boolean;
+  /** Wins over `detach`, as with docker compose. */
+  readonly wait?: boolean;
+  readonly dryRun?: boolean;
+  readonly removeOrphans?: boolean;
+  readonly takeOver?: boolean;
+}
+
+/** `swarmd compose up`. */
+export async function up(
+  context: CliContext,
+  projectFlags: ProjectFlags,
+  services: readonly string[],
+  flags: UpFlags,
+): Promise<void> {
+  const opened = await openProject(context, projectFlags, services);
+  const isAlone = flags.deps === false && services.length > 0;
+  const project = isAlone ? { ...opened, selected: new Set(services) } : opened;
+  const { name } = project;
+  if (Object.keys(project.file.services).length === 0) {
+    throw new CliError(`project ${name} has no service without a profile: add --profile`);
+  }
+  const { specs } = await statusOf(context, name);
+  const absent = [...opened.selected].filter(
+    one => !project.selected.has(one) && specNamed(name, specs, one) === undefined,
+  );
+  if (absent.length > 0) {
+    throw new CliError(
+      `${services.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
+    );
+  }
+  const { planned, lines, send } = await prepare(context, project, specs, flags);
+  const inFile = new Set([...planned.serviceNames.values(), ...planned.inactive]);
+  const orphans = specs.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
+  const Remove = flags.removeOrphans === true ? orphans : [];
+  const deploy = async ({ request }: Translation, query: DeployQuery): Promise<DeployOutcome> => {
+    const body = await withAuth(context, { ...request, Remove });
+    return context
+      .client()
+      .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
+  };
+  await checkNetworks(context, planned.externalNetworks);
+  const outcome = await deploy(planned, { plan: true });
+  const staying = orphans.filter(one => !Remove.includes(one));
+  context.out(
+    planText({ project, translation: planned, sources: lines, outcome, orphans: staying }),
+  );
+  const imports = importLines(project, planned, outcome);
+  if (flags.start === false && flags.dryRun !== true) {
+    await send();
+    const done = "The cluster has the images and files. To start the services: swarmd compose up";
+    return context.out(`${[...imports, done].join("\n")}\n`);
+  }
+  if (imports.length > 0) throw new CliError(imports.join("\n"));
+  const mayAsk = flags.dryRun !== true && flags.yes !== true;
+  const [obstacle] = flags.dryRun === true ? [] : (outcome.obstacles ?? []);
+  if (obstacle !== undefined) {
+    throw new CliError(
+      `${obstacle}. Stop it first, for example with docker compose down, which keeps the volume.\n` +
+        "To send images and files while it still runs: swarmd compose up --no-start",
+    );
+  }
+  const wanted = planned.request.Services ?? [];
+  refuseSecondWriter(wanted, specs, staying);
+  await checkDatabasePorts(context, { wanted, deployed: specs }, mayAsk);
+  if (flags.dryRun === true) return;
+  if (outcome.takesOver && flags.takeOver !== true) await askToTakeOver(context, name);
+  const sent = await send();
+  context.interrupt.throwIfAborted();
+  const query = { takeOver: outcome.takesOver, interruptJobs: flags.interruptJobs === true };
+  const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
+  if (release > 0) context.out(`Deploying release ${release}\n`);
+  if (flags.detach === true && flags.wait !== true) return;
+  await waitForRelease(context, name, release, flags);
+  await printAddresses(context, name);
+}
+
+interface DeployQuery {
+  readonly plan?: boolean;
+  readonly takeOver?: boolean;
+  readonly interruptJobs?: boolean;
+}
+
+async function printAddresses(context: CliContext, stack: string): Promise<void> {
+  const client = context.client();
+  const services = await client.get<ApiService[]>("/services", { filters: ofStack(stack) });
+  const hasSites = services.some(({ Spec }) => readService(Spec).hostRoutes.length > 0);
+  const { sites = [] } = hasSites ? await client.own("GET /swarmd/v1/edge") : {};
+  const lines = services.flatMap(({ ID, Spec, Endpoint }) => {
+    const own = sites.filter(({ serviceId }) => serviceId === ID);
+    const urls = own.map(({ host, path, problem, isInMaintenance }) => {
+      const note = problem || (isInMaintenance ? "in maintenance" : "");
+      return `https://${host}${path}${note && ` (${note})`}`;
+    });
+    const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
+    return places.map(place => `  ${unscoped(stack, Spec.Name)}: ${place}\n`);
+  });
+  context.out(`${stack} is running${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
+}

@@ -1,0 +1,45 @@
+import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
+import type { StackApi } from "./api.ts";
+
+/** The order in which docker removes them. */
+const KINDS = ["services", "secrets", "configs", "networks"] as const;
+
+interface Row {
+  readonly ID?: string;
+  readonly Id?: string;
+  readonly Name?: string;
+  readonly Spec?: { readonly Name?: string };
+}
+
+/** An object of the stack, for example `service shop_web`. */
+export interface Member {
+  readonly kind: string;
+  readonly id: string;
+  readonly name: string;
+}
+
+/** Removes everything that can be removed. `onFailure` gets the rest. Returns the number of members. */
+export async function removeStack(
+  api: Pick<StackApi, "get" | "remove">,
+  stack: string,
+  onRemoval: (member: Member) => void,
+  onFailure: (member: Member, error: Error) => void,
+): Promise<number> {
+  const filters = JSON.stringify({ label: { [`${STACK_LABEL}=${stack}`]: true } });
+  let found = 0;
+  for (const kinds of KINDS) {
+    const rows = (await api.get(`/${kinds}`, { filters })) as readonly Row[];
+    for (const { ID, Id = "", Name = "", Spec } of rows) {
+      const member = { kind: kinds.slice(0, -1), id: ID ?? Id, name: Spec?.Name ?? Name };
+      found += 1;
+      onRemoval(member);
+      try {
+        await api.remove(`/${kinds}/${member.id}`);
+      } catch (error) {
+        if (!(error instanceof Error)) throw error;
+        onFailure(member, error);
+      }
+    }
+  }
+  return found;
+}

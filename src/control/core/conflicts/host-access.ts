@@ -1,0 +1,39 @@
+import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { hostAccess } from "../../../model/service/options/container-options.ts";
+import type { PrivilegedService } from "../../../model/service/privileged.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { rpcError } from "../errors.ts";
+import { visibleServices } from "../lookup.ts";
+
+export function allowsPrivileged(view: StateView): boolean {
+  return [...view.table("cluster").all()].some(row => row.allowsPrivileged === true);
+}
+
+export function privilegedServices(view: StateView): readonly PrivilegedService[] {
+  return [...visibleServices(view)]
+    .map(({ spec }) => ({
+      name: spec.Name,
+      options: hostAccess(readService(spec).hostOptions),
+    }))
+    .filter(({ options }) => options.length > 0)
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/**
+ * Refuses options that give containers power over their hosts, unless the cluster allows them. A
+ * service keeps those that it has, so that it can still be scaled after the cluster's change.
+ */
+export function checkHostAccess(view: StateView, spec: ServiceSpec, present?: ServiceSpec): void {
+  if (allowsPrivileged(view)) return;
+  const held = hostAccess(readService(present).hostOptions);
+  const [first] = hostAccess(readService(spec).hostOptions).filter(
+    option => !held.includes(option),
+  );
+  if (first === undefined) return;
+  throw rpcError(
+    "failed_precondition",
+    `this cluster does not allow services with ${first}, which gives a container host privileges: ` +
+      "to allow it, run swarmd update --allow-privileged",
+  );
+}

@@ -1,0 +1,119 @@
+import { replicaName } from "../../../model/answers/slot-views.ts";
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { NO_SPEC } from "../../../model/api/service-spec.ts";
+import { hasSlotVolumes } from "../../../model/service/local-volumes.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { homesOf, hostOfVolume } from "../../../model/volumes/homes.ts";
+import { readVolume } from "../../../model/volumes/read-volume.ts";
+import { tiesOf, volumesOfSlot } from "../../../model/volumes/slot-volumes.ts";
+import {
+  groupOf,
+  isKept,
+  keepsData,
+  type Mounting,
+  mountedNames,
+  namesOfSlot,
+} from "../../../model/volumes/users.ts";
+import { rpcError } from "../errors.ts";
+import { visibleServices } from "../lookup.ts";
+
+/**
+ * Limit of compared slots. If the names of two services differ in these slots, they differ in all.
+ */
+const COMPARED_SLOTS_MAX = 100;
+
+function slotsOf(spec: NamedSpec): readonly number[] {
+  const count = Math.min(Math.max(1, readService(spec).replicas), COMPARED_SLOTS_MAX);
+  return Array.from({ length: count }, (_, i) => i + 1);
+}
+
+function refuse(name: string, owner: string, { Name = "" }: NamedSpec): never {
+  const text = `volume ${name} has the data of ${owner}: choose another name, such as ${Name}-${name}`;
+  throw rpcError("invalid_argument", text);
+}
+
+/**
+ * Refuses a stateful service whose local volumes belong to another one, or whose slots would need
+ * volumes of two nodes.
+ */
+export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: string): void {
+  if (!readService(spec).stateful) return;
+  const slots = slotsOf(spec);
+  const wanted = new Set(slots.flatMap(slot => volumesOfSlot(spec, slot)));
+  if (wanted.size === 0) return;
+  for (const { id, spec: other } of visibleServices(view)) {
+    if (id === selfId || !readService(other).stateful) continue;
+    for (const slot of slotsOf(other)) {
+      const shared = volumesOfSlot(other, slot).find(name => wanted.has(name));
+      if (shared !== undefined) refuse(shared, replicaName(other.Name, slot), spec);
+    }
+  }
+  // Volumes of slots that were scaled down.
+  for (const volume of [...wanted].flatMap(name => view.volumesNamed(name))) {
+    const { name, serviceName, slot } = volume;
+    if (serviceName === spec.Name || readVolume(volume).owner !== "stateful") continue;
+    if (view.serviceByName(serviceName) !== undefined) {
+      refuse(name, replicaName(serviceName, slot), spec);
+    }
+  }
+  for (const slot of slots) checkOneNode(view, spec, selfId, slot);
+}
+
+function checkOneNode(view: StateView, spec: NamedSpec, id: string, slot: number): void {
+  // Copies that the service had without the label are sorted out when its task has started.
+  const ties = tiesOf(view, { id, spec }, slot).filter(tie => readVolume(tie).owner !== "plain");
+  const [first, ...others] = ties;
+  const other = others.find(({ nodeId, name }) => nodeId !== first?.nodeId && name !== first?.name);
+  if (first === undefined || other === undefined) return;
+  const replica = replicaName(spec.Name, slot);
+  const text = `${replica} would need volumes ${first.name} and ${other.name}, which are on two nodes`;
+  throw rpcError("failed_precondition", text);
+}
+
+/**
+ * Refuses a service that begins to share kept volumes which no one node can serve. What it mounts
+ * already is accepted: clients change the services of a stack one after another.
+ */
+export function checkSharedVolumes(
+  view: StateView,
+  service: Mounting,
+  present: NamedSpec = NO_SPEC,
+): void {
+  const { name, isGlobal, placement } = readService(service.spec);
+  const slots = hasSlotVolumes(readService(service.spec)) ? slotsOf(service.spec) : [1];
+  const had = mountedNames({ id: service.id, spec: present });
+  const isTying = (volume: string): boolean => keepsData(service) || isKept(view, volume);
+  for (const slot of isGlobal ? [] : slots) {
+    const kept = namesOfSlot(service, slot).filter(isTying);
+    if (kept.every(volume => had.has(volume))) continue;
+    const group = groupOf(view, kept, volume => isKept(view, volume));
+    // Of several copies the user still has to choose one.
+    const homes = group.names
+      .map(volume => homesOf(view, volume))
+      .filter(all => all.length === 1)
+      .flat();
+    const [first, other] = [homes[0], homes.find(({ nodeId }) => nodeId !== homes[0]?.nodeId)];
+    if (first !== undefined && other !== undefined) {
+      const [here, there] = [hostOfVolume(view, first), hostOfVolume(view, other)];
+      throw rpcError(
+        "failed_precondition",
+        `${name} would need volume ${first.name} of node ${here} and volume ${other.name} of node ` +
+          `${there}. ` +
+          `Bring them together first: swarmd volume move ${other.name} ${here}`,
+      );
+    }
+    const nodes = view.table("nodes").unordered();
+    const fitting = nodes.filter(placement.meets);
+    const rival = group.users.find(({ service: { id, spec } }) => {
+      const { meets } = readService(spec).placement;
+      return id !== service.id && fitting.length > 0 && nodes.some(meets) && !fitting.some(meets);
+    });
+    if (rival === undefined) continue;
+    throw rpcError(
+      "invalid_argument",
+      `${name} and ${rival.service.spec.Name} share the kept volume ${kept[0]} and must run on one node, ` +
+        "but their constraints exclude each other",
+    );
+  }
+}

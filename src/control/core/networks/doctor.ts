@@ -1,0 +1,254 @@
+import type {
+  DoctorFinding,
+  DoctorReport,
+  ProbedThing,
+} from "../../../model/answers/data-path-status.ts";
+import {
+  type HeardReport,
+  MAX_PROBE_HOSTS,
+  type ProbePlan,
+  type ProbeReport,
+  type ProbeTarget,
+  type WayReport,
+} from "../../../model/node/data-path.ts";
+
+/** Plans the probes between hosts, and evaluates the results. Pure. */
+
+export const MAX_FINDINGS = 500;
+const RECORDED_MAX = 10;
+/** UDP ports of the encrypted mesh. Two generations of keys use them in turn. */
+const MESH_PORTS = "51820 and 51821";
+
+/** The order of the report. */
+const SHOWN: readonly ProbedThing[] = ["control", "vxlan", "mtu", "wireguard"];
+
+export interface ProbedHost extends ProbeTarget {
+  readonly hostname: string;
+  /** The host's own interfaces do not have its advertised address. */
+  readonly translated: boolean;
+}
+
+export interface ProbeSetup {
+  readonly hosts: readonly ProbedHost[];
+  readonly managers: ProbePlan["managers"];
+  readonly dataPathPort: number;
+  readonly encrypted: boolean;
+}
+
+/**
+ * The targets of each host: the hosts that follow it in a ring, because the number of targets is
+ * limited.
+ */
+export function planProbes(setup: ProbeSetup): ReadonlyMap<string, ProbePlan> {
+  const { dataPathPort, encrypted } = setup;
+  const sorted = [...setup.hosts].sort((a, b) => a.index - b.index);
+  const ring = sorted.slice(0, MAX_PROBE_HOSTS).map(targetOf);
+  return new Map(
+    ring.map((self, at) => {
+      const managers = othersOf(setup, self);
+      const others = [...ring.slice(at + 1), ...ring.slice(0, at)];
+      return [self.nodeId, { self, others, managers, dataPathPort, encrypted }];
+    }),
+  );
+}
+
+/** All managers except the host itself: it does not reach itself by its advertised address. */
+function othersOf({ managers }: ProbeSetup, { nodeId }: ProbeTarget): ProbePlan["managers"] {
+  return managers.filter(manager => manager.nodeId !== nodeId);
+}
+
+function targetOf({ nodeId, index, addr }: ProbedHost): ProbeTarget {
+  return { nodeId, index, addr };
+}
+
+/** The results of one host. A string is the reason why there are none. */
+export interface HostAnswers {
+  readonly probe: ProbeReport | string;
+  readonly heard: HeardReport | null;
+}
+
+interface Verdicts {
+  readonly findings: DoctorFinding[];
+  readonly ways: Map<ProbedThing, { tried: number; open: number }>;
+}
+
+/** One finding for each broken connection, with advice. */
+export function diagnose(
+  setup: ProbeSetup,
+  answers: ReadonlyMap<string, HostAnswers>,
+  left: readonly DoctorFinding[],
+): DoctorReport {
+  const verdicts: Verdicts = { findings: [...left], ways: new Map() };
+  const plans = planProbes(setup);
+  for (const host of setup.hosts) {
+    const answer = answers.get(host.nodeId);
+    const plan = plans.get(host.nodeId);
+    if (answer === undefined || plan === undefined) continue;
+    if (typeof answer.probe === "string") {
+      verdicts.findings.push({
+        what: "node",
+        from: host.hostname,
+        to: "",
+        problem: `it could not probe: ${answer.probe}`,
+        advice: "check the daemon's log on that host",
+      });
+      continue;
+    }
+    for (const problem of answer.probe.troubles) {
+      const advice = "fix the reported problem; the daemon's log on that host has the details";
+      verdicts.findings.push({ what: "node", from: host.hostname, to: "", problem, advice });
+    }
+    judgeControl(setup, host, answer.probe, verdicts);
+    judgeWays(setup, host, answer.probe, answers, verdicts);
+  }
+  const isProbed = (nodeId: string): boolean => typeof answers.get(nodeId)?.probe === "object";
+  return {
+    hosts: setup.hosts.map(({ nodeId, hostname, addr }) => ({
+      nodeId,
+      hostname,
+      addr,
+      probed: isProbed(nodeId),
+    })),
+    ways: SHOWN.flatMap(what => {
+      const counts = verdicts.ways.get(what);
+      return counts === undefined ? [] : { what, ...counts };
+    }),
+    findings: verdicts.findings.slice(0, MAX_FINDINGS),
+    moreFindings: Math.max(0, verdicts.findings.length - MAX_FINDINGS),
+  };
+}
+
+/** The ids of the first few nodes whose packets did not arrive at `host`. Null if it has not said. */
+export function unreachableFrom(
+  host: ProbedHost,
+  { hosts }: ProbeSetup,
+  answers: ReadonlyMap<string, HostAnswers>,
+  tunnels: readonly (keyof HeardReport)[],
+): readonly string[] | null {
+  const { probe, heard } = answers.get(host.nodeId) ?? {};
+  if (typeof probe !== "object" || !heard) return null;
+  const isLost = (other: ProbedHost, tunnel: keyof HeardReport): boolean => {
+    const theirs = answers.get(other.nodeId)?.probe;
+    if (typeof theirs !== "object" || probe[tunnel] === null) return false;
+    const way = theirs[tunnel]?.find(({ index }) => index === host.index);
+    return way?.reachedBytes === 0 && !heard[tunnel].includes(other.index);
+  };
+  const others = hosts.filter(other => tunnels.some(tunnel => isLost(other, tunnel)));
+  return others.slice(0, RECORDED_MAX).map(({ nodeId }) => nodeId);
+}
+
+function tried({ ways }: Verdicts, what: ProbedThing, isOpen: boolean): void {
+  const counts = ways.get(what) ?? { tried: 0, open: 0 };
+  ways.set(what, { tried: counts.tried + 1, open: counts.open + Number(isOpen) });
+}
+
+function judgeControl(
+  setup: ProbeSetup,
+  host: ProbedHost,
+  probe: ProbeReport,
+  verdicts: Verdicts,
+): void {
+  for (const { nodeId, addr } of othersOf(setup, host)) {
+    const found = probe.control.find(one => one.nodeId === nodeId);
+    if (found === undefined) continue;
+    tried(verdicts, "control", found.problem === "");
+    if (found.problem === "") continue;
+    const manager = setup.hosts.find(one => one.nodeId === nodeId);
+    verdicts.findings.push({
+      what: "control",
+      from: host.hostname,
+      to: manager?.hostname ?? addr,
+      problem: `no connection to ${addr}: ${found.problem}`,
+      advice: `open TCP port ${addr.slice(addr.lastIndexOf(":") + 1)} of the manager for all nodes`,
+    });
+  }
+}
+
+function judgeWays(
+  setup: ProbeSetup,
+  host: ProbedHost,
+  probe: ProbeReport,
+  answers: ReadonlyMap<string, HostAnswers>,
+  verdicts: Verdicts,
+): void {
+  if (probe.sealedProblem !== "") {
+    verdicts.findings.push({
+      what: "wireguard",
+      from: host.hostname,
+      to: "",
+      problem: `it cannot use encrypted networks: ${probe.sealedProblem}`,
+      advice: "install wireguard-tools and a kernel with WireGuard, or wireguard-go",
+    });
+  }
+  const way = (ways: readonly WayReport[], index: number): number =>
+    ways.find(one => one.index === index)?.reachedBytes ?? 0;
+  for (const other of setup.hosts) {
+    const there = answers.get(other.nodeId);
+    // A host that took no part was not listening.
+    if (other.nodeId === host.nodeId || typeof there?.probe !== "object") continue;
+    if (!probe.plain.some(({ index }) => index === other.index)) continue;
+    const reached = way(probe.plain, other.index);
+    const arrived = reached > 0 || (there.heard?.plain.includes(host.index) ?? false);
+    tried(verdicts, "vxlan", arrived);
+    if (!arrived) verdicts.findings.push(blocked(setup.dataPathPort, host, other));
+    if (reached > 0) judgeSize(host, other, reached, probe, verdicts);
+    if (probe.sealed === null || there.probe.sealed === null) continue;
+    const sealed = way(probe.sealed, other.index) > 0;
+    const heard = there.heard?.sealed.includes(host.index) ?? false;
+    tried(verdicts, "wireguard", sealed || heard);
+    if (!sealed && !heard) verdicts.findings.push(unsealed(host, other));
+  }
+}
+
+function blocked(port: number, from: ProbedHost, to: ProbedHost): DoctorFinding {
+  const translated = [from, to].filter(host => host.translated);
+  const why = translated.map(
+    ({ hostname, addr }) =>
+      `; ${hostname} itself does not have ${addr}: the network must translate UDP port ${port} ` +
+      "both ways, or let that host join with --data-path-addr and an address of its own",
+  );
+  return {
+    what: "vxlan",
+    from: from.hostname,
+    to: to.hostname,
+    problem: `no packet to ${to.addr} UDP port ${port} arrives`,
+    advice:
+      `allow UDP port ${port} from ${from.addr} to ${to.addr} in the firewalls of both hosts and ` +
+      `of the network between them (RFC 7348)${why.join("")}; if the network gives these packets ` +
+      `another source address, add it to the setting data-path-sources of ${to.hostname}`,
+  };
+}
+
+function unsealed(from: ProbedHost, to: ProbedHost): DoctorFinding {
+  return {
+    what: "wireguard",
+    from: from.hostname,
+    to: to.hostname,
+    problem: `no packet to ${to.addr} arrives through the encrypted mesh`,
+    advice:
+      `allow UDP ports ${MESH_PORTS} between ${from.addr} and ${to.addr}, both ways, and check ` +
+      "`wg show` on both hosts",
+  };
+}
+
+function judgeSize(
+  from: ProbedHost,
+  to: ProbedHost,
+  reached: number,
+  { triedBytes, underlayMtu }: ProbeReport,
+  verdicts: Verdicts,
+): void {
+  tried(verdicts, "mtu", reached >= triedBytes);
+  if (reached >= triedBytes) return;
+  verdicts.findings.push({
+    what: "mtu",
+    from: from.hostname,
+    to: to.hostname,
+    problem:
+      `packets of up to ${reached} bytes pass to ${to.addr}, ` +
+      `but the interface with ${from.addr} sends up to ${underlayMtu}`,
+    advice:
+      `set the MTU of that interface to ${reached} (ip link set dev INTERFACE mtu ${reached}), or ` +
+      "fix the path",
+  });
+}

@@ -1,0 +1,191 @@
+import { SERVICE_SPEC_SHAPE } from "../../../model/api/api-shapes.ts";
+import type { NamedSpec, PortConfig } from "../../../model/api/service-spec.ts";
+import { withNewestAuth } from "../../../model/service/edit-spec.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { scaledAfter } from "../../../model/service/replicas.ts";
+import { isScheduled, nextScheduleState } from "../../../model/service/schedule-state.ts";
+import {
+  changesOldNetworks,
+  samePlacement,
+  sameService,
+  sameSpec,
+  sameTasks,
+} from "../../../model/service/spec-equality.ts";
+import { nextStartWait } from "../../../model/service/start-order.ts";
+import type { Change } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
+import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
+import { firstVersionOfUpdate, specRowId } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { rpcError } from "../errors.ts";
+import { previousSpecAfter } from "./previous-spec.ts";
+
+type ServiceFields = Omit<Service, "version" | "createdAtMs" | "updatedAtMs">;
+
+export const FIRST_SPEC_VERSION = 1;
+
+/** The state, the leader's time, and who requests the change (as in `Transaction`). */
+export interface Moment {
+  readonly view: StateView;
+  readonly nowMs: number;
+  readonly by?: string;
+}
+
+/** A new service and the first version of its spec. `ports` are those that it has already. */
+export function createServiceChanges(
+  id: string,
+  spec: NamedSpec,
+  { view, nowMs, by }: Moment,
+  ports: readonly PortConfig[] = [],
+): readonly Change[] {
+  const schedule = nextScheduleState(view, null, spec, nowMs);
+  const startWait = nextStartWait(null, spec, { nowMs, runsAsJob: false });
+  const row: ServiceFields = {
+    id,
+    spec,
+    specVersion: FIRST_SPEC_VERSION,
+    ...(by && { author: { specVersion: FIRST_SPEC_VERSION, by, atMs: nowMs } }),
+    previousSpec: null,
+    previousSpecVersion: 0,
+    updateStatus: null,
+    ...firstEndpoint(spec),
+    ...(ports.length > 0 && { endpoint: { ...NO_ENDPOINT, ports } }),
+    jobIteration: 0,
+    jobLastExecutionMs: readService(spec).isJob && schedule === null ? nowMs : 0,
+    ...(schedule === null ? {} : { schedule }),
+    ...(startWait === null ? {} : { startWait }),
+    pendingDelete: false,
+  };
+  return [{ op: "create", table: "services", row }, specRow(id, FIRST_SPEC_VERSION, spec)];
+}
+
+const NO_ENDPOINT: Service["endpoint"] = { spec: {}, ports: [], virtualIps: [] };
+
+/** Whether the allocator must assign ports or addresses to the service. */
+function needsAllocation(spec: NamedSpec): boolean {
+  const { ports, networks, hostRoutes, traefikRoutes } = readService(spec);
+  return ports.length + networks.length + hostRoutes.length + traefikRoutes.length > 0;
+}
+
+/** A service that needs nothing from the allocator is complete at once and keeps its version. */
+function firstEndpoint(spec: NamedSpec): Pick<Service, "endpoint" | "allocated"> {
+  if (needsAllocation(spec)) return { endpoint: NO_ENDPOINT, allocated: false };
+  return { endpoint: NO_ENDPOINT, allocated: true };
+}
+
+/** The service keeps its ports and addresses until the allocator has examined the new spec. */
+function nextEndpoint(service: Service, spec: NamedSpec): Partial<Service> {
+  const { ports, virtualIps } = service.endpoint;
+  const holds = !service.allocated || ports.length > 0 || virtualIps.length > 0;
+  return holds || needsAllocation(spec) ? { allocated: false } : firstEndpoint(spec);
+}
+
+function specRow(serviceId: string, specVersion: number, spec: NamedSpec): Change {
+  const id = specRowId(serviceId, specVersion);
+  return { op: "create", table: "serviceSpecs", row: { id, serviceId, specVersion, spec } };
+}
+
+/**
+ * `Networks` outside the task template cannot be changed alone (SwarmKit controlapi UpdateService).
+ */
+export function checkNetworksKept(current: NamedSpec, next: NamedSpec): void {
+  if (!changesOldNetworks(current, next)) return;
+  throw rpcError("unimplemented", "changing network in service is not supported");
+}
+
+/** A number that no spec version of the service has used. */
+function nextSpecVersion(view: StateView, service: Service): number {
+  let version = Math.max(service.specVersion, service.previousSpecVersion) + 1;
+  while (view.table("serviceSpecs").get(specRowId(service.id, version)) !== undefined) version += 1;
+  return version;
+}
+
+export interface ServiceUpdate {
+  readonly spec: NamedSpec;
+  readonly updateStatus: UpdateStatus | null;
+  /** The ports to have at once. Absent: the present ones, until the allocator has run. */
+  readonly ports?: readonly PortConfig[];
+}
+
+/** A manual rollback: an update to the previous spec. The present spec becomes the previous one. */
+export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
+  if (service.previousSpec === null) {
+    throw rpcError("failed_precondition", `service ${service.id} does not have a previous spec`);
+  }
+  return {
+    spec: withNewestAuth(service.previousSpec, [service.spec]),
+    updateStatus: {
+      state: "rollback_started",
+      startedAtMs: nowMs,
+      completedAtMs: 0,
+      message: "manually requested rollback",
+    },
+  };
+}
+
+/**
+ * Whether an update executes a job again: its tasks or their number change, or it has failed. So a
+ * stack that is deployed again does not repeat its one-off steps.
+ */
+function repeatsJob(service: Service, spec: NamedSpec, { view, nowMs }: Moment): boolean {
+  if (!readService(spec).isJob) return false;
+  const isSame =
+    !isScheduled(service) &&
+    sameTasks(service.spec, spec) &&
+    sameSpec(SERVICE_SPEC_SHAPE, { Mode: service.spec.Mode }, { Mode: spec.Mode });
+  return !isSame || outcomeOfJob(view, service, nowMs) === "failed";
+}
+
+/**
+ * The status of the update that goes on after a change to `spec`. Null if the change starts a new
+ * update, which also resumes a paused one. A trial survives every change that keeps the tasks, and a
+ * pause survives scaling.
+ */
+export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | null {
+  const { updateStatus: status, spec: present } = service;
+  if (status === null || !sameTasks(present, spec) || !samePlacement(present, spec)) return null;
+  const { replicas } = readService(spec);
+  const isScaling =
+    replicas !== readService(present).replicas &&
+    sameService(present, { ...spec, Mode: present.Mode ?? {} });
+  // Without replicas there is no version left to protect.
+  const staysPaused = status.state === "paused" && isScaling && replicas > 0;
+  if (status.isOnTrial !== true && !staysPaused) return null;
+  return { ...status, firstVersion: firstVersionOfUpdate(service) };
+}
+
+/** Stores a new spec version. A rollback swaps the present spec and the previous one. */
+export function updateServiceChanges(
+  service: Service,
+  update: ServiceUpdate,
+  moment: Moment,
+): readonly Change[] {
+  const { view, nowMs, by } = moment;
+  const specVersion = nextSpecVersion(view, service);
+  const schedule = nextScheduleState(view, service, update.spec, nowMs);
+  const runsNow = schedule === null && repeatsJob(service, update.spec, moment);
+  const runsAsJob = schedule !== null || readService(update.spec).isJob;
+  // A rollback repairs something, so it does not wait.
+  const isRollback = update.updateStatus !== null;
+  const startWait = isRollback ? null : nextStartWait(service, update.spec, { nowMs, runsAsJob });
+  const previous = isRollback
+    ? { previousSpec: service.spec, previousSpecVersion: service.specVersion }
+    : previousSpecAfter(service, update.spec, moment);
+  return [
+    patchOf("services", service, {
+      spec: update.spec,
+      specVersion,
+      ...(by && { author: { specVersion, by, atMs: nowMs } }),
+      ...previous,
+      ...scaledAfter(service, update.spec),
+      updateStatus: update.updateStatus ?? statusAfter(service, update.spec),
+      ...nextEndpoint(service, update.spec),
+      ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),
+      ...(schedule === null && !isScheduled(service) ? {} : { schedule }),
+      ...(startWait === null && !service.startWait ? {} : { startWait }),
+      ...(runsNow ? { jobIteration: service.jobIteration + 1, jobLastExecutionMs: nowMs } : {}),
+    }),
+    specRow(service.id, specVersion, update.spec),
+  ];
+}

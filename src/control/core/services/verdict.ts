@@ -1,0 +1,208 @@
+import { NO_IDS } from "../../../base/ids.ts";
+import { MS_PER_MINUTE } from "../../../base/units.ts";
+import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
+import { lifetimeOf } from "../../../model/service/lifetime.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { replicasOf } from "../../../model/service/replicas.ts";
+import { isScheduled } from "../../../model/service/schedule-state.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
+import { isServing, isSilent } from "../../../model/state/serving.ts";
+import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
+import { updateText } from "../../../model/state/update-text.ts";
+import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
+import { ServiceDraft, type Slot } from "../../../orchestrator/core/draft.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { hopelessStatus, needsTask } from "../../../orchestrator/core/outlook.ts";
+import { hasCrashed, ranMs } from "../../../orchestrator/core/restart-delay.ts";
+import { waitText } from "../../../orchestrator/core/start-conditions.ts";
+import { problemOf } from "../../../orchestrator/core/task-words.ts";
+import { isUpdating } from "../../../orchestrator/core/update.ts";
+import { serviceStatus } from "./status.ts";
+
+/** The only judge of whether a service works (docs/design/releases.md). */
+
+/** Starts, restarts and moves of tasks may take this long. */
+export const SHORT_MS = 2 * MS_PER_MINUTE;
+export const RECENT_MS = 10 * MS_PER_MINUTE;
+/** Programs often crash once or twice while their database starts. */
+const LOOP_CRASHES = 3;
+const RECOVERY_MS = 30_000;
+/** A step may listen for a moment, as a database does while it is set up. */
+const STEP_MS = 10 * MS_PER_MINUTE;
+/** A worker opens no port, so only its time tells it from a step. */
+const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
+
+interface Outcome extends Pick<ServiceVerdict, "state" | "reason"> {
+  /** Of a `short` service: a task is unhealthy, or has missed the deadline for its start. */
+  readonly isOverdue?: true;
+  /** When the service can become ready or overdue without a change of the state. */
+  readonly wakeAtMs?: number;
+}
+
+/** What the verdict rests on. Tasks of earlier specs count too, as they still serve. */
+export interface Evidence {
+  readonly running: number;
+  readonly wanted: number;
+  /** The last task of each replica that has done its work. */
+  readonly done: readonly Task[];
+  /** The tasks that should serve, and do not. */
+  readonly lacking: readonly Task[];
+  /** Whether tasks are missing for longer than a start may take. */
+  readonly isShort: boolean;
+  /** The last crash of each replica that is in a crash loop. */
+  readonly loops: readonly Task[];
+}
+
+export type Verdict = ServiceVerdict & Outcome & Evidence;
+
+export function verdictOf(view: StateView, service: Service, nowMs: number): Verdict {
+  const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
+  const check = new DirtyCheck(view, service);
+  const { isGlobal, isJob } = readService(service.spec);
+  // A global service needs no task on a host that is down.
+  const slots = draft.slots().filter(slot => {
+    if (isGlobal && isSilent(nodeOf(view, slot.nodeId)?.status.state)) return false;
+    return slot.wanted.length > 0 || needsTask(draft, slot);
+  });
+  const { running } = serviceStatus(view, service);
+  const wanted = isGlobal ? slots.length : replicasOf(service);
+  const done = slots.flatMap(slot => workOf(draft, slot) ?? []);
+  const lacking = slots.flatMap(slot => slot.wanted).filter(task => !isServing(view, task));
+  const missing = isJob || isScheduled(service) ? 0 : Math.max(0, wanted - running - done.length);
+  const isShort = missing > 0 && nowMs - shortSinceMs(draft, lacking) >= SHORT_MS;
+  const loops = isScheduled(service) ? [] : slots.flatMap(slot => loopOf(draft, slot) ?? []);
+  const evidence = { running, wanted, done, lacking, isShort, loops };
+  const present = slots.flatMap(slot => {
+    const own = slot.tasks.filter(task => !check.isDirty(task));
+    // No update reaches the task of a global service on a paused node.
+    return own.some(isLive) || needsTask(draft, slot) ? [own] : [];
+  });
+  return { ...evidence, missing, ...judge(draft, present, evidence) };
+}
+
+export function works({ state }: Pick<ServiceVerdict, "state">): boolean {
+  return state === "ready" || state === "done";
+}
+
+/** The last task of the slot if it has done its work. Its successor may wait for the next interval. */
+function workOf({ view, nowMs }: ServiceDraft, { tasks }: Slot): Task | null {
+  const last = tasks.findLast(({ startAfterMs }) => startAfterMs <= nowMs);
+  const isComplete = last?.status.state === "complete" && !isStoppedServer(view, last);
+  return isComplete && lifetimeOf(specOfTask(view, last)?.spec) !== "always" ? last : null;
+}
+
+/** A database that somebody stops exits with 0 too. Unlike a long step, it has taken clients. */
+export function isStoppedServer(view: StateView, task: Task): boolean {
+  const { state, listening } = task.status;
+  if (state !== "complete" || ranMs(task) < STEP_MS) return false;
+  const spec = specOfTask(view, task)?.spec;
+  const { isJob, stateful, ports, hostRoutes } = readService(spec);
+  const isServer = stateful || listening !== undefined || ports.length + hostRoutes.length > 0;
+  return (isServer || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
+}
+
+/** A loop ends with an update, or when the task has clearly outlasted those that crashed. */
+function loopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Task | null {
+  for (const task of wanted) {
+    const crashes = tasks
+      .filter(one => one.specVersion === task.specVersion)
+      .filter(one => hasCrashed(view, one) && nowMs - one.endedAtMs < RECENT_MS);
+    // Only a restart makes a crash part of a loop. The history may be too short to count them.
+    const count = Math.max(crashes.filter(one => one !== task).length, task.fastFailures ?? 0);
+    if (count < LOOP_CRASHES || hasEndedWell(view, task)) continue;
+    const isUp = task.status.state === "running" && task.runningSinceMs > 0;
+    const proofMs = Math.max(RECOVERY_MS, ...crashes.map(one => 2 * ranMs(one)));
+    if (!isUp || nowMs - task.runningSinceMs < proofMs) return crashes.at(-1) ?? null;
+  }
+  return null;
+}
+
+function hasEndedWell(view: StateView, task: Task): boolean {
+  return task.status.state === "complete" && !hasCrashed(view, task);
+}
+
+/** Without lacking tasks, the replicas have given up: then the last change of a task counts. */
+function shortSinceMs({ view, service }: ServiceDraft, lacking: readonly Task[]): number {
+  if (lacking.length === 0) {
+    const tasks = view.tasksOfService(service.id);
+    return tasks.reduce((ms, { updatedAtMs }) => Math.max(ms, updatedAtMs), service.updatedAtMs);
+  }
+  const sinceMs = ({ status, updatedAtMs, createdAtMs }: Task): number =>
+    status.state === "running" ? updatedAtMs : createdAtMs;
+  return lacking.reduce((ms, task) => Math.min(ms, sinceMs(task)), Number.POSITIVE_INFINITY);
+}
+
+/** `replicas`: the tasks of the present spec in each slot. */
+function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Outcome {
+  const { view, service, nowMs } = draft;
+  if (isScheduled(service)) return { state: "ready", reason: "runs on a schedule" };
+  const tasks = replicas.flat();
+  const present = new Set(tasks);
+  const crash = evidence.loops.find(task => present.has(task));
+  const { updateStatus, startWait } = service;
+  const isPaused = !startWait && updateStatus?.state.endsWith("paused") === true;
+  const stop = hopelessStatus(view, service, nowMs) ?? (isPaused ? updateStatus : null);
+  if (stop) return { state: "failed", reason: updateText(stop.message) };
+  const state = evidence.isShort ? "short" : "starting";
+  if (startWait) return { state, reason: waitText(view, service, nowMs) || "starting" };
+  if (crash !== undefined)
+    return {
+      state: "looping",
+      reason: `${problemOf(view, crash)}, ${LOOP_CRASHES} times in a row`,
+    };
+  if (replicas.some(own => own.slice(-1).some(last => isStoppedServer(view, last))))
+    return { state: "failed", reason: "exited with 0; its restart policy does not start it again" };
+  const live = tasks.filter(isLive);
+  const unfit = live.find(({ status }) => status.health !== undefined);
+  if (unfit) return { state: "short", reason: problemOf(view, unfit), isOverdue: true };
+  const { isJob, isGlobal, update } = readService(service.spec);
+  const wanted = isGlobal ? replicas.length : evidence.wanted;
+  // The tasks of a new global service may not exist yet.
+  const emptyUntilMs = isGlobal && wanted === 0 ? service.updatedAtMs + update.monitorMs : 0;
+  if (isJob) {
+    if (outcomeOfJob(view, service, nowMs) === "complete")
+      return { state: "done", reason: "completed" };
+    const isRunning = live.some(({ status }) => status.state === "running");
+    return waiting(draft, tasks, { state, reason: isRunning ? "running" : "starting" });
+  }
+  const serves = (task: Task): boolean =>
+    isServing(view, task) && nodeOf(view, task.nodeId)?.status.state === "ready";
+  const done = evidence.done.filter(task => present.has(task)).length;
+  const up = replicas.filter(own => own.some(serves));
+  const count = Math.min(up.length + done, wanted);
+  const reason = done > 0 ? "exited with 0" : `${count}/${wanted} running`;
+  if (count < wanted || isUpdating(service)) return waiting(draft, tasks, { state, reason });
+  // A replica that has ended well before needs no watching, which could outlast each of its runs.
+  const wakeAtMs = up
+    .filter(own => !own.some(task => hasEndedWell(view, task)))
+    .flatMap(own => own.filter(serves))
+    .reduce((ms, task) => Math.max(ms, task.runningSinceMs + update.monitorMs), emptyUntilMs);
+  if (nowMs < wakeAtMs) return { state: "starting", reason, wakeAtMs };
+  return { state: done > 0 && up.length === 0 ? "done" : "ready", reason };
+}
+
+function isLive({ desiredState, status }: Task): boolean {
+  return isWanted(desiredState) && !isTerminal(status.state);
+}
+
+/** An update has its own deadline for tasks that do not start. This is the one for all others. */
+function waiting(draft: ServiceDraft, tasks: readonly Task[], outcome: Outcome): Outcome {
+  const { view, service, nowMs } = draft;
+  const late = tasks.find(task => isLive(task) && task.runningSinceMs === 0);
+  if (late === undefined) return outcome;
+  const troubled = tasks.findLast(
+    task => task.status.err !== "" && (isLive(task) || hasCrashed(view, task)),
+  );
+  const reason = `${outcome.reason}${troubled ? ` (${problemOf(view, troubled)})` : ""}`;
+  const sinceMs = Math.max(late.createdAtMs, late.assignedAtMs ?? 0, service.updatedAtMs);
+  const wakeAtMs = sinceMs + readService(service.spec).updateDeadlineMs;
+  if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...outcome, reason };
+  if (nowMs < wakeAtMs) return { ...outcome, reason, wakeAtMs };
+  return {
+    state: "short",
+    reason: `not running in time: ${problemOf(view, late)}`,
+    isOverdue: true,
+  };
+}

@@ -1,0 +1,105 @@
+import { deepEqual } from "../../../base/deep-equal.ts";
+import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { Change } from "../../../model/state/change.ts";
+import type { Secret } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+
+/*
+ * Versions of secrets and configs. The content of an object never changes. Its name always belongs to the
+ * newest one, so that all clients find that. Services refer to earlier ones by their ids.
+ */
+
+export type ObjectTable = "secrets" | "configs";
+
+/** With the suffix, a name has at most 64 characters. */
+const NAME_CHARS = 51;
+const ID_CHARS = 12;
+
+export function objectNamed(view: StateView, table: ObjectTable, name: string): Secret | undefined {
+  return view
+    .table(table)
+    .unordered()
+    .find(({ spec }) => spec.Name === name);
+}
+
+export function objectIdsOf(spec: ServiceSpec): readonly string[] {
+  const { secrets, configs } = readService(spec);
+  return [...secrets.map(ref => ref.SecretID ?? ""), ...configs.map(ref => ref.ConfigID ?? "")];
+}
+
+function hasContent({ spec }: Secret, { Data, Driver, Templating }: Secret["spec"]): boolean {
+  return deepEqual([spec.Data, spec.Driver, spec.Templating], [Data, Driver, Templating]);
+}
+
+/** Deletes the earlier versions that no task has, and to which no service or stack can return. */
+export function pruneVersions(
+  view: StateView,
+  table: ObjectTable,
+  name: string,
+  keptId = "",
+): readonly Change[] {
+  const earlier = view
+    .table(table)
+    .unordered()
+    .filter(({ versionOf }) => versionOf === name);
+  if (earlier.length === 0) return [];
+  const specs = [
+    ...view
+      .table("services")
+      .unordered()
+      .flatMap(one => one.previousSpec ?? []),
+    ...view
+      .table("serviceSpecs")
+      .unordered()
+      .map(({ spec }) => spec),
+    ...view
+      .table("releases")
+      .unordered()
+      .flatMap(({ services }) => services),
+  ];
+  const used = new Set([keptId, ...specs.flatMap(objectIdsOf)]);
+  return earlier.filter(({ id }) => !used.has(id)).map(({ id }) => ({ op: "delete", table, id }));
+}
+
+export interface Revision {
+  /** The object that has the name afterwards. */
+  readonly id: string;
+  readonly changes: readonly Change[];
+}
+
+/** Gives a name this content. An earlier version with the same content returns, so nothing restarts. */
+export function revise(
+  view: StateView,
+  table: ObjectTable,
+  spec: Secret["spec"],
+  newId: string,
+): Revision {
+  const { Name: name } = spec;
+  const put = (old: Secret | undefined, row: Omit<Secret, keyof RowTimes>): Change =>
+    old === undefined
+      ? { op: "create", table, row }
+      : { op: "update", table, row, ifVersion: old.version };
+  const present = objectNamed(view, table, name);
+  if (present !== undefined && hasContent(present, spec)) {
+    const isSame = deepEqual(present.spec.Labels ?? {}, spec.Labels ?? {});
+    return { id: present.id, changes: isSame ? [] : [put(present, { id: present.id, spec })] };
+  }
+  const earlier = view
+    .table(table)
+    .unordered()
+    .find(row => row.versionOf === name && hasContent(row, spec));
+  const id = earlier?.id ?? newId;
+  const retired = (old: Secret): Change => {
+    const Name = `${name.slice(0, NAME_CHARS)}_${old.id.slice(0, ID_CHARS)}`;
+    return put(old, { id: old.id, spec: { ...old.spec, Name }, versionOf: name });
+  };
+  const changes = [
+    ...pruneVersions(view, table, name, id),
+    ...(present === undefined ? [] : [retired(present)]),
+    put(earlier, { id, spec }),
+  ];
+  return { id, changes };
+}
+
+type RowTimes = Pick<Secret, "version" | "createdAtMs" | "updatedAtMs">;

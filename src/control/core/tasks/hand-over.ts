@@ -1,0 +1,43 @@
+import { isServing } from "../../../model/state/serving.ts";
+import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { leavesForReboot } from "../../../orchestrator/core/reboot.ts";
+import { hasOpenUpdate } from "../../../orchestrator/core/relocation.ts";
+import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
+import { problemOf } from "../../../orchestrator/core/task-words.ts";
+import { isStuck } from "../services/status.ts";
+
+/** How far the tasks of a node are replaced before its reboot. */
+export interface HandOver {
+  /** The replicas whose replacements are still to come. */
+  readonly waiting: readonly string[];
+  /** Why the reboot must not continue. Empty if it may. */
+  readonly fault: string;
+}
+
+export function handOverOf(view: StateView, nodeId: string): HandOver {
+  const waiting: string[] = [];
+  const sinceMs = view.table("nodes").get(nodeId)?.updatedAtMs ?? 0;
+  for (const task of view.tasksOfNode(nodeId)) {
+    const service = view.table("services").get(task.serviceId);
+    const isLeaving = leavesForReboot(view, task);
+    if (service === undefined || !(isLeaving || task.relocation)) continue;
+    const markedMs = task.relocation?.sinceMs ?? sinceMs;
+    const others = view.tasksOfService(service.id).filter(other => other.nodeId !== nodeId);
+    const successors = others.filter(one => one.slot === task.slot && one.createdAtMs >= markedMs);
+    const heir = successors.find(({ desiredState }) => isWanted(desiredState));
+    if (heir !== undefined && isServing(view, heir) && !isLeaving) continue;
+    // An earlier move has left this task behind. What its replica has done since is another matter.
+    const hadMoved = successors.some(one => one.runningSinceMs > 0 && one.runningSinceMs < sinceMs);
+    if (isTerminal(task.status.state) && (heir === undefined || hadMoved)) continue;
+    const failed = successors.find(endedByItself);
+    if (failed !== undefined)
+      return { waiting, fault: `a replacement failed: ${problemOf(view, failed)}` };
+    if (isLeaving && hasOpenUpdate(service)) {
+      return { waiting, fault: `the update of ${task.serviceName} is in progress or paused` };
+    }
+    // Without room elsewhere, the service has to do without the replica for a while.
+    if (!others.some(isStuck)) waiting.push(`${task.serviceName}.${task.slot}`);
+  }
+  return { waiting, fault: "" };
+}

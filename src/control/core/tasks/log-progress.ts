@@ -1,0 +1,63 @@
+import { BIG_NS_PER_MS } from "../../../base/units.ts";
+import type { LogMessage, LogSubscription } from "../../../model/node/assignment.ts";
+
+type LogOptions = LogSubscription["options"];
+
+/**
+ * Lines from this time before an interruption are read again. They may have been on their way, and
+ * the clocks of nodes differ.
+ */
+const OVERLAP_MS = 10_000;
+
+interface Place {
+  /** Time of the task's last line. */
+  readonly atNs: bigint;
+  /** When the line was received. */
+  readonly seenAtMs: number;
+}
+
+/** Remembers what a reader has of followed logs, so that another leader can go on from there. */
+export class LogProgress {
+  readonly #options: LogOptions;
+  readonly #startedAtMs: number;
+  readonly #places = new Map<string, Place>();
+  /** By task: lines up to this time come a second time. */
+  readonly #repeatedNs = new Map<string, bigint>();
+  #seenAtMs = 0;
+
+  constructor(options: LogOptions, nowMs: number) {
+    this.#options = options;
+    this.#startedAtMs = nowMs;
+  }
+
+  get isEmpty(): boolean {
+    return this.#places.size === 0;
+  }
+
+  /** Notes the line. Returns false if the reader has it already. */
+  take({ taskId, timestampNs }: LogMessage, nowMs: number): boolean {
+    const atNs = BigInt(timestampNs);
+    // The node did not say the time.
+    if (atNs === 0n) return true;
+    if (atNs <= (this.#repeatedNs.get(taskId) ?? -1n)) return false;
+    this.#repeatedNs.delete(taskId);
+    this.#places.set(taskId, { atNs, seenAtMs: nowMs });
+    this.#seenAtMs = nowMs;
+    return true;
+  }
+
+  /** The options that ask for the missing lines. */
+  rest(nowMs: number): LogOptions {
+    const options = this.#options;
+    // The last lines from before the request are still missing.
+    if (this.isEmpty && options.tail !== 0) return options;
+    let sinceMs = Math.max(this.#startedAtMs, nowMs - OVERLAP_MS);
+    for (const [taskId, { atNs, seenAtMs }] of this.#places) {
+      this.#repeatedNs.set(taskId, atNs);
+      // Old lines were still coming from this task. Others have been quiet since their last line.
+      const isBehind = seenAtMs >= this.#seenAtMs - OVERLAP_MS;
+      if (isBehind) sinceMs = Math.min(sinceMs, Number(atNs / BIG_NS_PER_MS));
+    }
+    return { ...options, tail: -1, sinceMs: Math.max(options.sinceMs, sinceMs) };
+  }
+}

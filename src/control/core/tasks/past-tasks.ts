@@ -1,0 +1,76 @@
+import { MS_PER_S } from "../../../base/units.ts";
+import type { NamedSpec, PortConfig } from "../../../model/api/service-spec.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { Change } from "../../../model/state/change.ts";
+import { newTask } from "../../../model/state/new-task.ts";
+import type { Task } from "../../../model/state/rows.ts";
+import { findNode } from "../lookup.ts";
+import { createServiceChanges, FIRST_SPEC_VERSION, type Moment } from "../services/service-rows.ts";
+
+/** A task that a service had in Docker's swarm mode. */
+export interface PastTask {
+  /** Its id here. */
+  readonly id: string;
+  readonly slot: number;
+  /** Empty if the node has left. */
+  readonly nodeId: string;
+  readonly state: "complete" | "failed" | "shutdown";
+  /** The id of the task that continues its work on the same node. Absent: none does. */
+  readonly nextId?: string;
+}
+
+/** What a service brings along from swarm mode. */
+export interface ServicePast {
+  /** Those that the swarm has chosen keep their numbers. */
+  readonly ports: readonly PortConfig[];
+  readonly tasks: readonly PastTask[];
+}
+
+/**
+ * Creates a service with its past. The planners conclude from its ended tasks, as from any others, where
+ * its volumes are and that a job is complete.
+ */
+export function createWithPast(
+  id: string,
+  spec: NamedSpec,
+  { ports, tasks }: ServicePast,
+  moment: Moment,
+): readonly Change[] {
+  const rows = tasks.flatMap(task => rowsOf(id, spec, task, moment));
+  return [
+    ...createServiceChanges(id, spec, moment, ports),
+    ...rows.map((row): Change => ({ op: "create", table: "tasks", row })),
+  ];
+}
+
+function rowsOf(
+  serviceId: string,
+  spec: NamedSpec,
+  { id, slot, nodeId, state, nextId }: PastTask,
+  { view, nowMs }: Moment,
+): readonly Task[] {
+  const { isJob, isGlobal, mounts, name: serviceName, stateful } = readService(spec);
+  const wanted = isJob ? "complete" : "running";
+  const first = newTask(nowMs, {
+    id,
+    serviceId,
+    serviceName,
+    specVersion: FIRST_SPEC_VERSION,
+    jobIteration: 0,
+    slot,
+    nodeId: nodeId && findNode(view, nodeId).id,
+    desiredState: wanted,
+    startAfterMs: 0,
+    ...(stateful && { stateful }),
+  });
+  const ended: Task = {
+    ...first,
+    desiredState: isJob && state === "complete" ? wanted : "shutdown",
+    status: { ...first.status, state, message: "ran in swarm mode" },
+    runningSinceMs: nowMs - MS_PER_S,
+    endedAtMs: nowMs,
+  };
+  if (nextId === undefined) return [ended];
+  const hasData = !isGlobal && mounts.some(({ Source }) => Source);
+  return [ended, { ...first, id: nextId, ...(hasData && { awaitsFirstRun: true }) }];
+}

@@ -1,0 +1,47 @@
+import { SwarmError } from "../../../base/errors.ts";
+import { taskName } from "../../../model/service/task-context.ts";
+import type { Task } from "../../../model/state/rows.ts";
+import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
+import type { StateView } from "../../../model/state/view.ts";
+
+/** Names listed in an error. */
+const MAX_CANDIDATES = 8;
+
+/**
+ * Finds a task by the name of its container (`web.2.<task id>`), by the beginning of the name
+ * (`web.2`, `web`), or by the id or its beginning. If several match, running tasks that should run
+ * have priority. While a task ends, the next one of its slot already has a container that does not
+ * run yet, so the ending one comes before it, unless its node is down. Null if none matches. Throws
+ * invalid_argument if several are left.
+ */
+export function findTaskContainer(
+  view: StateView,
+  ref: string,
+  isSeen: (task: Task) => boolean = () => true,
+): Task | null {
+  if (ref === "") return null;
+  const matches: Task[] = [];
+  for (const task of view.table("tasks").unordered()) {
+    if (task.status.containerId === "" || !isSeen(task)) continue;
+    if (task.id === ref || task.status.containerId === ref) return task;
+    const isNamed = task.serviceId !== "" && `${taskName(task)}.`.startsWith(`${ref}.`);
+    if (isNamed || task.status.containerId.startsWith(ref)) matches.push(task);
+  }
+  const alive = matches.filter(task => !isTerminal(task.status.state));
+  const wanted = alive.filter(task => isWanted(task.desiredState));
+  const isRunning = (task: Task): boolean => task.status.state === "running";
+  const isUp = ({ nodeId }: Task): boolean =>
+    view.table("nodes").get(nodeId)?.status.state === "ready";
+  const choices = [
+    wanted.filter(isRunning),
+    alive.filter(task => isRunning(task) && isUp(task)),
+    wanted,
+    alive,
+  ];
+  const meant = choices.find(tasks => tasks.length > 0) ?? matches;
+  if (meant.length <= 1) return meant[0] ?? null;
+  const names = meant.map(taskName).sort();
+  const more = names.length > MAX_CANDIDATES ? ` and ${names.length - MAX_CANDIDATES} more` : "";
+  const list = names.slice(0, MAX_CANDIDATES).join(", ");
+  throw new SwarmError("invalid_argument", `${ref} is ambiguous, it matches: ${list}${more}`);
+}

@@ -1,0 +1,253 @@
+import type { Chosen } from "../../../bucket/core/moments.ts";
+import { keptNames, OFF, policyOf } from "../../../bucket/core/policy.ts";
+import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-views.ts";
+import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-work.ts";
+import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { runsOlder } from "../../../model/state/abilities.ts";
+import type { Node } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import type { MoveFields } from "../../../model/state/volume-rows.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
+import { groupOf, isKept } from "../../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { repositoryOf } from "../../../recovery/repositories.ts";
+import { lackOfRoom, MoveTargets, obstacleNow } from "../../../volumes/core/move-plan.ts";
+import { ADMINS } from "../../access/subjects.ts";
+import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
+import type { OperationContext } from "../../context.ts";
+import { submitInParts } from "../../context.ts";
+import { findNode, hostOf } from "../../core/lookup.ts";
+import { operation } from "../../operation.ts";
+import { nodeRemoval } from "../nodes/nodes.ts";
+import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "../volumes/volume-data.ts";
+import { offerOf, refuse } from "../volumes/volume-moves.ts";
+import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
+import { chooseBackups, listBackups } from "./backup-choice.ts";
+import { patchBackups, theBucket } from "./bucket.ts";
+
+/** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
+
+const TIMEOUT_MS = 120_000;
+/** Docker's limit for names, less the suffix of `keptName`. */
+const KEPT_NAME_CHARS = 230;
+
+interface RestoreArgs {
+  readonly id: string;
+  readonly name: string;
+  /** Further volumes of its services. */
+  readonly others?: readonly string[];
+  /** Empty: the volume's node, or one that the scheduler chooses. */
+  readonly to: string;
+  /** Null: the newest backup. */
+  readonly atMs: number | null;
+  /** Also if a node that is down may still run tasks of the volume. */
+  readonly force: boolean;
+  /** Changes nothing. */
+  readonly isPlan: boolean;
+}
+
+/** The nodes that are up, and are homes of the volumes. */
+function liveHomes(view: StateView, names: readonly string[]): readonly Node[] {
+  const nodes = names.flatMap(name => homesOf(view, name)).map(home => nodeOf(view, home.nodeId));
+  return [...new Set(nodes)].flatMap(node => (node === undefined || isGone(node) ? [] : node));
+}
+
+/** The named volumes, and the lost ones that their services need too. */
+async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<readonly Chosen[]> {
+  const { view } = ctx;
+  const names = [...new Set([args.name, ...(args.others ?? [])])];
+  if (names.length > BACKED_UP_AT_ONCE)
+    refuse(`restore at most ${BACKED_UP_AT_ONCE} volumes at once`);
+  const group = groupOf(view, [args.name], name => isKept(view, name)).names;
+  const stranger = names.find(name => !group.includes(name));
+  if (stranger !== undefined) {
+    refuse(`no service keeps both ${args.name} and ${stranger}: restore one after the other`);
+  }
+  const rest = group.filter(name => !names.includes(name) && policyOf(view, name).schedule !== OFF);
+  const isLost = (name: string): boolean => liveHomes(view, [name]).length === 0;
+  const lost = rest.filter(isLost).slice(0, BACKED_UP_AT_ONCE - names.length);
+  const chosen = await chooseBackups(ctx, names, lost, args.atMs);
+  const staying = rest.filter(name => !isLost(name)).slice(0, BACKED_UP_AT_ONCE - names.length);
+  if (staying.length > 0) {
+    ctx.warn(
+      `the present data stays in ${staying.join(", ")}. If it belongs together, run instead: ` +
+        `swarmd volume restore ${[...names, ...staying].join(",")}`,
+    );
+  }
+  return chosen;
+}
+
+async function targetOf(ctx: OperationContext, args: RestoreArgs, size: DiskAmount): Promise<Node> {
+  const { view } = ctx;
+  if (args.to !== "") return findNode(view, args.to);
+  const group = groupOf(view, [args.name], name => isKept(view, name));
+  const own = liveHomes(view, [args.name]);
+  const [home, other] = own.length > 0 ? own : liveHomes(view, group.names);
+  if (other !== undefined) refuse(`several nodes have volume ${args.name}: name one`);
+  if (home !== undefined) return home;
+  const candidates = readyNodes(ctx).filter(({ description }) => description?.backsUp);
+  // Without names: data on the target is not an obstacle, because it is kept.
+  const reports = await reportsOf(ctx, candidates, [], 0);
+  const node = new MoveTargets(view, "", reports).take(group, size, candidates);
+  return typeof node === "string" ? refuse(`no node can take volume ${args.name}: ${node}`) : node;
+}
+
+/** Such as `shop_db.before-20260102-150405`, in UTC. */
+function keptName(name: string, nowMs: number): string {
+  const stamp = new Date(nowMs).toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
+  return `${name.slice(0, KEPT_NAME_CHARS)}.before-${stamp}`;
+}
+
+function checkTarget(view: StateView, node: Node, report: VolumeReport, size: DiskAmount): void {
+  const host = hostOf(view, node.id);
+  if (!node.description?.backsUp) refuse(runsOlder(`node ${host}`));
+  report.volumes.forEach(checkCopyable);
+  const lack = lackOfRoom(host, size, report.room);
+  if (lack !== "") refuse(lack);
+}
+
+async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<RestoreView> {
+  const { view, nowMs } = ctx;
+  const chosen = await chooseAll(ctx, args);
+  const names = chosen.map(({ name }) => name);
+  const size = { bytes: chosen.reduce((sum, { bytes }) => sum + bytes, 0), files: 0 };
+  const node = await targetOf(ctx, args, size);
+  const report = await reportOf(ctx, node, names);
+  checkTarget(view, node, report, size);
+  return ctx.exclusive(["volumes"], async () => {
+    const obstacle = obstacleNow(view, names, report);
+    if (obstacle !== "") refuse(obstacle);
+    checkSwitch(view, node, names, args.force || args.isPlan);
+    const silentHosts = silentTasks(view, names, node).map(({ nodeId }) => hostOf(view, nodeId));
+    const backups = chosen.map(({ id, name, length }) => {
+      return { snapshot: id, ...(length && { length }), keptAs: keptName(name, nowMs) };
+    });
+    const row: MoveFields = {
+      id: args.id,
+      kind: "restore",
+      names,
+      backups,
+      fromId: "",
+      toId: node.id,
+      phase: "copying",
+      bytes: size.bytes,
+      copiedBytes: 0,
+      message: "",
+    };
+    if (!args.isPlan) await startSwitch(ctx, node, row);
+    const hasData = (name: string): boolean =>
+      report.volumes.some(one => one.name === name && !one.isEmpty);
+    const { to, services } = offerOf(view, row);
+    return {
+      id: args.isPlan ? "" : row.id,
+      to,
+      volumes: chosen.map(one => {
+        return { ...one, keptAs: hasData(one.name) ? keptName(one.name, nowMs) : "" };
+      }),
+      services,
+      silentHosts: [...new Set(silentHosts)],
+    };
+  });
+}
+
+interface ExportArgs {
+  readonly name: string;
+  readonly atMs: number | null;
+  /** Below the volume's root. Empty: all files. */
+  readonly paths: readonly string[];
+}
+
+/** The result has keys of the bucket. It is for the node, and never for the user. */
+async function prepareExport(
+  ctx: OperationContext,
+  { name, atMs, paths }: ExportArgs,
+): Promise<{ readonly nodeId: string; readonly part: BackupPart; readonly atMs: number }> {
+  const { view } = ctx;
+  const outside = paths.find(path => path.split("/").includes("..") || path.includes("\0"));
+  if (outside !== undefined) refuse(`${outside} is not a path below the root of the volume`);
+  const [backup] = await chooseBackups(ctx, [name], [], atMs);
+  const { id: snapshot = "", bytes = 0, length } = backup ?? {};
+  // The volume's node and the leader have the keys anyway.
+  const home = liveHomes(view, [name]).find(({ description }) => description?.exportsBackups);
+  const repository = repositoryOf(theBucket(view), name);
+  const part = { repository, snapshot, paths, bytes, length };
+  return { nodeId: home?.id ?? ctx.status().nodeId, part, atMs: backup?.atMs ?? 0 };
+}
+
+/**
+ * Removes the nodes of a restored cluster that have not come back. Unlike after `node rm`, stateful
+ * replicas go on waiting for their data.
+ */
+async function recover(
+  ctx: OperationContext,
+  { isPlan }: { readonly isPlan: boolean },
+): Promise<RecoveryView> {
+  const { view, nowMs } = ctx;
+  if (!theBucket(view).isPaused) {
+    refuse("this cluster was not restored, or was resumed since: use swarmd volume restore");
+  }
+  const managers = ctx.members.managers().map(({ nodeId }) => nodeId);
+  const old = [...view.table("nodes").all()].filter(({ id, status }) => {
+    return status.state !== "ready" && !managers.includes(id);
+  });
+  const removed = old.map(({ id }) => hostOf(view, id)).sort();
+  const isOld = (nodeId: string): boolean =>
+    !nodeOf(view, nodeId) || old.some(({ id }) => id === nodeId);
+  const missing = keptNames(view).filter(name => {
+    return homesOf(view, name).every(({ nodeId }) => isOld(nodeId));
+  });
+  if (!isPlan) {
+    await ctx.exclusive(["roles"], async () => {
+      await submitInParts(ctx, patchBackups(ctx, missing, { isAwaited: true }));
+      for (const { id } of old) await submitInParts(ctx, nodeRemoval(view, id, nowMs));
+    });
+  }
+  const ready = readyNodes(ctx);
+  const copies = [...answered(await reportsOf(ctx, ready, missing, 0))].flatMap(([id, report]) => {
+    return report.volumes.flatMap(({ name, isEmpty }) =>
+      isEmpty ? [] : { name, host: hostOf(view, id) },
+    );
+  });
+  const unmet = [...view.table("services").all()].flatMap(({ spec, pendingDelete }) => {
+    const { name: service, placement } = readService(spec);
+    if (pendingDelete || ready.some(placement.meets)) return [];
+    return { service, constraints: placement.constraintTexts };
+  });
+  const lost = missing.map(name => ({
+    name,
+    isBackedUp: policyOf(view, name).schedule !== OFF,
+    foundOn: copies.flatMap(copy => (copy.name === name ? copy.host : [])),
+  }));
+  return { removed, lost, unmet };
+}
+
+export const RESTORE_OPERATIONS = {
+  /** The backups of a volume in the bucket, the newest first. */
+  "volume.snapshots": operation({
+    kind: "leader",
+    timeoutMs: TIMEOUT_MS,
+    access: { role: "view", on: ofVolume },
+    run: listBackups,
+  }),
+  "volume.prepareBackupExport": operation({
+    kind: "leader",
+    timeoutMs: TIMEOUT_MS,
+    access: { role: "deploy", on: ofVolume },
+    run: prepareExport,
+  }),
+  "volume.restore": operation({
+    kind: "write",
+    repeatable: false,
+    timeoutMs: TIMEOUT_MS,
+    access: { role: "deploy", on: ofVolumeGroup },
+    run: restoreVolume,
+  }),
+  "bucket.recover": operation({
+    kind: "write",
+    repeatable: true,
+    timeoutMs: TIMEOUT_MS,
+    access: ADMINS,
+    run: recover,
+  }),
+};

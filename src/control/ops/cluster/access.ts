@@ -1,0 +1,151 @@
+import { SwarmError } from "../../../base/errors.ts";
+import { MS_PER_DAY } from "../../../base/units.ts";
+import type { Person, Role } from "../../../model/access/person.ts";
+import { checkProjectName } from "../../../model/access/projects.ts";
+import type { AccessGrant, AccessView } from "../../../model/answers/access-view.ts";
+import { rightsOf, USE_STEP_MS } from "../../../model/state/access-entries.ts";
+import { apiAddresses, DEFAULT_API_PORT } from "../../../model/state/api-port.ts";
+import type { AccessEntry } from "../../../model/state/rows.ts";
+import { formatHostPort, parseHostPort } from "../../../rpc/address.ts";
+import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
+import type { OperationContext } from "../../context.ts";
+import { operation } from "../../operation.ts";
+import type { None } from "../../views.ts";
+import { clusterOf } from "./swarm.ts";
+
+const LOCK = "access";
+const LIFE_MS = 90 * MS_PER_DAY;
+/** The list is searched at each request. */
+const ENTRIES_MAX = 1_000;
+
+const NAME = /^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$/;
+
+interface AddAccessArgs {
+  readonly name: string;
+  readonly role: Role;
+  readonly project: string;
+  /** HOST or HOST:PORT for the person's clients; empty: the managers' own. */
+  readonly address: string;
+  readonly publicKeyPem: string;
+}
+
+/** Gives a person a new key. Earlier ones stay until they expire. */
+async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<AccessGrant> {
+  const { name, role, project, publicKeyPem } = args;
+  const address = checked(args);
+  const { tokens, nowMs, view } = ctx;
+  const listening = apiAddresses(view);
+  if (listening.length === 0) {
+    const addr = `0.0.0.0:${DEFAULT_API_PORT}`;
+    throw new SwarmError(
+      "failed_precondition",
+      `no manager accepts remote users yet: run \`swarmd up --api-addr ${addr} USER@MANAGER\`, or ` +
+        `add the line \`api-addr: ${addr}\` to /etc/swarmd/swarmd.yaml on each manager and restart ` +
+        "swarmd there",
+    );
+  }
+  return ctx.exclusive([LOCK], async () => {
+    const cluster = clusterOf(view);
+    const root = cluster.accessRoot ?? (await tokens.newAccessRoot());
+    const expiresAtMs = nowMs + LIFE_MS;
+    const { certificatePem, key } = tokens.signPerson({ name, publicKeyPem, expiresAtMs }, root);
+    const entries = [...view.table("access").all()];
+    const isOver = (entry: AccessEntry): boolean =>
+      entry.name === name && entry.expiresAtMs <= nowMs;
+    if (entries.length >= ENTRIES_MAX) {
+      const text = `there are ${ENTRIES_MAX} keys already: remove some with \`swarmd access rm\``;
+      throw new SwarmError("resource_exhausted", text);
+    }
+    if (view.table("access").get(key) === undefined) {
+      const row = { id: key, name, role, project, address, expiresAtMs, usedAtMs: 0 };
+      await ctx.submit([
+        { op: "patch", table: "cluster", id: cluster.id, fields: { accessRoot: root } },
+        ...entries
+          .filter(isOver)
+          .map(({ id }) => ({ op: "delete" as const, table: "access" as const, id })),
+        { op: "create", table: "access", row },
+      ]);
+    }
+    const hosts = (address === "" ? listening : [address]).map(host => `tcp://${host}`);
+    const rights = rightsOf(view.table("access"), name, nowMs);
+    const clusterId = cluster.id;
+    return { certificatePem, rootPem: root.certPem, clusterId, hosts, expiresAtMs, rights };
+  });
+}
+
+/** Throws invalid_argument for a wrong argument. Returns the address with its port. */
+function checked({ name, role, project, address }: AddAccessArgs): string {
+  const refuse = (text: string): SwarmError => new SwarmError("invalid_argument", text);
+  if (!NAME.test(name)) {
+    throw refuse(
+      `'${name}' is not a valid user name: use up to 64 letters, digits and _.@-, with a letter or ` +
+        "digit first",
+    );
+  }
+  checkProjectName(project);
+  if (role === "admin" && project !== "") {
+    throw refuse("an admin may do everything in the whole cluster: omit the project");
+  }
+  return address === "" ? "" : formatHostPort(parseHostPort(address, DEFAULT_API_PORT));
+}
+
+function listAccess({ view }: OperationContext): readonly AccessView[] {
+  return [...view.table("access").all()]
+    .map(({ name, role, project, createdAtMs, expiresAtMs, usedAtMs }) => {
+      return { name, role, project, createdAtMs, expiresAtMs, usedAtMs };
+    })
+    .sort((a, b) => a.name.localeCompare(b.name, "en") || a.createdAtMs - b.createdAtMs);
+}
+
+/** Removes all keys of a person. With the last one goes the root, so that the next one is new. */
+async function removeAccess(
+  ctx: OperationContext,
+  { name }: { readonly name: string },
+): Promise<None> {
+  await ctx.exclusive([LOCK], async () => {
+    const entries = [...ctx.view.table("access").all()];
+    const removed = entries.filter(entry => entry.name === name);
+    if (removed.length === 0) {
+      throw new SwarmError("not_found", `no such user '${name}': see \`swarmd access ls\``);
+    }
+    const { id } = clusterOf(ctx.view);
+    const isLast = removed.length === entries.length;
+    await ctx.submit([
+      ...removed.map(entry => ({ op: "delete" as const, table: "access" as const, id: entry.id })),
+      ...(isLast
+        ? [{ op: "patch" as const, table: "cluster" as const, id, fields: { accessRoot: null } }]
+        : []),
+    ]);
+  });
+  return {};
+}
+
+/** Stores that a key is in use, for `swarmd access ls`. */
+async function noteUse(ctx: OperationContext, { key }: { readonly key: string }): Promise<None> {
+  const entry = ctx.view.table("access").get(key);
+  if (entry === undefined || ctx.nowMs - entry.usedAtMs < USE_STEP_MS) return {};
+  const fields = { usedAtMs: ctx.nowMs };
+  await ctx.submit([{ op: "patch", table: "access", id: key, fields }]);
+  return {};
+}
+
+export const ACCESS_OPERATIONS = {
+  /** The person who asks; null for a user of the socket. */
+  "access.self": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject },
+    run: ({ person }): Person | null => person,
+  }),
+  /** Gives a person a key. The private part stays where it was made. */
+  "access.add": operation({ kind: "write", repeatable: true, access: ADMINS, run: addAccess }),
+  "access.list": operation({ kind: "read", access: ADMINS, run: listAccess }),
+  /** Removes all keys of a person. */
+  "access.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: ADMINS,
+    run: removeAccess,
+  }),
+  /** A manager reports that a key is in use. */
+  "access.used": operation({ kind: "write", repeatable: true, access: ADMINS, run: noteUse }),
+};

@@ -1,0 +1,34 @@
+import type { PrivilegedSetting } from "../../../model/service/privileged.ts";
+import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import type { OperationContext } from "../../context.ts";
+import { allowsPrivileged, privilegedServices } from "../../core/conflicts/host-access.ts";
+import { operation } from "../../operation.ts";
+import { clusterOf } from "./swarm.ts";
+
+function getPrivileged({ view }: OperationContext): PrivilegedSetting {
+  return { allowed: allowsPrivileged(view), services: privilegedServices(view) };
+}
+
+/** Services that have such options already keep them. */
+async function allowPrivileged(
+  ctx: OperationContext,
+  args: { readonly allowed: boolean },
+): Promise<PrivilegedSetting> {
+  const { id } = clusterOf(ctx.view);
+  const fields = { allowsPrivileged: args.allowed };
+  await ctx.exclusive(["privileged"], () =>
+    ctx.submit([{ op: "patch", table: "cluster", id, fields }]),
+  );
+  return getPrivileged(ctx);
+}
+
+export const PRIVILEGED_OPERATIONS = {
+  "privileged.get": operation({ kind: "read", access: LOOKERS, run: getPrivileged }),
+  /** Allows services that have power over their hosts, or no further ones. */
+  "privileged.allow": operation({
+    kind: "write",
+    repeatable: true,
+    access: ADMINS,
+    run: allowPrivileged,
+  }),
+};

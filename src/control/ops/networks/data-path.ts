@@ -1,0 +1,232 @@
+import { deepEqual } from "../../../base/deep-equal.ts";
+import { assert } from "../../../base/errors.ts";
+import type {
+  DoctorFinding,
+  DoctorReport,
+  NetworkStatus,
+  NodeOnNetwork,
+} from "../../../model/answers/data-path-status.ts";
+import { askAll } from "../../../model/node/ask.ts";
+import { type NetworkReport, PROBE_PHASE_MS } from "../../../model/node/data-path.ts";
+import type { Question } from "../../../model/node/questions.ts";
+import type { Change } from "../../../model/state/change.ts";
+import { clashAdvice, clashesOf, clashText } from "../../../model/state/host-networks.ts";
+import { meshOf } from "../../../model/state/mesh.ts";
+import { hostnameOf, isEncrypted, type Network, type Node } from "../../../model/state/rows.ts";
+import { shownNetworkStatus } from "../../access/sight.ts";
+import { ADMINS, checkSeen, ofAnyProject } from "../../access/subjects.ts";
+import { askerOf, type OperationContext, submitInParts } from "../../context.ts";
+import { isIngress } from "../../core/conflicts/references.ts";
+import { findNetwork } from "../../core/lookup.ts";
+import {
+  diagnose,
+  type HostAnswers,
+  type ProbedHost,
+  type ProbeSetup,
+  planProbes,
+  unreachableFrom,
+} from "../../core/networks/doctor.ts";
+import { meshLaggards } from "../../core/networks/mesh-rotation.ts";
+import {
+  endpointsOn,
+  nodesOn,
+  problemsOf,
+  servicesOn,
+} from "../../core/networks/network-status.ts";
+import { operation } from "../../operation.ts";
+import type { Ref } from "../../views.ts";
+import { clusterOf } from "../cluster/swarm.ts";
+
+/** Three phases on all hosts, with time for a node that does not answer. */
+const DOCTOR_TIMEOUT_MS = 4 * PROBE_PHASE_MS;
+
+/** A change of keys that takes longer than this is reported. */
+const SLOW_ROTATION_MS = 60_000;
+
+async function networkStatus(ctx: OperationContext, args: Ref): Promise<NetworkStatus> {
+  const network = findNetwork(ctx.view, args.ref);
+  const members = nodesOn(ctx.view, network);
+  const question = { kind: "network", networkId: network.id } as const;
+  const { answers, silent } = await askAll(
+    askerOf(ctx),
+    members.map(({ id }) => id),
+    question,
+    ctx.signal,
+  );
+  const nodes = members.map(node =>
+    nodeOnNetwork(ctx, network, node, answers.get(node.id) ?? silent.get(node.id) ?? ""),
+  );
+  return {
+    id: network.id,
+    name: network.spec.Name,
+    encrypted: isEncrypted(network),
+    subnets: network.subnets.map(({ subnet }) => subnet),
+    services: servicesOn(ctx.view, network),
+    nodes: nodes.sort((a, b) => (a.hostname < b.hostname ? -1 : 1)),
+    inStep: nodes.every(({ problems }) => problems.length === 0),
+  };
+}
+
+/** `report` is the node's answer, or the reason why there is none. */
+function nodeOnNetwork(
+  ctx: OperationContext,
+  network: Network,
+  node: Node,
+  report: NetworkReport | string,
+): NodeOnNetwork {
+  const asker = askerOf(ctx);
+  const sequence = asker.progress(node.id);
+  return {
+    nodeId: node.id,
+    hostname: nameOf(node),
+    endpoints: endpointsOn(ctx.view, network, node.id),
+    sequence: sequence === null ? null : { sent: sequence.sent, programmed: sequence.programmed },
+    report: typeof report === "string" ? null : report,
+    problems: problemsOf(sequence, asker.expected(network.id), report),
+  };
+}
+
+function nameOf(node: Node): string {
+  return hostnameOf(node) || node.id;
+}
+
+/** Runs three phases, each on all hosts: listen, send, report. */
+async function doctor(ctx: OperationContext): Promise<DoctorReport> {
+  const asker = askerOf(ctx);
+  return ctx.exclusive(["network doctor"], async () => {
+    const { setup, left } = setupOf(ctx);
+    const { signal } = ctx;
+    const plans = planProbes(setup);
+    const open = (id: string): Question<"probe-open"> => {
+      const plan = plans.get(id);
+      assert(plan !== undefined, `node ${id} has no plan of probes`);
+      return { kind: "probe-open", plan };
+    };
+    const opened = await askAll(asker, [...plans.keys()], open, signal);
+    const ready = [...opened.answers.keys()];
+    const probes = await askAll(asker, ready, { kind: "probe-run" }, signal);
+    const heard = await askAll(asker, ready, { kind: "probe-close" }, signal);
+    const answers = new Map<string, HostAnswers>();
+    for (const id of plans.keys()) {
+      answers.set(id, {
+        probe: probes.answers.get(id) ?? opened.silent.get(id) ?? probes.silent.get(id) ?? "",
+        heard: heard.answers.get(id) ?? null,
+      });
+    }
+    await record(ctx, setup, answers);
+    return diagnose(setup, answers, left);
+  });
+}
+
+/** For `swarmd status`. Only the kinds of tunnel count that networks use. */
+async function record(
+  ctx: OperationContext,
+  setup: ProbeSetup,
+  answers: ReadonlyMap<string, HostAnswers>,
+): Promise<void> {
+  const networks = ctx.view.table("networks").unordered();
+  const tunnels = [...new Set(networks.map(one => (isEncrypted(one) ? "sealed" : "plain")))];
+  const changes = setup.hosts.flatMap((host): Change[] => {
+    const node = ctx.view.table("nodes").get(host.nodeId);
+    const now = unreachableFrom(host, setup, answers, tunnels);
+    if (node === undefined || now === null || deepEqual(now, node.unreachableFrom ?? [])) return [];
+    return [{ op: "patch", table: "nodes", id: node.id, fields: { unreachableFrom: now } }];
+  });
+  await submitInParts(ctx, changes);
+}
+
+/** The nodes that take part. Each node that cannot is a finding. */
+function setupOf(ctx: OperationContext): {
+  readonly setup: ProbeSetup;
+  readonly left: readonly DoctorFinding[];
+} {
+  const hosts: ProbedHost[] = [];
+  const left: DoctorFinding[] = [];
+  for (const node of ctx.view.table("nodes").all()) {
+    const hostname = nameOf(node);
+    const why = absence(node);
+    if (why !== null) left.push({ what: "node", from: hostname, to: "", ...why });
+    else {
+      const { addr = "", translated = false } = node.description?.overlay ?? {};
+      hosts.push({ nodeId: node.id, hostname, index: node.overlayIndex ?? 0, addr, translated });
+    }
+  }
+  left.push(...slowRotation(ctx), ...subnetClashes(ctx));
+  const members = [...ctx.view.table("members").all()];
+  const setup: ProbeSetup = {
+    hosts,
+    managers: members.map(({ nodeId, addr }) => ({ nodeId, addr })),
+    dataPathPort: clusterOf(ctx.view).dataPathPort,
+    encrypted: [...ctx.view.table("networks").all()].some(isEncrypted),
+  };
+  return { setup, left };
+}
+
+/** Overlay networks that overlap with the hosts' networks. */
+function subnetClashes(ctx: OperationContext): readonly DoctorFinding[] {
+  const networks = [...ctx.view.table("networks").all()].map(network => ({
+    name: network.spec.Name,
+    ingress: isIngress(network),
+    subnets: network.subnets,
+  }));
+  return [...ctx.view.table("nodes").all()].flatMap(node =>
+    clashesOf(networks, node.description?.networks ?? []).map(clash => ({
+      what: "node" as const,
+      from: nameOf(node),
+      to: "",
+      problem: clashText(clash),
+      advice: clashAdvice(clash),
+    })),
+  );
+}
+
+/** Reports a change of keys that some hosts cannot follow. */
+function slowRotation(ctx: OperationContext): readonly DoctorFinding[] {
+  const mesh = meshOf(clusterOf(ctx.view));
+  if (mesh.settled || ctx.nowMs - mesh.startedAtMs < SLOW_ROTATION_MS) return [];
+  return meshLaggards(ctx.view, mesh).map(from => ({
+    what: "wireguard",
+    from,
+    to: "",
+    problem: `it cannot reach every host with generation ${mesh.generation} of the mesh keys`,
+    advice: "allow UDP ports 51820 and 51821 between all hosts: generations alternate between them",
+  }));
+}
+
+function absence(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {
+  if (node.status.state !== "ready") {
+    const problem = `the node is ${node.status.state}: ${node.status.message || "no session"}`;
+    return {
+      problem,
+      advice: "check that the host and its daemon are running and can reach the managers",
+    };
+  }
+  const overlay = node.description?.overlay;
+  if (overlay === undefined) {
+    const problem = "overlay networks are off: the daemon was started without them";
+    return { problem, advice: "start it there without --network-plugin none" };
+  }
+  if (overlay.problem !== "") {
+    const problem = `overlay networks are off: ${overlay.problem}`;
+    return { problem, advice: "fix the reported problem and restart the daemon there" };
+  }
+  if (node.overlayIndex !== undefined && overlay.addr !== "") return null;
+  const problem = "it has not joined the data path yet";
+  return { problem, advice: "try again in a moment" };
+}
+
+export const DATA_PATH_OPERATIONS = {
+  /** The state of a network on every node. The leader asks them. */
+  "network.status": operation({
+    kind: "leader",
+    access: { role: "view", on: ofAnyProject, check: checkSeen, show: shownNetworkStatus },
+    run: networkStatus,
+  }),
+  /** Probes the connections between all hosts. */
+  "network.doctor": operation({
+    kind: "leader",
+    timeoutMs: DOCTOR_TIMEOUT_MS,
+    access: ADMINS,
+    run: doctor,
+  }),
+};

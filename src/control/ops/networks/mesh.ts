@@ -1,0 +1,108 @@
+import type { MeshStatus } from "../../../model/answers/data-path-status.ts";
+import type { Change } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
+import { type MeshState, meshOf } from "../../../model/state/mesh.ts";
+import { hostnameOf } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import type { OperationContext } from "../../context.ts";
+import { checkEncryptionPorts } from "../../core/conflicts/cluster-ports.ts";
+import { rpcError } from "../../core/errors.ts";
+import {
+  hasEncryptedNetwork,
+  meshLaggards,
+  nextMesh,
+  nodesOfOneKey,
+} from "../../core/networks/mesh-rotation.ts";
+import { operation } from "../../operation.ts";
+import { clusterOf } from "../cluster/swarm.ts";
+
+function getMesh(ctx: OperationContext): MeshStatus {
+  return statusOf(ctx.view, meshOf(clusterOf(ctx.view)));
+}
+
+/** Only one rotation at a time: a second one would remove keys that hosts still use. */
+async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
+  return ctx.exclusive(["mesh"], async () => {
+    const cluster = clusterOf(ctx.view);
+    const now = meshOf(cluster);
+    if (!now.settled) {
+      const waits = meshLaggards(ctx.view, now).join(", ") || "the leader";
+      const text = `the keys of generation ${now.generation} are not in use everywhere yet`;
+      throw rpcError("failed_precondition", `${text}: waiting for ${waits}`);
+    }
+    if (!hasEncryptedNetwork(ctx.view)) {
+      const text = "no network is encrypted, so there are no keys to rotate";
+      const make = "`swarmd network create --opt encrypted NAME` creates one";
+      throw rpcError("failed_precondition", `${text}: ${make}`);
+    }
+    const old = nodesOfOneKey(ctx.view);
+    if (old.length > 0) {
+      const text = "nodes of an older version cannot rotate their keys and would be cut off";
+      throw rpcError("failed_precondition", `${text}: upgrade swarmd on ${old.join(", ")} first`);
+    }
+    const mesh = nextMesh(now, ctx.tokens.newMeshKey(), ctx.nowMs);
+    await ctx.submit([patchOf("cluster", cluster, { mesh })]);
+    return statusOf(ctx.view, mesh);
+  });
+}
+
+function statusOf(view: StateView, mesh: MeshState): MeshStatus {
+  const { generation, settled, startedAtMs } = mesh;
+  const waitingFor = settled ? [] : meshLaggards(view, mesh);
+  const { encryptsAll } = clusterOf(view);
+  return { generation, settled, startedAtMs, waitingFor, ...(encryptsAll && { encryptsAll }) };
+}
+
+/** Networks that were created as encrypted stay so. */
+async function encryptAll(
+  ctx: OperationContext,
+  { isOn }: { readonly isOn: boolean },
+): Promise<MeshStatus> {
+  await ctx.exclusive(["networks", "ports"], async () => {
+    if (isOn) {
+      checkEncryptionPorts(ctx.view);
+      checkNodesEncrypt(ctx.view);
+    }
+    const networks = [...ctx.view.table("networks").all()].map(
+      ({ id }): Change => ({
+        op: "patch",
+        table: "networks",
+        id,
+        fields: { isEncryptedByCluster: isOn },
+      }),
+    );
+    const { id } = clusterOf(ctx.view);
+    await ctx.submit([
+      { op: "patch", table: "cluster", id, fields: { encryptsAll: isOn } },
+      ...networks,
+    ]);
+  });
+  return getMesh(ctx);
+}
+
+/** A node without a key would lose all its networks. */
+function checkNodesEncrypt(view: StateView): void {
+  for (const node of view.table("nodes").all()) {
+    const { overlay, siteRules } = node.description ?? {};
+    if (overlay === undefined || overlay.problem !== "") continue;
+    if (overlay.publicKey !== "" && siteRules) continue;
+    // COMPAT(0.2): release 0.2 was not made for networks whose encryption changes.
+    const fix = siteRules
+      ? "install wireguard-tools there (wireguard-go too if the kernel lacks it), and restart swarmd"
+      : "upgrade swarmd there";
+    throw rpcError(
+      "failed_precondition",
+      `node ${hostnameOf(node)} cannot encrypt all networks: ${fix}`,
+    );
+  }
+}
+
+export const MESH_OPERATIONS = {
+  /** The state of the last change of keys of the encrypted mesh. */
+  "mesh.get": operation({ kind: "leader", access: LOOKERS, run: getMesh }),
+  /** Starts a change of keys. Refused while one is going on. */
+  "mesh.rotate": operation({ kind: "write", repeatable: false, access: ADMINS, run: rotateMesh }),
+  /** Encrypts all networks, or only those that ask for it. The nodes replace their tunnels. */
+  "mesh.encrypt": operation({ kind: "write", repeatable: true, access: ADMINS, run: encryptAll }),
+};

@@ -1,0 +1,99 @@
+import { withObjectIds } from "../../../model/service/edit-spec.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { powersIn } from "../../access/powers.ts";
+import { checkOperation } from "../../access/rules.ts";
+import { created, ofService } from "../../access/subjects.ts";
+import type { OperationContext } from "../../context.ts";
+import { checkPayloads } from "../../core/conflicts/payloads.ts";
+import { usersOf } from "../../core/conflicts/references.ts";
+import { updateServiceChanges } from "../../core/services/service-rows.ts";
+import {
+  type ObjectTable,
+  objectIdsOf,
+  objectNamed,
+  revise,
+} from "../../core/services/versions.ts";
+import { operation } from "../../operation.ts";
+import { againIfStale, trialOf } from "../../trial.ts";
+import type { Create } from "../../views.ts";
+import { OBJECT_KINDS, readObject } from "./secrets.ts";
+
+interface ReviseArgs extends Create {
+  readonly table: ObjectTable;
+  /** Whether the services with an earlier version get the new one. */
+  readonly rolls: boolean;
+}
+
+export interface Revised {
+  readonly id: string;
+  /** False if the name had this content already. */
+  readonly isNew: boolean;
+  /** The ids of the updated services. */
+  readonly services: readonly string[];
+}
+
+async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Revised> {
+  const { view } = ctx;
+  const { table, rolls } = args;
+  const spec = readObject(args.table, args.spec);
+  const versions = (): readonly string[] =>
+    view
+      .table(table)
+      .unordered()
+      .flatMap(row => ((row.versionOf ?? row.spec.Name) === spec.Name ? row.id : []));
+  const { noun } = OBJECT_KINDS[table];
+  const attempt = async (): Promise<Revised> => {
+    const { id, changes } = revise(view, table, spec, args.id);
+    const isNew = objectNamed(view, table, spec.Name)?.id !== id;
+    const earlier = new Set(versions().filter(one => one !== id));
+    const users = rolls ? usersOf(view, of => objectIdsOf(of).some(one => earlier.has(one))) : [];
+    const next = users.map(service => {
+      checkOperation(ctx, { role: "deploy", on: ofService }, { ref: service.id });
+      const newest = withObjectIds(service.spec, (_, ref) => (earlier.has(ref.id) ? id : ref.id));
+      return { service, update: { spec: newest, updateStatus: null } };
+    });
+    const updates = next.flatMap(({ service, update }) =>
+      updateServiceChanges(service, update, ctx),
+    );
+    if (next.length > 0 && spec.Templating !== undefined) {
+      const trial = await trialOf(ctx);
+      await trial.submit(changes);
+      for (const { update } of next) checkPayloads(trial.view, update.spec);
+    }
+    if (changes.length + updates.length > 0) await ctx.submit([...changes, ...updates]);
+    return { id, isNew, services: users.map(service => service.id) };
+  };
+  const locks = [
+    `version/${spec.Name}` as const,
+    ...versions().map(id => `${noun}/${id}` as const),
+  ];
+  return ctx.exclusive(locks, () => againIfStale(attempt));
+}
+
+export const VERSION_OPERATIONS = {
+  /** Gives the name of a secret or config a new content, or creates it. */
+  "object.revise": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: "deploy",
+      on: ({ view }, args) => {
+        const spec = readObject(args.table, args.spec);
+        const { noun } = OBJECT_KINDS[args.table];
+        // A service with host privileges would get this content with its next deployment.
+        const users = usersOf(view, of => {
+          const { secrets, configs } = readService(of);
+          return args.table === "secrets"
+            ? secrets.some(ref => ref.SecretName === spec.Name)
+            : configs.some(ref => ref.ConfigName === spec.Name);
+        });
+        const isNew =
+          revise(view, args.table, spec, args.id).id !==
+          objectNamed(view, args.table, spec.Name)?.id;
+        const powers = isNew ? users.flatMap(user => powersIn(view, user.spec)) : [];
+        return created(noun, spec).map(subject => ({ ...subject, powers }));
+      },
+    },
+    run: reviseObject,
+  }),
+};

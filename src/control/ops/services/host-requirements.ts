@@ -1,0 +1,31 @@
+import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { askAll } from "../../../model/node/ask.ts";
+import { hostRequirements } from "../../../model/service/options/container-options.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { OperationContext } from "../../context.ts";
+
+/** Limit of empty transactions to wait for the nodes' descriptions. */
+const ROUNDS_MAX = 5;
+
+/**
+ * Makes all nodes look for the devices that the service needs. Then their descriptions contain the
+ * missing ones, and no task goes there. A node that does not answer finds out with its first task.
+ */
+export async function lookForRequirements(ctx: OperationContext, spec: ServiceSpec): Promise<void> {
+  const { asker, view, signal } = ctx;
+  const names = hostRequirements(readService(spec).hostOptions);
+  if (names.length === 0 || asker === null) return;
+  const nodes = [...view.table("nodes").all()].filter(
+    ({ status, description }) => status.state === "ready" && description?.missing !== undefined,
+  );
+  const ids = nodes.map(({ id }) => id);
+  const { answers } = await askAll(asker, ids, { kind: "requirements", names }, signal);
+  const isKnown = (): boolean =>
+    [...answers].every(([id, { missing }]) => {
+      const known = new Set(view.table("nodes").get(id)?.description?.missing);
+      return missing.every(name => known.has(name));
+    });
+  // Each node has sent its description before its answer, but the description may not be in the
+  // state yet.
+  for (let round = 0; round < ROUNDS_MAX && !isKnown(); round += 1) await ctx.submit([]);
+}

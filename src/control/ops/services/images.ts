@@ -1,0 +1,60 @@
+import { addTo } from "../../../base/group-by.ts";
+import { imagesNeededBy, neededNames } from "../../../images/core/rights.ts";
+import type { ClusterImageView } from "../../../model/answers/cluster-image-view.ts";
+import { nameOnNode } from "../../../model/service/options/cluster-image.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { sees } from "../../access/sight.ts";
+import { CLUSTER } from "../../access/subjects.ts";
+import { askNodes, type OperationContext } from "../../context.ts";
+import { hostOf } from "../../core/lookup.ts";
+import { operation } from "../../operation.ts";
+
+/** Nodes read the configuration of their images. */
+const IMAGES_TIMEOUT_MS = 15_000;
+
+async function listImages(
+  ctx: OperationContext,
+  { prune }: { readonly prune: boolean },
+): Promise<readonly ClusterImageView[]> {
+  const { view } = ctx;
+  const question = { kind: "images", ...(prune && { keep: [...neededNames(view)] }) } as const;
+  const answers = await askNodes(ctx, view.table("nodes").all(), question);
+  const services = servicesByImage(view);
+  // Without a prune, those that no node has are listed too.
+  const found = new Map<string, string[]>(
+    prune ? [] : [...services.keys()].map(name => [name, []]),
+  );
+  for (const [id, { images }] of answers) {
+    for (const name of images) addTo(found, name, hostOf(view, id));
+  }
+  const viewOf = ([name, at]: readonly [string, readonly string[]]): ClusterImageView => {
+    return { name, nodes: [...at].sort(), services: services.get(name) ?? [] };
+  };
+  return [...found].map(viewOf).sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function servicesByImage(view: StateView): ReadonlyMap<string, readonly string[]> {
+  const services = new Map<string, string[]>();
+  for (const service of view.table("services").all()) {
+    const names = new Set([...imagesNeededBy(view, service)].map(nameOnNode));
+    for (const name of names) addTo(services, name, service.spec.Name);
+  }
+  return services;
+}
+
+export const IMAGE_OPERATIONS = {
+  /** The images that no registry has, on all nodes. `prune` removes and returns unneeded ones. */
+  "image.list": operation({
+    kind: "leader",
+    timeoutMs: IMAGES_TIMEOUT_MS,
+    access: {
+      role: ({ prune }) => (prune ? "admin" : "view"),
+      on: (_asked, { prune }) => (prune ? [CLUSTER] : []),
+      show: (asked, images) =>
+        images
+          .map(image => ({ ...image, services: image.services.filter(name => sees(asked, name)) }))
+          .filter(({ services }) => services.length > 0),
+    },
+    run: listImages,
+  }),
+};

@@ -1,0 +1,87 @@
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { withHostNamesOf, withPortsOf } from "../../../model/service/edit-spec.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { publishedKey } from "../../../model/service/service-port.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import { normalizeServiceSpec, validateServiceSpec } from "../../../model/validation/service.ts";
+import { checkServiceUpdate, checkVersion } from "../../access/services.ts";
+import { ofService } from "../../access/subjects.ts";
+import type { OperationContext } from "../../context.ts";
+import { checkNewPorts } from "../../core/conflicts/cluster-ports.ts";
+import { checkPortsFree } from "../../core/conflicts/conflicts.ts";
+import { checkHostNames } from "../../core/conflicts/host-names.ts";
+import { outOfSequence } from "../../core/errors.ts";
+import { findService, visibleServices } from "../../core/lookup.ts";
+import { updateServiceChanges } from "../../core/services/service-rows.ts";
+import { operation } from "../../operation.ts";
+import type { None, Versioned } from "../../views.ts";
+
+interface Changed {
+  readonly service: Service;
+  readonly spec: NamedSpec;
+}
+
+/** The new ports with a number, and the numbers that the cluster has chosen for others. */
+function portsOf({ service, spec }: Changed, asked: ReadonlySet<string | null>) {
+  const own = readService(spec).ports.filter(port => publishedKey(port) !== null);
+  return [...own, ...service.endpoint.ports.filter(port => !asked.has(publishedKey(port)))];
+}
+
+interface ChangePortsArgs {
+  readonly services: readonly Versioned[];
+  readonly withHostNames?: boolean;
+}
+
+/**
+ * Gives services the published ports of the sent specs, and their host names if asked. Everything else of
+ * them stays. One write has all services, because each may get what another one gives up.
+ */
+async function changePorts(ctx: OperationContext, args: ChangePortsArgs): Promise<None> {
+  await ctx.exclusive(["ports", "host names"], async () => {
+    const changed = args.services.map(({ ref, version, spec: sent }): Changed => {
+      const service = findService(ctx.view, ref);
+      if (service.version !== version) throw outOfSequence();
+      const wanted = normalizeServiceSpec(sent);
+      const withPorts = withPortsOf(service.spec, wanted);
+      const spec = args.withHostNames ? withHostNamesOf(withPorts, wanted) : withPorts;
+      validateServiceSpec(spec, service.spec);
+      checkNewPorts(ctx.view, spec, service.spec);
+      return { service, spec };
+    });
+    const next = new Map(changed.map(({ service, spec }) => [service.id, { ...service, spec }]));
+    const all = [...visibleServices(ctx.view)].map(service => next.get(service.id) ?? service);
+    for (const { service, spec } of changed) {
+      const others = all.filter(({ id }) => id !== service.id);
+      checkPortsFree(spec, others);
+      checkHostNames(ctx.view, { id: service.id, spec }, service.spec, others);
+    }
+    const asked = new Set(changed.flatMap(({ spec }) => readService(spec).ports.map(publishedKey)));
+    await ctx.submit(
+      changed.flatMap(one => {
+        const update = { spec: one.spec, updateStatus: null, ports: portsOf(one, asked) };
+        return updateServiceChanges(one.service, update, ctx);
+      }),
+    );
+  });
+  return {};
+}
+
+export const SERVICE_PORT_OPERATIONS = {
+  /** Changes the published ports of several services at once, so that they can exchange them. */
+  "service.ports": operation({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "deploy",
+      on: (asked, { services }) => services.flatMap(one => ofService(asked, one)),
+      check: (asked, args) => {
+        for (const one of args.services) {
+          checkVersion(asked, one);
+          checkServiceUpdate(asked, { ...one, fallbackName: "" });
+        }
+        return args;
+      },
+    },
+    run: changePorts,
+  }),
+};

@@ -1,0 +1,318 @@
+import { SwarmError } from "../../../base/errors.ts";
+import type { ServicePlan } from "../../../model/answers/service-plan.ts";
+import type { NamedVerdict } from "../../../model/answers/verdict.ts";
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { affinityWarnings } from "../../../model/service/affinity.ts";
+import { authOf, withRegistryAuth } from "../../../model/service/edit-spec.ts";
+import { replicasWarnings } from "../../../model/service/replicas.ts";
+import { scheduleIn } from "../../../model/service/schedule.ts";
+import { usersWarnings } from "../../../model/service/site-users.ts";
+import { servicesAfter } from "../../../model/service/start-order.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { validateServiceUpdate } from "../../../model/validation/service.ts";
+import { hopelessStatus } from "../../../orchestrator/core/outlook.ts";
+import { readDueTimes } from "../../../orchestrator/due-times.ts";
+import {
+  checkNewService,
+  checkRollback,
+  checkServiceUpdate,
+  checkVersion,
+} from "../../access/services.ts";
+import { sees, shownPlan, shownService, shownText } from "../../access/sight.ts";
+import { ofAnyProject, ofService } from "../../access/subjects.ts";
+import type { OperationContext } from "../../context.ts";
+import { checkConflicts, locksOf } from "../../core/conflicts/conflicts.ts";
+import { outOfSequence } from "../../core/errors.ts";
+import { serviceTest } from "../../core/filters.ts";
+import { findService, visibleServices } from "../../core/lookup.ts";
+import { refuseLarge, rehearse, rehearsedSpec } from "../../core/planning/rehearsal.ts";
+import { checkCompanions } from "../../core/services/companions.ts";
+import {
+  checkNetworksKept,
+  createServiceChanges,
+  rollbackOf,
+  updateServiceChanges,
+} from "../../core/services/service-rows.ts";
+import { serviceStatus } from "../../core/services/status.ts";
+import { verdictOf } from "../../core/services/verdict.ts";
+import { createWithPast, type ServicePast } from "../../core/tasks/past-tasks.ts";
+import { operation } from "../../operation.ts";
+import { readSpec } from "../../read-spec.ts";
+import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../../views.ts";
+import { createOnce } from "../creation.ts";
+import { dataWarnings } from "../volumes/volume-reports.ts";
+import { fetchEarlierImage } from "./earlier-images.ts";
+import { lookForRequirements } from "./host-requirements.ts";
+
+/** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
+const PLAN_TIMEOUT_MS = 60_000;
+
+function listServices(
+  ctx: OperationContext,
+  args: { readonly filters: Filters; readonly status: boolean },
+): readonly ServiceView[] {
+  const wanted = serviceTest(args.filters);
+  return [...visibleServices(ctx.view)].filter(wanted).map(service => ({
+    service,
+    status: args.status ? serviceStatus(ctx.view, service) : null,
+  }));
+}
+
+function getService(ctx: OperationContext, args: Ref): Service {
+  const service = findService(ctx.view, args.ref);
+  const update = hopelessStatus(ctx.view, service, ctx.nowMs);
+  return update === null ? service : { ...service, startWait: null, updateStatus: update };
+}
+
+function listVerdicts({ view, nowMs }: OperationContext, { ref }: Ref): readonly NamedVerdict[] {
+  return [...(ref === "" ? visibleServices(view) : [findService(view, ref)])].map(service => {
+    const { state, reason, missing } = verdictOf(view, service, nowMs);
+    return { id: service.id, name: service.spec.Name, state, reason, missing };
+  });
+}
+
+/** Refuses an update that the cluster, or the service as it is, does not allow. */
+function checkUpdate(view: StateView, service: Service, spec: NamedSpec): void {
+  checkConflicts(view, { id: service.id, spec, present: service.spec });
+  checkNetworksKept(service.spec, spec);
+  checkCompanions(view, service, spec);
+  validateServiceUpdate(service.spec, spec);
+}
+
+interface CreateServiceArgs extends Create {
+  /** Used when the spec has no name. */
+  readonly fallbackName: string;
+  /** Docker's X-Registry-Auth; empty for none. */
+  readonly registryAuth: string;
+  /** Of a service that comes from swarm mode. */
+  readonly past?: ServicePast;
+}
+
+async function createService(
+  ctx: OperationContext,
+  args: CreateServiceArgs,
+): Promise<Written & { readonly id: string }> {
+  const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
+  const name = spec.Name;
+  await lookForRequirements(ctx, spec);
+  const { id, past } = args;
+  if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
+    throw new SwarmError(
+      "failed_precondition",
+      `an earlier copy of ${name} is still being removed`,
+    );
+  }
+  await ctx.exclusive(locksOf(spec), () =>
+    createOnce(ctx, { table: "services", id, name }, () => {
+      checkConflicts(ctx.view, { id, spec });
+      return past ? createWithPast(id, spec, past, ctx) : createServiceChanges(id, spec, ctx);
+    }),
+  );
+  const { warnings: ofData = [] } = await dataWarnings(ctx, id);
+  // The services of a stack arrive in any order.
+  const warnings = [
+    ...ofData,
+    ...usersWarnings(ctx.view, spec),
+    ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec)),
+  ];
+  return { id, ...(warnings.length > 0 && { warnings }) };
+}
+
+interface UpdateServiceArgs extends Versioned {
+  readonly fallbackName: string;
+  readonly registryAuth: string;
+  readonly registryAuthFrom: string;
+  /** "", "none" or "previous". */
+  readonly rollback: string;
+}
+
+async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<Written> {
+  const given = readSpec(ctx.view, args, args.ref);
+  const isBack = isRollback(args.rollback);
+  const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
+  await lookForRequirements(ctx, given);
+  if (previous !== null)
+    await fetchEarlierImage(ctx, rollbackOf(findService(ctx.view, args.ref), ctx.nowMs).spec);
+  const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
+    const service = findService(ctx.view, args.ref);
+    const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);
+    const spec = withRegistryAuth(given, auth);
+    checkUpdate(ctx.view, service, spec);
+    const update = isBack ? rollbackOf(service, ctx.nowMs) : { spec, updateStatus: null };
+    if (service.version !== args.version) throw outOfSequence();
+    if (isBack) {
+      // The rest of the cluster may have changed since the previous spec was in use.
+      checkConflicts(ctx.view, {
+        id: service.id,
+        spec: update.spec,
+        present: service.spec,
+        isRollback: true,
+      });
+      checkCompanions(ctx.view, service, update.spec);
+    }
+    await ctx.submit(updateServiceChanges(service, update, ctx));
+    return service;
+  });
+  const { warnings: ofData = [] } = await dataWarnings(ctx, before.id, before.spec);
+  const warnings = [
+    ...ofData,
+    ...usersWarnings(ctx.view, previous ?? given),
+    ...(isBack ? [] : replicasWarnings(before, given)),
+  ];
+  return warnings.length === 0 ? {} : { warnings };
+}
+
+interface PlanServiceArgs extends Create {
+  /** The service to update; empty for a new one. */
+  readonly ref: string;
+  /** Used when the spec has no name. */
+  readonly fallbackName: string;
+}
+
+/** Plans run one at a time, because each copies the state. */
+async function planService(ctx: OperationContext, args: PlanServiceArgs): Promise<ServicePlan> {
+  return ctx.exclusive(["plan"], () => planAlone(ctx, args));
+}
+
+/** When the next run of the schedule would start; nothing for other services. */
+function nextRunOf(
+  { view, nowMs }: OperationContext,
+  spec: NamedSpec,
+  service: Service | null,
+): Pick<ServicePlan, "nextRunMs"> {
+  const schedule = scheduleIn(view, spec);
+  if (schedule === null) return {};
+  if (service?.schedule?.suspended === true) return { nextRunMs: null };
+  return { nextRunMs: readDueTimes(schedule.expression, schedule.timezone).next(nowMs) };
+}
+
+/** Checks the spec like a write, and then runs the planners instead of writing. */
+async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<ServicePlan> {
+  const { view } = ctx;
+  const spec = readSpec(view, args, args.ref);
+  const service = args.ref === "" ? null : findService(view, args.ref);
+  if (service === null) checkConflicts(view, { id: args.id, spec });
+  else checkUpdate(view, service, spec);
+  refuseLarge(spec);
+  await lookForRequirements(ctx, spec);
+  if (service === null) {
+    const plan = await rehearse(ctx, args.id, createServiceChanges(args.id, spec, ctx));
+    return { ...plan, ...nextRunOf(ctx, spec, null) };
+  }
+  refuseLarge(service.spec);
+  const rehearsed = rehearsedSpec(spec, view.tasksOfService(service.id).length);
+  const update = { spec: rehearsed, updateStatus: null };
+  const plan = await rehearse(ctx, service.id, updateServiceChanges(service, update, ctx));
+  return { ...plan, ...nextRunOf(ctx, spec, service) };
+}
+
+/** Credentials to keep if the update has none (Docker's `registryAuthFrom`). */
+function inheritedAuth(service: Service, from: string): string {
+  switch (from) {
+    case "":
+    case "spec":
+      return authOf(service.spec);
+    case "previous-spec":
+      if (service.previousSpec === null) {
+        throw new SwarmError("internal", "service does not have a previous spec");
+      }
+      return authOf(service.previousSpec);
+    default:
+      throw new SwarmError("internal", "unsupported registryAuthFrom value");
+  }
+}
+
+function isRollback(option: string): boolean {
+  if (option === "" || option === "none") return false;
+  if (option === "previous") return true;
+  throw new SwarmError("internal", `unrecognized rollback option ${option}`);
+}
+
+/**
+ * Hides the service at once. Its row is deleted after its last task has stopped. Its tasks run on
+ * while services that start after it are being removed.
+ */
+async function removeService(ctx: OperationContext, args: Ref): Promise<None> {
+  const service = findService(ctx.view, args.ref);
+  const isNeeded = servicesAfter(ctx.view, service).length > 0;
+  const fields = { pendingDelete: true, ...(isNeeded ? { isNeeded } : {}) };
+  await ctx.submit([{ op: "patch", table: "services", id: service.id, fields }]);
+  return {};
+}
+
+export const SERVICE_OPERATIONS = {
+  "service.list": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: (asked, views) =>
+        views
+          .filter(view => sees(asked, view.service.spec.Name))
+          .map(view => ({ ...view, service: shownService(asked, view.service) })),
+    },
+    run: listServices,
+  }),
+  "service.get": operation({
+    kind: "read",
+    access: { role: "view", on: ofService, show: shownService },
+    run: getService,
+  }),
+  "service.verdicts": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: (asked, args) => (args.ref === "" ? [] : ofService(asked, args)),
+      show: (asked, verdicts) =>
+        verdicts
+          .filter(({ name }) => sees(asked, name))
+          .map(one => ({ ...one, reason: shownText(asked, one.reason) })),
+    },
+    run: listVerdicts,
+  }),
+  "service.create": operation({
+    kind: "write",
+    repeatable: true,
+    access: {
+      role: "deploy",
+      on: ofAnyProject,
+      check: checkNewService,
+    },
+    run: createService,
+  }),
+  "service.update": operation({
+    kind: "write",
+    repeatable: false,
+    access: {
+      role: "operate",
+      on: ofService,
+      check: (asked, args) => {
+        checkVersion(asked, args);
+        if (args.rollback === "previous") checkRollback(asked, args);
+        return checkServiceUpdate(asked, args);
+      },
+    },
+    run: updateService,
+  }),
+  "service.remove": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofService },
+    run: removeService,
+  }),
+  /** Returns where the tasks of a new or updated service would go, and why some would wait. */
+  "service.plan": operation({
+    kind: "leader",
+    timeoutMs: PLAN_TIMEOUT_MS,
+    access: {
+      role: ({ ref }) => (ref === "" ? "deploy" : "operate"),
+      on: (asked, args) => (args.ref === "" ? [] : ofService(asked, args)),
+      check: (asked, args) =>
+        args.ref === "" ? checkNewService(asked, args) : checkServiceUpdate(asked, args),
+      show: shownPlan,
+    },
+    run: planService,
+  }),
+};

@@ -1,0 +1,242 @@
+import type { MoveOffer } from "../../../model/answers/slot-views.ts";
+import { askNode } from "../../../model/node/ask.ts";
+import { QUESTIONS } from "../../../model/node/questions.ts";
+import type { JobReport, MeasuredVolume } from "../../../model/node/volume-work.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { Node, Task } from "../../../model/state/rows.ts";
+import { isWanted } from "../../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import type { MoveFields } from "../../../model/state/volume-rows.ts";
+import { tasksMounting } from "../../../model/volumes/homes.ts";
+import { groupOf, usersOf } from "../../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { givenUp } from "../../../orchestrator/core/slot-release.ts";
+import { occupiesNode } from "../../../scheduler/core/node-info.ts";
+import { obstacleNow } from "../../../volumes/core/move-plan.ts";
+import { splitWarnings } from "../../../volumes/core/warnings.ts";
+import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
+import { askerOf, type OperationContext } from "../../context.ts";
+import { rpcError } from "../../core/errors.ts";
+import { findNode, hostOf } from "../../core/lookup.ts";
+import { operation } from "../../operation.ts";
+import { checkManagers, offerOf, refuse } from "./volume-moves.ts";
+import { reportOf } from "./volume-reports.ts";
+
+/** Choosing one of several copies of a volume, exports and imports. */
+
+/** Docker's rule for the names of local volumes. */
+const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/;
+
+interface VolumeRef {
+  readonly node: string;
+  readonly name: string;
+}
+
+interface SwitchArgs extends VolumeRef {
+  readonly id: string;
+  /** Also if a node that is down may still run tasks of the volume. */
+  readonly force: boolean;
+}
+
+/** The tasks that have the volumes on any node. Those of global services have their own copies elsewhere. */
+function liveTasks(view: StateView, names: readonly string[], target: Node): readonly Task[] {
+  return [...view.table("nodes").all()]
+    .flatMap(({ id }) => tasksMounting(view, id, names))
+    .filter(
+      task => task.nodeId === target.id || !readService(specOfTask(view, task)?.spec).isGlobal,
+    )
+    .filter(occupiesNode);
+}
+
+function isSilent(view: StateView, { nodeId }: Task): boolean {
+  return isGone(nodeOf(view, nodeId));
+}
+
+/** The tasks of the volumes that a node which is down may still run. */
+export function silentTasks(view: StateView, names: readonly string[], to: Node): readonly Task[] {
+  return liveTasks(view, names, to).filter(task => isSilent(view, task));
+}
+
+export function checkName(name: string): void {
+  if (!VOLUME_NAME.test(name))
+    throw rpcError("invalid_argument", `${name} is not a valid volume name`);
+}
+
+/** Throws if tasks could not follow the volumes to the node, or might go on writing to another copy. */
+export function checkSwitch(
+  view: StateView,
+  node: Node,
+  names: readonly string[],
+  force: boolean,
+): void {
+  const host = hostOf(view, node.id);
+  if (node.spec.Availability !== "active") {
+    refuse(`node ${host} takes no tasks: swarmd node update --availability active ${host}`);
+  }
+  for (const { service } of names.flatMap(name => usersOf(view, name))) {
+    const { name, placement, isGlobal } = readService(service.spec);
+    if (!isGlobal && !placement.meets(node))
+      refuse(`node ${host} does not meet the constraints of ${name}`);
+  }
+  const [silent] = silentTasks(view, names, node);
+  if (silent === undefined || force) return;
+  refuse(
+    `node ${hostOf(view, silent.nodeId)} is down and may still run ${silent.serviceName}: ` +
+      "make sure that it does not, then add --force",
+  );
+}
+
+/** Starts a move without a source node: the tasks stop, and start again on the node. */
+export async function startSwitch(
+  ctx: OperationContext,
+  node: Node,
+  fields: Pick<MoveFields, "id" | "kind" | "names"> & Partial<MoveFields>,
+): Promise<MoveOffer & { readonly id: string }> {
+  const { view, nowMs } = ctx;
+  const rest = { fromId: "", toId: node.id, bytes: 0, copiedBytes: 0, message: "" };
+  const row: MoveFields = { ...rest, phase: "stopping", ...fields };
+  const ends = silentTasks(view, row.names, node).map(task =>
+    givenUp(task, "its volume got another node while this one was down", nowMs),
+  );
+  await ctx.submit([...ends, { op: "create", table: "moves", row }]);
+  for (const text of splitWarnings(view, row.names, node)) ctx.warn(text);
+  return { ...offerOf(view, row), id: row.id };
+}
+
+function existing(
+  view: StateView,
+  node: Node,
+  name: string,
+  volumes: readonly MeasuredVolume[],
+): MeasuredVolume {
+  const volume = volumes.find(one => one.name === name);
+  if (volume !== undefined) return volume;
+  throw rpcError("not_found", `node ${hostOf(view, node.id)} has no volume ${name}`);
+}
+
+/** The other volumes of its users come along if the node has them, because they belong together. */
+async function useVolume(
+  ctx: OperationContext,
+  args: SwitchArgs,
+): Promise<MoveOffer & { readonly id: string }> {
+  const { view } = ctx;
+  checkManagers(view);
+  const node = findNode(view, args.node);
+  const report = await reportOf(ctx, node, groupOf(view, [args.name], () => true).names);
+  existing(view, node, args.name, report.volumes);
+  const isThere = (name: string): boolean =>
+    report.volumes.some(one => one.name === name && !one.isEmpty);
+  const { names } = groupOf(view, [args.name], isThere);
+  return ctx.exclusive(["volumes"], async () => {
+    const obstacle = obstacleNow(view, names, { ...report, volumes: [] });
+    if (obstacle !== "") refuse(obstacle);
+    checkSwitch(view, node, names, args.force);
+    return startSwitch(ctx, node, { id: args.id, kind: "use", names });
+  });
+}
+
+export function checkCopyable({ name, obstacle }: MeasuredVolume): void {
+  if (obstacle !== "") refuse(`swarmd cannot copy volume ${name}: ${obstacle}`);
+}
+
+async function prepareExport(
+  ctx: OperationContext,
+  args: VolumeRef,
+): Promise<{ readonly nodeId: string }> {
+  const node = findNode(ctx.view, args.node);
+  const { volumes } = await reportOf(ctx, node, [args.name]);
+  checkCopyable(existing(ctx.view, node, args.name, volumes));
+  return { nodeId: node.id };
+}
+
+/** Returns whether tasks are running. Then the import may only fill their empty volume. */
+async function checkImport(
+  ctx: OperationContext,
+  node: Node,
+  { name, force }: SwitchArgs,
+): Promise<boolean> {
+  const { view } = ctx;
+  checkManagers(view);
+  checkName(name);
+  const report = await reportOf(ctx, node, [name]);
+  const obstacle = obstacleNow(view, [name], report);
+  if (obstacle !== "") refuse(obstacle);
+  report.volumes.forEach(checkCopyable);
+  checkSwitch(view, node, [name], force);
+  const running = liveTasks(view, [name], node).filter(
+    task => isWanted(task.desiredState) && !isSilent(view, task),
+  );
+  const isEmpty = report.volumes.every(volume => volume.isEmpty);
+  const user = running.find(({ nodeId }) => !isEmpty || nodeId !== node.id)?.serviceName;
+  if (user === undefined) return running.length > 0;
+  return refuse(
+    `${user} is running on the data of volume ${name}: stop it first, with swarmd scale ${user}=0`,
+  );
+}
+
+async function prepareImport(
+  ctx: OperationContext,
+  args: SwitchArgs,
+): Promise<{ readonly nodeId: string }> {
+  const node = findNode(ctx.view, args.node);
+  await checkImport(ctx, node, args);
+  return { nodeId: node.id };
+}
+
+/** The node has unpacked the archive into the stage with this id. */
+async function finishImport(
+  ctx: OperationContext,
+  args: SwitchArgs,
+): Promise<MoveOffer & { readonly id: string }> {
+  const node = findNode(ctx.view, args.node);
+  return ctx.exclusive(["volumes"], async () => {
+    const needsEmpty = (await checkImport(ctx, node, args)) ? ({ needsEmpty: true } as const) : {};
+    return startSwitch(ctx, node, {
+      id: args.id,
+      kind: "import",
+      names: [args.name],
+      ...needsEmpty,
+    });
+  });
+}
+
+function reportJob(
+  ctx: OperationContext,
+  args: VolumeRef & { readonly id: string },
+): Promise<JobReport> {
+  const question = { kind: "volume-job", id: args.id } as const;
+  return askNode(askerOf(ctx), findNode(ctx.view, args.node).id, question, ctx.signal);
+}
+
+export const VOLUME_DATA_OPERATIONS = {
+  /** Makes the copy on one node the home of a volume. */
+  "volume.use": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofVolumeGroup },
+    run: useVolume,
+  }),
+  "volume.prepareExport": operation({
+    kind: "leader",
+    access: { role: "deploy", on: ofVolume },
+    run: prepareExport,
+  }),
+  "volume.prepareImport": operation({
+    kind: "leader",
+    access: { role: "deploy", on: ofVolume },
+    run: prepareImport,
+  }),
+  "volume.finishImport": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofVolume },
+    run: finishImport,
+  }),
+  /** How far an export or import is. */
+  "volume.job": operation({
+    kind: "leader",
+    timeoutMs: QUESTIONS["volume-job"].timeoutMs,
+    access: { role: "deploy", on: ofVolume },
+    run: reportJob,
+  }),
+};

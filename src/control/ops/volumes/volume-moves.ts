@@ -1,0 +1,258 @@
+import type { MoveOffer, MoveView, PlannedMove } from "../../../model/answers/slot-views.ts";
+import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
+import { HOMES_FEATURE } from "../../../model/service/options/data.ts";
+import { runsOlder } from "../../../model/state/abilities.ts";
+import type { Change } from "../../../model/state/change.ts";
+import type { Node } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import type { MoveFields } from "../../../model/state/volume-rows.ts";
+import { managerWithout } from "../../../model/validation/state-features.ts";
+import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
+import { lastCopyMs, moveOf } from "../../../model/volumes/moves.ts";
+import { usersOf, type VolumeGroup } from "../../../model/volumes/users.ts";
+import { patchMove } from "../../../orchestrator/core/move-planner.ts";
+import { occupiesNode } from "../../../scheduler/core/node-info.ts";
+import {
+  MoveTargets,
+  movingWith,
+  obstacleAtSource,
+  obstacleNow,
+  rsyncAdvice,
+} from "../../../volumes/core/move-plan.ts";
+import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
+import { ofVolumeGroup, shownMoves } from "../../access/volumes.ts";
+import type { OperationContext } from "../../context.ts";
+import { rpcError } from "../../core/errors.ts";
+import { findNode, hostOf } from "../../core/lookup.ts";
+import { operation } from "../../operation.ts";
+import { againIfStale } from "../../trial.ts";
+import type { None, Ref } from "../../views.ts";
+import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
+
+/** A node that needs longer goes on measuring, and knows the size at the next attempt. */
+const MEASURE_WAIT_MS = 10_000;
+const TIMEOUT_MS = 30_000;
+/** The moves of one drain begin in one transaction. */
+const MOVES_AT_ONCE_MAX = 200;
+
+export function refuse(text: string): never {
+  throw rpcError("failed_precondition", text);
+}
+
+export function checkManagers(view: StateView): void {
+  const manager = managerWithout(view, HOMES_FEATURE);
+  if (manager !== null) refuse(runsOlder(`manager ${manager}`));
+}
+
+export function offerOf(
+  view: StateView,
+  { kind, names, fromId, toId, bytes }: MoveFields,
+): MoveOffer {
+  const users = names.flatMap(name => usersOf(view, name));
+  const services = [...new Set(users.map(({ service }) => service.spec.Name))].sort();
+  return {
+    kind,
+    volumes: names,
+    from: hostOf(view, fromId),
+    to: hostOf(view, toId),
+    bytes,
+    services,
+  };
+}
+
+interface MoveOptions {
+  /** The first id. Those of further moves have a number behind it. */
+  readonly id: string;
+  /** Changes nothing. */
+  readonly isPlan: boolean;
+}
+
+function sizeOf({ names }: VolumeGroup, report: VolumeReport): DiskAmount {
+  const sizes = report.volumes
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, size }) => {
+      return (
+        size ??
+        refuse(`volume ${name} is large, and its node is still measuring it: try again in a minute`)
+      );
+    });
+  const sum = (key: keyof DiskAmount): number =>
+    sizes.reduce((total, size) => total + size[key], 0);
+  return { bytes: sum("bytes"), files: sum("files") };
+}
+
+function runsOn(view: StateView, service: string, node: Node): boolean {
+  return view.tasksOfNode(node.id).some(task => task.serviceName === service && occupiesNode(task));
+}
+
+interface Moving extends MoveOptions {
+  readonly from: Node;
+  readonly groups: readonly VolumeGroup[];
+  readonly candidates: readonly Node[];
+  readonly drains: boolean;
+}
+
+/** Starts all moves, or none. Before a drain, volumes that no move can take are only named. */
+async function startMoves(ctx: OperationContext, moving: Moving): Promise<readonly PlannedMove[]> {
+  const { view } = ctx;
+  const { from, groups, candidates, drains } = moving;
+  const host = hostOf(view, from.id);
+  const names = groups.flatMap(group => group.names);
+  const source = await reportOf(ctx, from, names, MEASURE_WAIT_MS);
+  if (!source.hasRsync) refuse(rsyncAdvice(host));
+  const reports = await reportsOf(ctx, candidates, names, 0);
+  return ctx.exclusive(["volumes"], async () => {
+    const targets = new MoveTargets(view, from.id, reports);
+    const moves = groups.flatMap((group, i) => {
+      const cannot = `volume ${group.names[0]} cannot leave node ${host}`;
+      const obstacle = obstacleAtSource(view, group, source);
+      if (obstacle !== "" && drains) {
+        ctx.warn(`${cannot}: ${obstacle}`);
+        return [];
+      }
+      const size = obstacle || obstacleNow(view, group.names, source) || sizeOf(group, source);
+      const to = typeof size === "string" ? size : targets.take(group, size, candidates);
+      if (typeof to === "string" || typeof size === "string") return refuse(`${cannot}: ${to}`);
+      const row: MoveFields = {
+        id: i === 0 ? moving.id : `${moving.id}${i}`,
+        kind: "move",
+        names: group.names,
+        fromId: from.id,
+        toId: to.id,
+        phase: "copying",
+        bytes: size.bytes,
+        copiedBytes: 0,
+        message: "",
+        ...(drains && { drains }),
+      };
+      return { row, size };
+    });
+    const changes = moves.map(({ row }): Change => ({ op: "create", table: "moves", row }));
+    if (!moving.isPlan && changes.length > 0) await ctx.submit(changes);
+    return moves.map(({ row, size }) => {
+      const offer = offerOf(view, row);
+      const there = answered(reports).get(row.toId)?.volumes ?? [];
+      return {
+        ...offer,
+        services: offer.services.filter(name => runsOn(view, name, from)),
+        id: moving.isPlan ? "" : row.id,
+        lastCopyMs: lastCopyMs(size),
+        replaced: row.names.filter(name => there.some(one => one.name === name && !one.isEmpty)),
+      };
+    });
+  });
+}
+
+interface MoveVolumeArgs extends MoveOptions {
+  readonly node: string;
+  readonly name: string;
+  /** Empty: the scheduler chooses. */
+  readonly to: string;
+}
+
+async function moveVolume(
+  ctx: OperationContext,
+  args: MoveVolumeArgs,
+): Promise<readonly PlannedMove[]> {
+  const { view } = ctx;
+  checkManagers(view);
+  const { name } = args;
+  const from = findNode(view, args.node);
+  const host = hostOf(view, from.id);
+  const volume = recordOn(view, from.id, name);
+  if (volume === undefined || !isHome(volume)) {
+    refuse(
+      `no task goes to volume ${name} on node ${host}: to make it the home, ` +
+        `run swarmd volume use ${host}/${name}`,
+    );
+  }
+  const to = args.to === "" ? null : findNode(view, args.to);
+  if (to?.id === from.id) return [];
+  const candidates = to === null ? readyNodes(ctx).filter(({ id }) => id !== from.id) : [to];
+  const groups = [movingWith(view, from.id, name)];
+  return startMoves(ctx, { ...args, from, groups, candidates, drains: false });
+}
+
+async function moveAll(
+  ctx: OperationContext,
+  args: Ref & MoveOptions,
+): Promise<readonly PlannedMove[]> {
+  const { view } = ctx;
+  checkManagers(view);
+  const from = findNode(view, args.ref);
+  const groups: VolumeGroup[] = [];
+  for (const volume of view.table("volumes").all()) {
+    const isListed = groups.some(({ names }) => names.includes(volume.name));
+    if (volume.nodeId !== from.id || !isHome(volume) || isListed) continue;
+    const isOwnCopy = homesOf(view, volume.name).length > 1;
+    if (isOwnCopy) ctx.warn(`volume ${volume.name} stays: other nodes have their own copies`);
+    else groups.push(movingWith(view, from.id, volume.name));
+    if (groups.length > MOVES_AT_ONCE_MAX) {
+      refuse(
+        `the node has more than ${MOVES_AT_ONCE_MAX} volumes: move some with swarmd volume move first`,
+      );
+    }
+  }
+  if (groups.length === 0) return [];
+  const candidates = readyNodes(ctx).filter(({ id }) => id !== from.id);
+  return startMoves(ctx, { ...args, from, groups, candidates, drains: true });
+}
+
+function listMoves({ view }: OperationContext): readonly MoveView[] {
+  const moves = [...view.table("moves").all()].sort((a, b) => a.createdAtMs - b.createdAtMs);
+  return moves.map(move => {
+    const { id, phase, copiedBytes, message } = move;
+    return { ...offerOf(view, move), id, phase, copiedBytes, message };
+  });
+}
+
+/** A restore replaces the data in place, so it can be canceled only while it downloads. */
+function isCancelable({ kind, phase }: MoveFields): boolean {
+  return kind === "move" || (kind === "restore" && phase === "copying");
+}
+
+/** Until its last write, a move has changed nothing that tasks use. */
+async function cancelMove(
+  ctx: OperationContext,
+  { name }: { readonly name: string },
+): Promise<None> {
+  // The move writes its progress into the same row.
+  await againIfStale(async () => {
+    const move = moveOf(ctx.view, name);
+    if (!move || !isCancelable(move))
+      throw rpcError("not_found", `volume ${name} is not being moved`);
+    await ctx.submit([patchMove(move, { phase: "failed", message: `canceled by ${ctx.by}` })]);
+  });
+  return {};
+}
+
+export const MOVE_OPERATIONS = {
+  /** Moves a volume, and those that must be on the same node. */
+  "volume.move": operation({
+    kind: "write",
+    repeatable: false,
+    timeoutMs: TIMEOUT_MS,
+    access: { role: "deploy", on: ofVolumeGroup },
+    run: moveVolume,
+  }),
+  /** Moves all volumes of a node to nodes that the scheduler chooses, and then drains it. */
+  "node.moveData": operation({
+    kind: "write",
+    repeatable: false,
+    timeoutMs: TIMEOUT_MS,
+    access: ADMINS,
+    run: moveAll,
+  }),
+  /** The moves that are under way, or have ended in the last hour. */
+  "move.list": operation({
+    kind: "read",
+    access: { role: "view", on: ofAnyProject, show: shownMoves<MoveView> },
+    run: listMoves,
+  }),
+  "move.cancel": operation({
+    kind: "write",
+    repeatable: false,
+    access: { role: "deploy", on: ofVolumeGroup },
+    run: cancelMove,
+  }),
+};

@@ -1,0 +1,425 @@
+import t, { type Test } from "tap";
+import type { ReadyImage, Sources } from "../../../cli/compose/core/sources.ts";
+import { sourcesOf, type Translation, translate } from "../../../cli/compose/core/translate.ts";
+import type { ContainerSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { filesOf } from "../../../src/model/service/options/project-files.ts";
+import {
+  normalizeServiceSpec,
+  validateServiceSpec,
+} from "../../../src/model/validation/service.ts";
+import {
+  type Files,
+  FROM_DISK,
+  lookAt,
+  type Reading,
+  readIn,
+  writeProject,
+} from "../../support/project-files.ts";
+
+const PIN = `@sha384:${"0".repeat(96)}`;
+const PLATFORMS = [{ OS: "linux", Architecture: "arm64" }];
+
+interface Translated extends Translation {
+  readonly sources: Sources;
+  readonly directory: string;
+  spec(service: string): ServiceSpec;
+  container(service: string): ContainerSpec;
+  /** Each as `TYPE SOURCE TARGET [ro] [filled]`, without the hashes of names. */
+  mounts(service: string): readonly string[];
+}
+
+/** The image `db` declares a volume. All services pass the cluster's validation. */
+async function translated(
+  t: Test,
+  text: string,
+  files: Files = {},
+  reading: Reading = {},
+): Promise<Translated> {
+  const directory = writeProject(t, { "compose.yaml": text, ...files });
+  const project = await readIn(directory, reading);
+  const sources = sourcesOf(project, lookAt);
+  const ready = [...sources.images, ...sources.files].map(({ name }): [string, ReadyImage] => [
+    name,
+    { image: name + PIN, platforms: PLATFORMS, volumes: name === "db" ? ["/var/db/"] : [] },
+  ]);
+  const result = translate(project, lookAt, new Map(ready), FROM_DISK);
+  const specs = result.request.Services ?? [];
+  for (const one of specs) {
+    const text = JSON.stringify(one).replaceAll(/(?<="(?:Secret|Config)ID":)""/g, '"id"');
+    validateServiceSpec(normalizeServiceSpec(JSON.parse(text)));
+  }
+  const spec = (service: string): ServiceSpec =>
+    specs.find(({ Name }) => Name === result.serviceNames.get(service)) ?? {};
+  const container = (service: string): ContainerSpec =>
+    spec(service).TaskTemplate?.ContainerSpec ?? {};
+  const mounts = (service: string): readonly string[] =>
+    (container(service).Mounts ?? []).map(mount => {
+      const { Type, Source = "", Target, ReadOnly } = mount;
+      const source = Source.replace(/-[0-9a-f]{6}\b(?::.*)?/, "");
+      const isFilled = Type === "volume" && filesOf(mount) !== null;
+      return [
+        Type,
+        source,
+        Target,
+        ...(ReadOnly ? ["ro"] : []),
+        ...(isFilled ? ["filled"] : []),
+      ].join(" ");
+    });
+  return { ...result, sources, directory, spec, container, mounts };
+}
+
+t.test("identical builds are one image, also for a service that only names it", async t => {
+  const text = `
+    x-build: &build {context: ./src, dockerfile: D, args: [TOKEN, PATH=/bin], secrets: [npm], target: run}
+    services:
+      worker: {build: *build}
+      web: {build: *build, image: shop/app}
+      cron: {image: "shop/app:latest"}
+      admin: {build: {additional_contexts: {base: "service:worker"}}, platform: linux/amd64}
+      pulled: {build: ., image: other, pull_policy: always}
+    secrets: {npm: {environment: TOKEN}}`;
+  const { sources, directory, spec, request } = await translated(t, text, { ".env": "TOKEN=t" });
+  const [web, admin, pulled] = sources.images;
+  t.strictSame(web, {
+    name: "shop_web:swarmd-build",
+    services: ["shop_cron", "shop_web", "shop_worker"],
+    pull: "never",
+    build: {
+      context: `${directory}/src`,
+      flags: [
+        ...["--file", `${directory}/src/D`, "--target", "run", "--build-arg", "PATH=/bin"],
+        ...["--build-arg", "TOKEN", "--secret", "id=npm,env=SWARMD_BUILD_SECRET_0"],
+      ],
+      environment: { TOKEN: "t", SWARMD_BUILD_SECRET_0: "t" },
+      tags: ["shop/app", "shop-worker"],
+    },
+  });
+  t.has(admin, {
+    platform: "linux/amd64",
+    build: { flags: ["--build-context", "base=docker-image://shop/app"] },
+  });
+  t.strictSame(pulled, { name: "other", services: ["shop_pulled"], pull: "always" });
+  t.has(spec("cron"), {
+    Labels: { "com.docker.stack.image": "shop_web:swarmd-build", "swarmd.compose": "true" },
+    TaskTemplate: {
+      ContainerSpec: { Image: `shop_web:swarmd-build${PIN}` },
+      Placement: { Platforms: PLATFORMS },
+    },
+  });
+  t.same(request.Secrets, [], "a secret of a build stays on this machine");
+  const part = await translated(t, text, { ".env": "TOKEN=t" }, { services: ["worker"] });
+  t.same(part.spec("worker"), spec("worker"), "a selection changes no service");
+  t.same(part.inactive.toSorted(), ["shop_admin", "shop_cron", "shop_pulled", "shop_web"]);
+});
+
+t.test("a service means the same when it is deployed alone", async t => {
+  const text = `services:
+      app:
+        image: app
+        secrets: [key]
+        links: ["step:other"]
+        depends_on: {step: {condition: service_completed_successfully}}
+        volumes: ["./shared:/a", "./own:/b:ro", "/var/run/docker.sock:/s"]
+      step: {image: a, volumes: ["./shared:/a:ro"]}
+secrets: {key: {file: own}}`;
+  const files = { "shared/a": "a", own: "a" };
+  const whole = await translated(t, text, files);
+  const { request, sources } = await translated(t, text, files, { services: ["step"] });
+  t.same(request.Services, [whole.spec("step")]);
+  t.same([request.OnOneHost, request.Secrets], [["shop_step"], []]);
+  t.same(
+    [...sources.images.map(({ name }) => name), ...sources.files.map(({ shown }) => shown)],
+    ["a", "./shared"],
+  );
+});
+
+t.test("paths of the project are sent or become volumes", async t => {
+  const { mounts, sources, localData, notes, spec } = await translated(
+    t,
+    `x-swarmd: {data: [./dumps]}
+services:
+  proxy: {image: a, volumes: ["./site:/site:ro", "$PWD/proxy.conf:/conf:ro", "./none:/none:ro"]}
+  app: {image: a, volumes: ["./site/uploads:/uploads", "./app.ini:/app.ini", "./dumps:/dumps", "../logs:/logs"]}
+  pg: {image: a, volumes: ["./pg:/pg"]}
+  backup: {image: a, volumes: ["./pg/wal:/wal:ro"]}
+  static: {image: a, volumes: ["./proxy.conf:/conf:ro"]}`,
+    {
+      "site/index": "a",
+      "site/uploads/": "",
+      "proxy.conf": "a",
+      "app.ini": "a",
+      "dumps/a": "a",
+      "pg/PG_VERSION": "1",
+    },
+  );
+  t.same(mounts("proxy"), [
+    "image shop_files/site /site ro",
+    "image shop_files/proxy-conf /conf ro",
+    "image shop_files/none /none ro",
+    "volume shop_site-uploads /site/uploads ro",
+  ]);
+  t.same(mounts("app"), [
+    "volume shop_site-uploads /uploads",
+    "volume shop_app-ini /app.ini filled",
+    "volume shop_dumps /dumps",
+    "volume shop_logs /logs",
+  ]);
+  t.same(mounts("pg"), ["volume shop_pg /pg", "volume shop_pg-wal /pg/wal"]);
+  t.same(mounts("backup"), ["volume shop_pg-wal /wal ro"]);
+  t.same(
+    sources.files.map(({ shown, covered }) => [shown, ...covered]),
+    [["./app.ini"], ["./none"], ["./proxy.conf"], ["./site", "uploads"]],
+  );
+  t.has(localData, [{ shown: "./pg", why: "it has a database" }]);
+  t.has(
+    notes.paths.find(({ shown }) => shown === "./none"),
+    { is: "missing", services: ["proxy"] },
+  );
+  t.equal(spec("app").Labels?.["swarmd.data"], "keep");
+  t.equal(spec("static").Labels?.["swarmd.data"], undefined);
+});
+
+t.test("the names of volumes never change, wherever the project lies", async t => {
+  const text = `services: {db: {image: db, volumes: ["./data:/a", "~/data:/b", "data:/c"]}}\nvolumes: {data: {}}`;
+  const { volumes } = await translated(t, text, {}, { environment: { HOME: "/home/a" } });
+  t.same(volumes, ["shop_data", "shop_data-88200a", "shop_data-d13c7a", "shop_db-var-db-dc940a-1"]);
+});
+
+t.test(
+  "mounting the whole project ties no other service, and sends nothing that is hidden",
+  async t => {
+    const { mounts, sources } = await translated(
+      t,
+      `services:
+      app: {image: a, volumes: [".:/app", /app/node_modules]}
+      proxy: {image: a, volumes: ["./conf:/conf:ro"]}`,
+      { conf: "a", "node_modules/a": "a" },
+    );
+    t.same(mounts("app"), [
+      "volume shop_root /app filled",
+      "volume shop_app-app-node-modules-1 /app/node_modules",
+    ]);
+    t.same(mounts("proxy"), ["image shop_files/conf /conf ro"]);
+    t.has(sources.files[0], { shown: "./", covered: ["node_modules"] });
+  },
+);
+
+t.test("anonymous volumes, those of images, and borrowed ones have names", async t => {
+  const { mounts, request, spec, volumes } = await translated(
+    t,
+    `services:
+      db: {image: db, volumes: ["old:/old"]}
+      many: {image: db, scale: 2}
+      memory: {image: db, tmpfs: "/var/db:size=1m"}
+      backup: {image: a, volumes_from: ["db:ro"], labels: {swarmd.data: disposable}}
+      shared: {image: a, volumes: ["nfs:/a"]}
+volumes: {old: {external: true}, unused: {external: true}, nfs: {driver_opts: {type: nfs}}}`,
+  );
+  t.same(mounts("db"), ["volume old /old", "volume shop_db-var-db-1 /var/db"]);
+  t.same(mounts("many"), ["volume shop_many-var-db-{{.Task.Slot}} /var/db"]);
+  t.same(mounts("memory"), []);
+  t.same(mounts("backup").toSorted(), ["volume old /old ro", "volume shop_db-var-db-1 /var/db ro"]);
+  t.same(
+    ["db", "backup", "shared"].map(name => spec(name).Labels?.["swarmd.data"]),
+    ["keep", "disposable", undefined],
+  );
+  t.same(request.ExternalVolumes, ["old"]);
+  t.notOk(volumes.includes("old"));
+});
+
+t.test("secrets and configs that the cluster cannot store are mounted", async t => {
+  const { mounts, request } = await translated(
+    t,
+    `services: {app: {image: a, secrets: [key, empty, token], configs: [{source: all, target: /etc/all}]}}
+secrets: {key: {file: key}, empty: {file: empty}, token: {environment: TOKEN}, unused: {file: none}}
+configs: {all: {file: ./all}}`,
+    { key: "k", empty: "", "all/a": "a", ".env": "TOKEN=t" },
+  );
+  t.same(
+    request.Secrets?.map(({ Name, Data = "" }) => [Name, atob(Data)]),
+    [
+      ["shop_key", "k"],
+      ["shop_token", "t"],
+    ],
+  );
+  t.same(mounts("app"), [
+    "image shop_files/empty /run/secrets/empty ro",
+    "image shop_files/all /etc/all ro",
+  ]);
+});
+
+t.test("services that mean this host stay on one", async t => {
+  const services = `services:
+      clock: {image: a, volumes: ["/etc/localtime:/etc/localtime:ro"]}
+      media: {image: a, volumes: ["/srv/media:/media", "/proc:/host:ro"]}
+      main: {image: a}
+      side: {image: a, network_mode: "service:main", volumes: ["/srv/side:/a"]}
+      host: {image: a, network_mode: host, ports: ["80:80"]}
+      caller: {image: a, extra_hosts: ["host:host-gateway"]}
+      agent: {image: a, deploy: {mode: global}, volumes: ["/srv/agent:/a"]}`;
+  const { request, container, spec } = await translated(t, services);
+  t.same(request.OnOneHost?.toSorted(), ["shop_caller", "shop_host", "shop_main", "shop_media"]);
+  t.same(request.HostPaths, ["/srv/media", "/srv/side"]);
+  const creates = (name: string): unknown =>
+    container(name).Mounts?.[0]?.BindOptions?.CreateMountpoint;
+  t.same(["clock", "agent", "media"].map(creates), [true, true, undefined]);
+  t.same(spec("host").TaskTemplate?.Networks, [{ Target: "host" }]);
+  t.same(spec("host").EndpointSpec, {});
+  const watched = await translated(
+    t,
+    `${services}\n      logs: {image: a, volumes: ["/var/run/docker.sock:/s"]}`,
+  );
+  t.same(
+    watched.request.OnOneHost?.map(name => name.slice(5)),
+    ["caller", "clock", "host", "logs", "main", "media"],
+  );
+});
+
+t.test("containers keep all their names", async t => {
+  const { spec, request, serviceNames, externalNetworks } = await translated(
+    t,
+    `services:
+      app: {image: a, links: ["my.db:database"], environment: [CACHE=shop-cache-1], networks: [default, proxy]}
+      my.db: {image: a, container_name: pg, hostname: primary}
+      cache: {image: a}
+      exporter: {image: a, network_mode: "container:pg"}
+networks: {default: {driver: bridge, internal: true}, proxy: {external: true}, lan: {driver: macvlan}}`,
+  );
+  const inner = serviceNames.get("my.db")?.replace("shop_", "") ?? "";
+  t.match(inner, /^my-db-[0-9a-f]{6}$/);
+  t.same(spec("my.db").TaskTemplate?.Networks?.[0]?.Aliases, [
+    "my.db",
+    "pg",
+    "primary",
+    "database",
+    inner,
+  ]);
+  t.same(spec("cache").TaskTemplate?.Networks?.[0]?.Aliases, ["shop-cache-1", "cache"]);
+  t.equal(spec("exporter").Labels?.["swarmd.with"], inner);
+  t.equal(spec("app").Labels?.["swarmd.after"], inner);
+  t.has(request.Networks, [{ Name: "shop_default", Driver: "overlay", Internal: true }]);
+  t.same(externalNetworks, ["proxy"]);
+});
+
+t.test("restarts, steps and health", async t => {
+  const { spec, container } = await translated(
+    t,
+    `services:
+      app:
+        image: a
+        entrypoint: []
+        command: run
+        depends_on: {db: {condition: service_healthy}, migrate: {condition: service_completed_successfully}}
+      db: {image: a, deploy: {restart_policy: {condition: unless-stopped}}}
+      migrate: {image: a, deploy: {mode: replicated, update_config: {parallelism: 2}}}
+      once: {image: a, restart: "no"}`,
+  );
+  const conditions = ["app", "db", "migrate", "once"].map(
+    name => spec(name).TaskTemplate?.RestartPolicy?.Condition,
+  );
+  t.same(conditions, ["on-failure", "any", "none", "none"]);
+  t.same(spec("migrate").Mode, { ReplicatedJob: {} });
+  t.same(container("db").Healthcheck, {});
+  t.same(container("app").Command, [""]);
+});
+
+t.test("the label of a host name gets the only port", async t => {
+  const { spec, container } = await translated(
+    t,
+    `services:
+      web: {image: a, expose: [3000], ports: ["53:53/udp"], labels: {swarmd.host: "a.test, b.test/api,c.test:81/x", own: a}}
+      two: {image: a, expose: [80, 443], labels: [swarmd.host=d.test]}`,
+  );
+  t.equal(spec("web").Labels?.["swarmd.host"], "a.test:3000, b.test:3000/api,c.test:81/x");
+  t.same(Object.keys(container("web").Labels ?? {}), ["own", "com.docker.stack.namespace"]);
+  t.equal(spec("two").Labels?.["swarmd.host"], "d.test");
+});
+
+t.test("a new task starts first only if two can run at once", async t => {
+  const { spec, notes, request } = await translated(
+    t,
+    `services:
+      web: {build: ., expose: [80, 53/udp, 90-92/tcp], volumes: ["uploads:/a"]}
+      worker: {build: ., volumes: ["uploads:/a"]}
+      db: {image: db, healthcheck: {test: ready}}
+      pg: {build: ./pg, expose: [5432], volumes: ["pg:/a"]}
+      dump: {build: ./pg, volumes: ["pg:/a:ro"]}
+      told: {image: db, deploy: {update_config: {order: start-first}}}
+volumes: {uploads: {}, pg: {}}`,
+  );
+  const starting = ["web", "worker", "db", "pg", "told"].filter(
+    name => spec(name).UpdateConfig?.Order === "start-first",
+  );
+  t.same(starting, ["web", "told"]);
+  t.has(request.Exposed, { shop_web: "80,90-92", shop_worker: "" });
+  t.equal(spec("web").RollbackConfig?.Order, "start-first");
+  t.same(notes.stopping, [
+    { service: "db", why: "writes to a volume at /var/db" },
+    { service: "pg", why: "writes to a volume at /a" },
+  ]);
+});
+
+t.test("all that differs is named, and nothing else", async t => {
+  const { notes } = await translated(
+    t,
+    `services:
+      app:
+        build: {platforms: [linux/arm64]}
+        cpuset: "1"
+        userns_mode: host
+        security_opt: ["seccomp:a.json"]
+        ports: ["8000-8003:80"]
+        network_mode: bridge
+      quiet: {image: a, restart: always, expose: [80], develop: {watch: []}, volumes: ["./a:/a:z"]}
+networks: {default: {driver_opts: {com.docker.network.bridge.name: br0}}}`,
+  );
+  t.same(notes.differences, [
+    "service app: ignoring build.platforms, cpuset, security_opt seccomp:a.json, userns_mode",
+    "service app: publishes port 8000, the first of 8000-8003",
+    "service app: joins the project's default network instead of the host's bridge",
+    "network default: it is an overlay network. Ignoring com.docker.network.bridge.name",
+    "services without restart start again after a failure: app",
+  ]);
+});
+
+t.test("what a cluster cannot do is refused", async t => {
+  const refused = [
+    [
+      "image: a, networks: [lan]}}\nnetworks: {lan: {driver: macvlan",
+      /line 2: network lan: the driver macvlan/,
+    ],
+    ["image: a, network_mode: 'container:vpn'", /"vpn" is not of this project/],
+    ["image: a, network_mode: 'service:app'", /share each other's network/],
+    ["image: a, volumes_from: ['container:old']", /"old" is not a service of the project/],
+    ["image: a, volumes: ['./pg:/pg:ro']", /^\.\/pg cannot be sent .* it has a database/],
+    ["build: {additional_contexts: [a=service:app]}", /built from itself/],
+    ["user: a", /needs an image or a build/],
+  ] as const;
+  for (const [keys, message] of refused) {
+    await t.rejects(translated(t, `services: {app: {${keys}}}`, { "pg/PG_VERSION": "1" }), {
+      message,
+    });
+  }
+});
+
+t.test(
+  "a secret that only the label of a site names is sent, and an unused one is not",
+  async t => {
+    const { request } = await translated(
+      t,
+      `name: shop
+services: {web: {image: a, labels: {swarmd.host: a.test, swarmd.host.users: staff}}}
+secrets: {staff: {file: staff}, unused: {file: staff}}`,
+      { staff: "ann:secret\n" },
+    );
+    t.same(
+      request.Secrets?.map(({ Name }) => Name),
+      ["shop_staff"],
+    );
+  },
+);
+
+t.test("a volume whose name looks like a drive is refused", async t => {
+  const text = `services: {web: {image: a, volumes: ["v:/v"]}}\nvolumes: {v: {}}`;
+  await t.rejects(translated(t, text), /"v:\/v" is a path of Windows/);
+});
