@@ -10,7 +10,7 @@ import { Progress } from "./format/progress.ts";
 const POLL_MS = 200;
 /** Waits go on for minutes, and during an upgrade each manager restarts once. */
 const PATIENCE_MS = 30_000;
-/** How long a look may still take when the wait is over. */
+/** How long a poll may still take when the wait is over. */
 const GRACE_MS = 5_000;
 const UNAVAILABLE = 503;
 const NO_ANSWER = "the manager does not answer";
@@ -27,7 +27,7 @@ export interface Wait extends WaitFlags {
   readonly everyMs?: number;
 }
 
-/** What a look returns while the work is not done. */
+/** What a poll returns while the work is not done. */
 export class Pending {
   /** What is missing, such as `w1 must be ready`. */
   readonly reason: string;
@@ -51,14 +51,14 @@ export function timeoutFlag(): Option {
 }
 
 /**
- * Repeats `look` until it returns anything but `Pending`, and returns that. It looks at least once. Only
- * finished work lets it return: it throws what `look` throws, and after Ctrl-C, after the timeout, or
+ * Repeats `poll` until it returns anything but `Pending`, and returns that. It polls at least once. Only
+ * finished work lets it return: it throws what `poll` throws, and after Ctrl-C, after the timeout, or
  * when all requests have failed for 30 s.
  */
 export async function follow<T>(
   context: CliContext,
   { afterwards, timeout, quiet = false, everyMs = POLL_MS }: Wait,
-  look: (progress: Progress) => Promise<T | Pending>,
+  poll: (progress: Progress) => Promise<T | Pending>,
 ): Promise<T> {
   const progress = new Progress(context, quiet);
   const untilMs = context.nowMs() + (parseDurationMs(timeout ?? "") ?? Number.POSITIVE_INFINITY);
@@ -73,7 +73,7 @@ export async function follow<T>(
   for (let lostMs: number | null = null; ; ) {
     try {
       // systemd accepts connections for a daemon that is down, so a request can go without any answer.
-      const answer = await watched(look(progress), () => {
+      const answer = await watched(poll(progress), () => {
         checkEnd(false);
         progress.remind("no answer yet");
       });

@@ -52,7 +52,7 @@ export class LocalDataError extends Error {}
  *
  * @param covered - as in `FileSource`.
  */
-export function lookAt(
+export function inspectPath(
   path: string,
   projectDirectory: string,
   covered: readonly string[] = [],
@@ -86,7 +86,7 @@ function fileFacts(path: string, bytes: number, purpose: Purpose): PathFacts {
   throw new CliError(`${path} is not complete without ${journal}: close the database first`);
 }
 
-/** Throws as `lookAt` does, and LocalDataError as soon as it finds a reason. */
+/** Throws as `inspectPath` does, and LocalDataError as soon as it finds a reason. */
 export function contentOf(
   path: string,
   projectDirectory: string,

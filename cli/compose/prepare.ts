@@ -11,11 +11,11 @@ import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { registryAuth } from "../stack/requests/registry-auth.ts";
 import type { Project } from "./core/project.ts";
-import type { Look } from "./core/project-paths.ts";
+import type { InspectPath } from "./core/project-paths.ts";
 import type { ImageSource, PathFacts, ReadyImages, Sources } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
 import { volumeChanges } from "./core/volume-changes.ts";
-import { lookAt } from "./path-content.ts";
+import { inspectPath } from "./path-content.ts";
 import { type HeldImage, prepareSources } from "./prepare-sources.ts";
 import { PathVolumes } from "./remember.ts";
 
@@ -43,12 +43,16 @@ export async function prepare(
   deployed: readonly ServiceSpec[],
   flags: PrepareFlags,
 ): Promise<PreparedProject> {
-  const look = lookOnce(project.directory);
+  const inspect = cachedInspector(project.directory);
   const volumes = new PathVolumes(context, project);
   const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
-  const sources = sourcesOf(project, look, flags.pull, memory);
+  const sources = sourcesOf(project, inspect, flags.pull, memory);
   const translated = (ready: ReadyImages): Translation =>
-    withImageVolumes(translate(project, look, ready, { bytes: readBytes }, memory), sources, ready);
+    withImageVolumes(
+      translate(project, inspect, ready, { bytes: readBytes }, memory),
+      sources,
+      ready,
+    );
   // Faults of the file need not wait for a build.
   translated(new Map());
   const prepared = await prepareSources(context, sources, {
@@ -72,11 +76,11 @@ export async function prepare(
   return { lines: prepared.lines, planned: translated(prepared.ready), send };
 }
 
-function lookOnce(directory: string): Look {
+function cachedInspector(directory: string): InspectPath {
   const known = new Map<string, PathFacts>();
   return (path, covered = [], purpose = "read") => {
     const key = JSON.stringify([path, covered, purpose]);
-    return remembered(known, key, () => lookAt(path, directory, covered, purpose));
+    return remembered(known, key, () => inspectPath(path, directory, covered, purpose));
   };
 }
 

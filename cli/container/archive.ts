@@ -55,7 +55,7 @@ export async function copyOut(
   flags: CopyFlags,
 ): Promise<void> {
   const client = context.client();
-  const { place, stat } = await look(client, from, flags.followLink === true);
+  const { place, stat } = await locate(client, from, flags.followLink === true);
   if (stat === null)
     throw new CliError(`no such file or directory: ${from.container}:${from.path}`);
   const query = { path: place.path };
@@ -78,7 +78,7 @@ export async function copyIn(
 ): Promise<void> {
   const client = context.client();
   // The Engine replaces a link by what it unpacks, so the copy must go to where the link leads.
-  const { place, stat } = await look(client, to, true);
+  const { place, stat } = await locate(client, to, true);
   const isFolder = stat !== null && stat.mode >= GO_MODE_DIR;
   const upload = (path: string, stream: Readable): Promise<unknown> => {
     const query = { path, noOverwriteDirNonDir: true, copyUIDGID: flags.archive === true };
@@ -133,7 +133,7 @@ function archivePath({ container }: Place): string {
 }
 
 /** Finds a path in a container. `stat` is null if the path does not exist. */
-async function look(
+async function locate(
   client: ApiClient,
   place: Place,
   followLink: boolean,

@@ -3,7 +3,7 @@ import { visibleCell } from "./visible.ts";
 
 const REMINDER_MS = 10_000;
 
-/** What a wait shows. The same call can be made after each look: only news is printed. */
+/** What a wait shows. The same call can be made after each poll: only news is printed. */
 export class Progress {
   readonly #context: CliContext;
   readonly #isQuiet: boolean;

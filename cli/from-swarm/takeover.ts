@@ -42,7 +42,7 @@ export interface Takeover {
 
 export function openHosts(fleet: Fleet): Promise<SwarmHost[]> {
   return fleet.each(fleet.names, async remote => {
-    const facts = await remote.look();
+    const facts = await remote.gatherFacts();
     if (facts.engine.state !== "running") throw new CliError("its Docker Engine does not run");
     const engine = await remote.client(ENGINE_SOCKET);
     const { Swarm: swarm } = await engine.get<ApiInfo>("/info");

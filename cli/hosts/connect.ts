@@ -3,7 +3,7 @@ import { realClock } from "../../src/system/real.ts";
 import { CliError } from "../errors.ts";
 import type { SshHost } from "../ssh/address.ts";
 import { SshConnection, SshError } from "../ssh/connection.ts";
-import { WHO } from "./look.ts";
+import { WHO } from "./facts-script.ts";
 
 /** sshd drops connections at random while ten others are not yet authenticated (MaxStartups). */
 const DROPPED = /kex_exchange_identification|Connection (closed|reset) by/;

@@ -87,10 +87,10 @@ export class Fleet {
     }
   }
 
-  look(): Promise<SeenHost[]> {
+  gatherFacts(): Promise<SeenHost[]> {
     return this.each(this.names, async host => ({
       host: host.name,
-      facts: await this.during(host.name, "inspect the host", host.look()),
+      facts: await this.during(host.name, "inspect the host", host.gatherFacts()),
     }));
   }
 

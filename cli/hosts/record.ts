@@ -21,7 +21,7 @@ export async function recordRoutes(
   { manager, seen: { id } }: Cluster,
   { contextName, labels }: RouteOptions,
 ): Promise<void> {
-  const members = await fleet.look();
+  const members = await fleet.gatherFacts();
   const ids = members.map(({ facts }) => facts.swarmd.nodeId);
   await untilReady(context, manager, ids);
   await fleet.each(fleet.names, async ({ name, ssh }) => {

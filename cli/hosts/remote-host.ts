@@ -4,7 +4,7 @@ import { DEFAULT_SOCKET } from "../remedies.ts";
 import type { SshHost } from "../ssh/address.ts";
 import { lastLine, type SshConnection } from "../ssh/connection.ts";
 import { type HostFacts, parseFacts } from "./core/facts.ts";
-import { LOOK } from "./look.ts";
+import { FACTS_SCRIPT } from "./facts-script.ts";
 
 /** A host that is connected by ssh. Its commands run as root. */
 export class RemoteHost {
@@ -20,8 +20,8 @@ export class RemoteHost {
     this.connection = connection;
   }
 
-  async look(): Promise<HostFacts> {
-    return parseFacts(await this.run(LOOK), Date.now());
+  async gatherFacts(): Promise<HostFacts> {
+    return parseFacts(await this.run(FACTS_SCRIPT), Date.now());
   }
 
   /** Runs a script and returns its output. The error has the last line that it printed. */

@@ -6,6 +6,7 @@ import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { offerRebalance } from "../service/rebalance.ts";
 import type { ApiNode } from "../types.ts";
+import { chooseAddresses } from "./address-probes.ts";
 import { openApiPort } from "./api-port.ts";
 import { checkNetwork, untilActive, untilHealthy } from "./check.ts";
 import { type Cluster, findCluster } from "./cluster.ts";
@@ -32,7 +33,6 @@ import { recordRoutes } from "./record.ts";
 import type { RemoteHost } from "./remote-host.ts";
 import { findRestored, foundFromBucket } from "./restore.ts";
 import { withHost } from "./routes.ts";
-import { chooseAddresses } from "./trials.ts";
 
 export interface UpOptions extends FirewallOptions {
   readonly wish: Wish;
@@ -53,7 +53,7 @@ const ACCESS_HINT =
 export async function up(context: CliContext, fleet: Fleet, options: UpOptions): Promise<void> {
   if (!options.isDryRun) await lockHosts(fleet);
   someHost(fleet.names);
-  const seen = await fleet.look();
+  const seen = await fleet.gatherFacts();
   const { wish, packages, restore } = options;
   const find = restore === null ? findCluster : findRestored;
   const cluster = await find(fleet, seen, findContext(options.contextName));

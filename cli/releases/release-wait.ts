@@ -1,5 +1,5 @@
 import { text } from "node:stream/consumers";
-import type { ReleaseView, ServiceStanding } from "../../src/model/answers/stack-views.ts";
+import type { ReleaseView, ServiceProgress } from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { ApiError } from "../client.ts";
 import { frames } from "../container/frames.ts";
@@ -55,7 +55,7 @@ export function waitForRelease(
 function endText(
   stack: string,
   release: ReleaseView | null,
-  failed: readonly ServiceStanding[],
+  failed: readonly ServiceProgress[],
 ): string {
   const lines = failed.map(({ name, text: why }) => `${name} has failed: ${why}`);
   const service = release?.failure?.service ?? failed[0]?.name;

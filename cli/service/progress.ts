@@ -25,7 +25,7 @@ export function waitForServices(
   const isOne = watches.length === 1;
   const afterwards = "Operation continuing in background.";
   return follow(context, { afterwards, timeout, quiet }, async progress => {
-    for (const watch of watches) await watch.look();
+    for (const watch of watches) await watch.poll();
     if (context.stdoutIsTty) {
       progress.draw(watches.flatMap(watch => picture(watch, isOne, context.columns - 1)));
     } else for (const watch of watches) print(progress, watch, isOne ? "" : `${watch.name}: `);

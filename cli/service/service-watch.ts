@@ -18,7 +18,7 @@ const DEFAULT_MONITOR_NS = 5e9;
 
 /** Follows a service until it has its wanted tasks and has kept them for the monitor period. */
 export class ServiceWatch {
-  /** The service's name, or its id before the first look. */
+  /** The service's name, or its id before the first poll. */
   name: string;
   /** A headline, and a line for each task unless they are too many. */
   lines: readonly string[] = [];
@@ -46,7 +46,7 @@ export class ServiceWatch {
     return this.verdict !== "" || this.failure !== "";
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     if (this.isOver) return;
     const client = this.#context.client();
     // Asked first, so that the tasks are at least as far as the verdict.

@@ -119,9 +119,9 @@ export class SshConnection {
    */
   async useSudoPassword(password: string): Promise<boolean> {
     const sudo = ["sudo", "-k", "-S", "-p", "''", "--"];
-    const trial = this.#session([...sudo, "true"]);
-    trial.stdin.end(`${password}\n`);
-    if ((await this.#output(trial)).code !== 0) return false;
+    const probe = this.#session([...sudo, "true"]);
+    probe.stdin.end(`${password}\n`);
+    if ((await this.#output(probe)).code !== 0) return false;
     this.#elevation = sudo;
     this.#password = `${password}\n`;
     return true;

@@ -8,20 +8,20 @@ import { backupOf, bucketOf } from "../model/volumes/backups.ts";
 import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
-import { type Errand, errandsOf, LOOK_AGAIN_MS, stillsOf } from "./core/agenda.ts";
-import { bucketView, newBackup } from "./core/standing.ts";
-import { ErrandRun, type ErrandRunDeps } from "./errand-run.ts";
+import { BackupRun, type BackupRunDeps } from "./backup-run.ts";
+import { dueWorkItems, neededShadowCopies, RECHECK_MS, type WorkItem } from "./core/agenda.ts";
+import { bucketView, newBackup } from "./core/bucket-view.ts";
 
 /** Runs on the leader. It starts backups and checks, one at a time on each node. */
 export class Backups {
-  readonly #deps: ErrandRunDeps;
+  readonly #deps: BackupRunDeps;
   readonly #read: ReadDueTimes = newDueTimesReader();
-  readonly #running = new Set<Errand>();
-  /** By node id: the list of stills that it was last told to keep. */
-  readonly #stills = new Map<string, string>();
+  readonly #running = new Set<WorkItem>();
+  /** By node id: the list of shadow copies that it was last told to keep. */
+  readonly #shadowCopies = new Map<string, string>();
   #wake: () => void = () => undefined;
 
-  constructor(deps: ErrandRunDeps) {
+  constructor(deps: BackupRunDeps) {
     this.#deps = deps;
   }
 
@@ -43,7 +43,7 @@ export class Backups {
   async #step(group: TaskGroup): Promise<number | null> {
     const { store, clock } = this.#deps;
     const { view } = store;
-    if (bucketOf(view) === undefined && this.#stills.size === 0) return null;
+    if (bucketOf(view) === undefined && this.#shadowCopies.size === 0) return null;
     const nowMs = clock.nowMs();
     const { backups } = bucketView(view, nowMs, this.#read);
     const rows = backups
@@ -53,39 +53,39 @@ export class Backups {
       await store.submit(rows.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
       return 0;
     }
-    this.#removeStills(backups, group);
-    for (const errand of errandsOf(view, backups, nowMs)) this.#start(errand, group);
+    this.#removeShadowCopies(backups, group);
+    for (const item of dueWorkItems(view, backups, nowMs)) this.#start(item, group);
     if (bucketOf(view) === undefined) return null;
     const waits = backups.flatMap(({ dueMs }) =>
       dueMs !== null && dueMs > nowMs ? dueMs - nowMs : [],
     );
-    return waits.reduce((a, b) => Math.min(a, b), LOOK_AGAIN_MS);
+    return waits.reduce((a, b) => Math.min(a, b), RECHECK_MS);
   }
 
-  /** Does nothing while another errand is in the way. */
-  #start(errand: Errand, group: TaskGroup): void {
-    const isInWay = ({ names, nodeId }: Errand): boolean =>
-      names.some(name => errand.names.includes(name)) || nodeId === errand.nodeId;
+  /** Does nothing while another item is in the way. */
+  #start(item: WorkItem, group: TaskGroup): void {
+    const isInWay = ({ names, nodeId }: WorkItem): boolean =>
+      names.some(name => item.names.includes(name)) || nodeId === item.nodeId;
     if ([...this.#running].some(isInWay)) return;
-    this.#running.add(errand);
-    group.start(errand.kind, inner =>
-      new ErrandRun(errand, this.#deps).run(inner).finally(() => {
-        this.#running.delete(errand);
+    this.#running.add(item);
+    group.start(item.kind, inner =>
+      new BackupRun(item, this.#deps).run(inner).finally(() => {
+        this.#running.delete(item);
         this.#wake();
       }),
     );
   }
 
-  #removeStills(backups: readonly BackupView[], group: TaskGroup): void {
+  #removeShadowCopies(backups: readonly BackupView[], group: TaskGroup): void {
     const { store, logger } = this.#deps;
     const jobs = new NodeJobs({ ...this.#deps, view: store.view });
-    for (const [nodeId, names] of stillsOf(store.view, backups)) {
-      if (this.#stills.get(nodeId) === names.join()) continue;
-      this.#stills.set(nodeId, names.join());
-      group.start("stills", async inner => {
+    for (const [nodeId, names] of neededShadowCopies(store.view, backups)) {
+      if (this.#shadowCopies.get(nodeId) === names.join()) continue;
+      this.#shadowCopies.set(nodeId, names.join());
+      group.start("shadow copies", async inner => {
         await jobs.run(nodeId, { action: "keep-stills", names }, inner).catch((error: unknown) => {
           if (inner.aborted) return;
-          this.#stills.set(nodeId, "?");
+          this.#shadowCopies.set(nodeId, "?");
           logger.warn("copies for backups are removed later", { error: errorMessage(error) });
         });
       });

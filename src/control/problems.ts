@@ -1,5 +1,5 @@
 import { ifValid } from "../base/errors.ts";
-import { bucketView } from "../bucket/core/standing.ts";
+import { bucketView } from "../bucket/core/bucket-view.ts";
 import type { Problem } from "../model/answers/problem.ts";
 import type { Traffic } from "../model/node/edge-traffic.ts";
 import { heldCertificate } from "../model/state/rows.ts";

@@ -1,6 +1,6 @@
 import type { LoopHealth } from "../base/loop-health.ts";
 import { MS_PER_S, US_PER_S } from "../base/units.ts";
-import { bucketView } from "../bucket/core/standing.ts";
+import { bucketView } from "../bucket/core/bucket-view.ts";
 import { bucketFamilies } from "../metrics/core/bucket-families.ts";
 import type { Family } from "../metrics/core/exposition.ts";
 import { type Health, healthOf } from "../metrics/core/health.ts";

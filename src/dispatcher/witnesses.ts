@@ -15,7 +15,7 @@ interface Session {
   readonly nodeId: string;
 }
 
-interface Trial {
+interface Probe {
   readonly reached: boolean;
   readonly atMs: number;
 }
@@ -39,7 +39,7 @@ export interface WitnessesDeps {
 export class Witnesses {
   readonly #deps: WitnessesDeps;
   /** For the session of each node: which other sessions' nodes were tried, and whether they reached it. */
-  readonly #tried = new WeakMap<Session, ReadonlyMap<Session, Trial>>();
+  readonly #tried = new WeakMap<Session, ReadonlyMap<Session, Probe>>();
   #turn = 0;
   #isRecruiting = false;
 
@@ -56,7 +56,7 @@ export class Witnesses {
     if (session === undefined) return;
     const known = this.#triedFor(session);
     const atMs = this.#deps.clock.monoMs();
-    const tried = new Map([...known].filter(([, trial]) => atMs - trial.atMs < TRUST_MS));
+    const tried = new Map([...known].filter(([, probe]) => atMs - probe.atMs < TRUST_MS));
     const lacking = tried.size < MAX_TRIED ? WITNESSES - witnessesIn(tried).length : 0;
     // Neighbours in a ring, so that the questions are spread evenly.
     const others = [...sessions.slice(this.#turn + 1), ...sessions.slice(0, this.#turn)];
@@ -91,7 +91,7 @@ export class Witnesses {
   }
 
   /** Ignores ended sessions: the node may have moved or been upgraded since. */
-  #triedFor(session: Session): ReadonlyMap<Session, Trial> {
+  #triedFor(session: Session): ReadonlyMap<Session, Probe> {
     const { sessions } = this.#deps;
     const tried = [...(this.#tried.get(session) ?? [])];
     return new Map(tried.filter(([other]) => sessions.get(other.nodeId) === other));
@@ -113,6 +113,6 @@ export class Witnesses {
   }
 }
 
-function witnessesIn(tried: ReadonlyMap<Session, Trial>): readonly Session[] {
+function witnessesIn(tried: ReadonlyMap<Session, Probe>): readonly Session[] {
   return [...tried].filter(([, { reached }]) => reached).map(([session]) => session);
 }

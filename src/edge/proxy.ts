@@ -83,11 +83,11 @@ export class EdgeProxy {
 
   /** Keeps the proxy running until the signal aborts. The proxy goes on afterwards. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.#look();
+    await this.#inspect();
     while (!signal.aborted) {
       await sleep(this.#deps.clock, CHECK_MS, signal).catch(() => undefined);
       if (signal.aborted) break;
-      if (this.#settings === null) await this.#look();
+      if (this.#settings === null) await this.#inspect();
       // A proxy that does not answer is not current, and the change reports why.
       else if (this.#isBehind || !(await this.#haproxy.isCurrent().catch(() => false)))
         this.#sync();
@@ -142,7 +142,7 @@ export class EdgeProxy {
     });
   }
 
-  async #look(): Promise<void> {
+  async #inspect(): Promise<void> {
     this.#say(await this.#missing());
   }
 

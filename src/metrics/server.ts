@@ -28,7 +28,7 @@ const TIMEOUTS = {
 };
 const UNAVAILABLE = 503;
 /** Interval at which the files of the certificate are checked for changes. */
-const TLS_LOOK_MS = 10_000;
+const TLS_POLL_MS = 10_000;
 
 export interface MetricsServerOptions {
   readonly address: HttpAddress;
@@ -107,7 +107,7 @@ export class MetricsServer {
     if (this.#tls === null) return;
     const { files, server } = this.#tls;
     while (!signal.aborted) {
-      await sleep(this.#deps.clock, TLS_LOOK_MS, signal);
+      await sleep(this.#deps.clock, TLS_POLL_MS, signal);
       const contents = await files.changed();
       if (contents !== null) server.setSecureContext({ ...contents, ...MUTUAL_TLS });
     }

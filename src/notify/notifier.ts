@@ -3,7 +3,7 @@ import { errorMessage } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
 import { askTraffic } from "../control/core/edge/site-traffic.ts";
 import { hostOf } from "../control/core/lookup.ts";
-import type { ManagerStanding } from "../control/core/problems/hosts.ts";
+import type { ManagerHealth } from "../control/core/problems/hosts.ts";
 import { isUnexamined } from "../control/core/problems/unexamined.ts";
 import { findProblems } from "../control/problems.ts";
 import { needsAttention, type Problem } from "../model/answers/problem.ts";
@@ -23,7 +23,7 @@ const TRAFFIC_MS = MS_PER_MINUTE;
 
 export interface NotifyDeps extends DutyDeps {
   readonly nodeId: string;
-  readonly managers: () => readonly ManagerStanding[];
+  readonly managers: () => readonly ManagerHealth[];
   readonly call: CallWebhook;
 }
 
@@ -71,7 +71,7 @@ export class Notifier {
     }
     if (table.size === 0) return null;
     const isRound = clock.monoMs() >= this.#roundDueMs;
-    if (isRound) await this.#look(signal);
+    if (isRound) await this.#poll(signal);
     for (const receiver of table.all()) {
       const line = this.#lineOf(receiver);
       if (line.work !== null || !(isRound || receiver.isTestRequested)) continue;
@@ -95,7 +95,7 @@ export class Notifier {
     return line;
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<void> {
     const { store, clock, carrier, managers } = this.#deps;
     // The nodes connect to a new leader during its first round.
     if (clock.monoMs() >= this.#trafficDueMs) {

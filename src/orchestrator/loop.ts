@@ -45,7 +45,7 @@ const MAX_PAUSE_MS = 100;
 const MAX_SLICE_MS = 20;
 /** Longest sleep. The wall clock may jump, so due times are checked at least this often. */
 const MAX_TIMER_MS = 10_000;
-/** If the wall clock lost more than this since the last look, somebody set it back. */
+/** If the wall clock lost more than this since the last check, somebody set it back. */
 const MAX_SLEW_MS = 500;
 const RETRY: BackoffOptions = { baseMs: 20, maxMs: 10_000 };
 /** Faults that are logged for one bad plan. */
@@ -85,7 +85,7 @@ export class PlannerLoop {
   #sliceStartMs = 0;
   /** Time that planning took in the last round. */
   #planningMs = 0;
-  /** Difference between wall clock and monotonic clock at the last look. */
+  /** Difference between wall clock and monotonic clock at the last check. */
   #aheadMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: PlannerLoopOptions, deps: PlannerLoopDeps) {

@@ -14,11 +14,11 @@ export class HostProbe {
   }
 
   facts(): Promise<HostFacts> {
-    this.#facts ??= this.#look();
+    this.#facts ??= this.#inspect();
     return this.#facts;
   }
 
-  async #look(): Promise<HostFacts> {
+  async #inspect(): Promise<HostFacts> {
     const facts = await probeHost(this.#commands);
     const { problem, wireguard, warnings } = facts;
     if (problem !== "" || wireguard !== "" || warnings.length > 0) this.#facts = null;

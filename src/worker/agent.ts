@@ -30,7 +30,7 @@ import { newStepSlots, START_SLOTS, type StepSlots, slotsOfCompanions } from "./
 import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
 /** `leave` waits this long for the first answer of the Engine. */
-const FIRST_LOOK_WAIT_MS = 5_000;
+const FIRST_LISTING_WAIT_MS = 5_000;
 
 export interface AgentOptions {
   readonly nodeId: string;
@@ -72,7 +72,7 @@ export class Agent implements AgentPort {
   #loading: Promise<void> | null = null;
   /** The Engine was asked for its containers, so runners may work. */
   #started = false;
-  readonly #firstLook = newDeferred<void>();
+  readonly #firstListing = newDeferred<void>();
   #engineLost = false;
   /** Resolves when the last task is gone, while this node leaves. */
   #emptied: Deferred<void> | null = null;
@@ -97,7 +97,7 @@ export class Agent implements AgentPort {
       ...deps,
       onConnected: signal => this.#onEngine(signal),
       onContainer: event => this.#runnerOf(event)?.onContainer(event),
-      onLooked: () => this.#startRunners(),
+      onListed: () => this.#startRunners(),
       onLost: lost => this.#setEngineLost(lost),
       onStillLost: mayKeepContainers => {
         for (const runner of runners.values()) void runner.checkWithoutEngine(mayKeepContainers);
@@ -249,7 +249,7 @@ export class Agent implements AgentPort {
    * not answered since it started.
    */
   async shutdownAll(signal: AbortSignal): Promise<void> {
-    if (!this.#started) await this.#untilFirstLook(signal);
+    if (!this.#started) await this.#untilFirstListing(signal);
     this.#isLeaving = true;
     try {
       await this.#endAll(signal);
@@ -271,9 +271,9 @@ export class Agent implements AgentPort {
   }
 
   /** A node may leave right after it has joined or started. */
-  async #untilFirstLook(signal: AbortSignal): Promise<void> {
-    const waited = sleep(this.#deps.clock, FIRST_LOOK_WAIT_MS, signal);
-    await Promise.race([this.#firstLook.promise, waited]);
+  async #untilFirstListing(signal: AbortSignal): Promise<void> {
+    const waited = sleep(this.#deps.clock, FIRST_LISTING_WAIT_MS, signal);
+    await Promise.race([this.#firstListing.promise, waited]);
     if (this.#started) return;
     throw new SwarmError(
       "unavailable",
@@ -381,7 +381,7 @@ export class Agent implements AgentPort {
   #startRunners(): void {
     if (this.#started) return;
     this.#started = true;
-    this.#firstLook.resolve();
+    this.#firstListing.resolve();
     for (const runner of this.#runners.values()) {
       if (!this.#unsaved.includes(runner)) this.#begin(runner);
     }

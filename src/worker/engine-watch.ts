@@ -25,7 +25,7 @@ export interface EngineWatchDeps {
   readonly onConnected: (signal: AbortSignal) => Promise<void>;
   readonly onContainer: (event: ContainerEvent) => void;
   /** The first attempt to reach the Engine has ended, with or without success. */
-  readonly onLooked: () => void;
+  readonly onListed: () => void;
   /** True when the outage is long enough to be mentioned, false when the Engine is back. */
   readonly onLost: (lost: boolean) => void;
   /** Called again and again until the Engine is back. */
@@ -51,7 +51,7 @@ export class EngineWatch {
 
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { executor, clock, rng, onLooked } = this.#deps;
+    const { executor, clock, rng, onListed } = this.#deps;
     const backoff = new Backoff(RECONNECT, rng);
     try {
       while (!signal.aborted) {
@@ -64,7 +64,7 @@ export class EngineWatch {
           if (signal.aborted) return;
           this.#onLost(error);
         }
-        onLooked();
+        onListed();
         await sleep(clock, backoff.nextMs(), signal);
       }
     } finally {
@@ -80,7 +80,7 @@ export class EngineWatch {
     this.#outage.answeredBy(event.engine);
     await this.#deps.onConnected(signal);
     this.#onBack();
-    this.#deps.onLooked();
+    this.#deps.onListed();
   }
 
   #onLost(error: unknown): void {

@@ -3,10 +3,10 @@ import { errorMessage } from "../base/errors.ts";
 import { type Rng, randomInt } from "../base/rng.ts";
 import type { CheckKind, Checks, CheckTarget } from "../model/service/options/checks.ts";
 import {
+  type CheckStatus,
+  checkStatusOf,
   dueKinds,
   NO_ANSWERS,
-  type Standing,
-  standingOf,
   type Tallies,
   tally,
   WAS_GOOD,
@@ -46,8 +46,8 @@ export class TaskChecks {
     this.#deps = deps;
   }
 
-  get standing(): Standing {
-    return standingOf(this.#checks, this.#tallies);
+  get status(): CheckStatus {
+    return checkStatusOf(this.#checks, this.#tallies);
   }
 
   /**
@@ -97,7 +97,7 @@ export class TaskChecks {
       this.#askIn(kind, Math.min(FIRST_INTERVAL_MS, check.intervalMs));
       return;
     }
-    const before = this.standing;
+    const before = this.status;
     const known = dueKinds(this.#checks, this.#tallies);
     this.#tallies = { ...this.#tallies, [kind]: tally(this.#tallies[kind], error, check) };
     const due = dueKinds(this.#checks, this.#tallies);
@@ -108,7 +108,7 @@ export class TaskChecks {
     for (const next of due) {
       if (!known.includes(next)) this.#askIn(next, this.#checks[next]?.delayMs ?? 0);
     }
-    const { isReady, isLive, why } = this.standing;
+    const { isReady, isLive, why } = this.status;
     if (isReady !== before.isReady || isLive !== before.isLive || why !== before.why) onChange();
   }
 }

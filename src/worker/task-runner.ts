@@ -378,7 +378,7 @@ export class TaskRunner implements Partner {
       status,
       container,
       addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
-      checks: withAwaitedPorts(this.#checks.standing, this.#awaitedPorts(), this.#listening.ports),
+      checks: withAwaitedPorts(this.#checks.status, this.#awaitedPorts(), this.#listening.ports),
       keepsUnhealthy: readService(assigned.spec).isCompose,
       stopReason,
       failure: this.#failure,
@@ -494,7 +494,7 @@ export class TaskRunner implements Partner {
 
   async #inspect(signal: AbortSignal): Promise<void> {
     const news = this.#news;
-    const view = await this.#look(signal);
+    const view = await this.#readContainer(signal);
     const { assigned, status, goal } = this.#record;
     // Started by this process, by an earlier one that was killed then, or by somebody else.
     const isNew = view.phase === "running" && view.pid !== status.pid;
@@ -506,7 +506,7 @@ export class TaskRunner implements Partner {
   }
 
   /** Of a damaged container, only its id and phase are known. */
-  async #look(signal: AbortSignal): Promise<ContainerView> {
+  async #readContainer(signal: AbortSignal): Promise<ContainerView> {
     const ref = this.#ref();
     try {
       const view = await this.#deps.executor.inspect(ref, signal);

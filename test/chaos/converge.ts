@@ -9,7 +9,7 @@ import { modeSeen } from "./specs.ts";
 
 /** Long, because the two cores may be busy. */
 export const CONVERGE_TIMEOUT_MS = 180_000;
-const LOOK_EVERY_MS = 1_000;
+const POLL_MS = 1_000;
 const LIST_TIMEOUT_MS = 10_000;
 
 /** Throws the API's error if there is no list. */
@@ -40,7 +40,7 @@ export async function untilAtRest(
       (error: Error) => [error.message],
     );
     if (left.length === 0 || Date.now() > deadlineMs || signal.aborted) return left;
-    await pause(LOOK_EVERY_MS, signal);
+    await pause(POLL_MS, signal);
   }
 }
 

@@ -111,12 +111,12 @@ export class Watcher {
 
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#look();
+      await this.#poll();
       await sleep(EVERY_MS);
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const socket = await this.#readNodes();
     if (socket === null) return;
     const service = this.#serviceName;
@@ -158,7 +158,7 @@ export class Watcher {
   async #get<T>(socket: string, path: string): Promise<T | null> {
     const options = { timeoutMs: ANSWER_TIMEOUT_MS };
     const answer = await request(socket, "GET", `${API}${path}`, undefined, options).catch(
-      () => null, // Another manager is asked, now or at the next look.
+      () => null, // Another manager is asked, now or at the next poll.
     );
     return answer?.status === 200 ? (answer.body as T) : null;
   }

@@ -112,7 +112,7 @@ interface Status {
   readonly leader?: string;
 }
 
-async function standing(): Promise<Pick<StoreReport, "members" | "leader">> {
+async function groupStatus(): Promise<Pick<StoreReport, "members" | "leader">> {
   const members: string[] = [];
   let leader = "";
   await Promise.all(
@@ -132,7 +132,7 @@ async function standing(): Promise<Pick<StoreReport, "members" | "leader">> {
 }
 
 async function tell(): Promise<void> {
-  const { members, leader } = await standing();
+  const { members, leader } = await groupStatus();
   // A pause that goes on counts, too.
   const openMs = lastMs > 0 ? performance.now() - lastMs : 0;
   const store: StoreReport = { members, leader, missing, pauseMs: Math.max(pauseMs, openMs) };

@@ -22,7 +22,7 @@ const NETWORK = "10.77.0.0/24";
 const UPDATES = 20;
 /** The images of all updates need more than the disk has free. */
 const [DISK_MB, FREE_MB, IMAGE_MB] = [250, 85, 4];
-/** A full disk is measured, must last, and then waits for the leader's next look. */
+/** A full disk is measured, must last, and then waits for the leader's next check. */
 const MESSAGE_TIMEOUT_MS = 180_000;
 
 const SMALL_DISK = `

@@ -342,7 +342,7 @@ t.test("backups of databases under load", { skip }, async t => {
     for (const secret of [password, S3_KEYS.secret]) t.notOk(texts.includes(secret));
     await must(m1, "bucket", "unset");
     await until(
-      "the end of the stills",
+      "the end of the shadow copies",
       async () => !(await w1.docker(["volume", "ls"])).includes("swarmd-st"),
     );
   });

@@ -19,7 +19,7 @@ import t, { type Test } from "tap";
 import { MIB } from "../../src/base/units.ts";
 import { Catalog } from "../../src/bucket/catalog.ts";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
-import { Stills } from "../../src/bucket/host/stills.ts";
+import { ShadowCopies } from "../../src/bucket/host/shadow-copies.ts";
 import { Restic } from "../../src/bucket/restic.ts";
 import { STALL_MINUTES } from "../../src/bucket/stall-watch.ts";
 import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
@@ -33,7 +33,7 @@ import { FolderEngine } from "../support/folder-engine.ts";
 import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
 
-/** Stills, backups and restores with the real rsync and restic, and a directory as the bucket. */
+/** Shadow copies, backups and restores with the real rsync and restic, and a directory as the bucket. */
 
 const skip = labUnavailable() ?? (isInstalled("restic") ? false : "restic is missing");
 t.setTimeout(NO_TIMEOUT);
@@ -54,14 +54,14 @@ function world(t: Test, root = t.testdir()) {
   const times = { version: 1, createdAtMs: 1, updatedAtMs: 1 };
   const bucket = { ...access, ...times, id: BUCKET_ID, isPaused: false };
   const catalog = new Catalog(join(root, "cache"), realClock, () => 0);
-  const stills = new Stills(runDir, deps);
+  const shadowCopies = new ShadowCopies(runDir, deps);
   return {
     disk,
     engine,
     work,
     repository,
     source: disk.folder("data"),
-    still: async () => (await stills.take(["data"], 5_000, signal)).folders[0] ?? "",
+    shadowCopy: async () => (await shadowCopies.take(["data"], 5_000, signal)).folders[0] ?? "",
     bucket,
     catalog,
     open: () => catalog.open(access, false, signal),
@@ -76,7 +76,7 @@ function world(t: Test, root = t.testdir()) {
 
 /** Mounts a file system that `make` mounts at `$1`. */
 function mounted(t: Test, make: string): string {
-  const dir = mkdtempSync(join(tmpdir(), "swarmd-stills-"));
+  const dir = mkdtempSync(join(tmpdir(), "swarmd-shadow-"));
   t.teardown(() => void sh('umount -l "$1" || :; rm -rf "$1" "$1.img"', dir));
   sh(make, dir);
   return dir;
@@ -99,8 +99,8 @@ for (const [way, mount, why] of [
   ["rsync", "", skip],
   ["reflinks", XFS, xfsUnavailable()],
 ] as const) {
-  t.test(`a still has writes that change no time (${way})`, { skip: why }, async t => {
-    const { source, still } = world(t, mount === "" ? t.testdir() : mounted(t, mount));
+  t.test(`a shadow copy has writes that change no time (${way})`, { skip: why }, async t => {
+    const { source, shadowCopy } = world(t, mount === "" ? t.testdir() : mounted(t, mount));
     const library = koffi.load(null);
     const mmap = library.func("void *mmap(void *, size_t, int, int, int, long)");
     const memset = library.func("void *memset(void *, int, size_t)");
@@ -112,12 +112,12 @@ for (const [way, mount, why] of [
     closeSync(fd);
     memset(page, 1, SIZE);
     sh(`${MAKE_ODD_FILES}\ncd "$1"; touch -r mapped ../time; echo 1 >twice`, source);
-    await still();
-    // As if the page had stayed dirty since the last still.
+    await shadowCopy();
+    // As if the page had stayed dirty since the last shadow copy.
     memset(page, 2, SIZE);
     sh('cd "$1"; touch -r ../time mapped; echo 2 >twice', source);
     library.func("int munmap(void *, size_t)")(page, SIZE);
-    const copy = await still();
+    const copy = await shadowCopy();
     t.same(readFileSync(join(copy, "mapped")), Buffer.alloc(SIZE, 2));
     t.equal(sh(DESCRIBE_FILES, copy), sh(DESCRIBE_FILES, source));
     if (mount !== "") t.match(sh('filefrag -v "$1/mapped"', copy), /shared/);
@@ -132,10 +132,10 @@ t.test("a clone is removed after its upload", { skip: xfsUnavailable() }, async 
   t.same([...disk.volumes.keys()], ["data"]);
 });
 
-t.test("a still never fills the disk", { skip }, async t => {
-  const { source, still } = world(t, mounted(t, 'mount -t tmpfs -o size=280m tmpfs "$1"'));
+t.test("a shadow copy never fills the disk", { skip }, async t => {
+  const { source, shadowCopy } = world(t, mounted(t, 'mount -t tmpfs -o size=280m tmpfs "$1"'));
   sh('head -c 20M /dev/zero >"$1/big"', source);
-  await t.rejects(still(), /not enough disk space for a copy of volume data/);
+  await t.rejects(shadowCopy(), /not enough disk space for a copy of volume data/);
 });
 
 t.test("neither holes nor a part of a backup fill the disk", { skip }, async t => {
@@ -162,18 +162,22 @@ t.test("neither holes nor a part of a backup fill the disk", { skip }, async t =
   );
 });
 
-t.test("a backup fails if its still loses files before restic reads them", { skip }, async t => {
-  const root = t.testdir({ bin: {} });
-  const { source, open, backUp } = world(t, root);
-  await open();
-  sh('cd "$1"; touch a b', source);
-  const path = process.env["PATH"];
-  const script = `#!/bin/sh\nrm -f _data/b; PATH='${path}' exec restic "$@"`;
-  writeFileSync(join(root, "bin/restic"), script, { mode: 0o755 });
-  process.env["PATH"] = `${root}/bin:${path}`;
-  const failure = backUp().finally(() => Object.assign(process.env, { PATH: path }));
-  await t.rejects(failure, /has lost files during the upload/);
-});
+t.test(
+  "a backup fails if its shadow copy loses files before restic reads them",
+  { skip },
+  async t => {
+    const root = t.testdir({ bin: {} });
+    const { source, open, backUp } = world(t, root);
+    await open();
+    sh('cd "$1"; touch a b', source);
+    const path = process.env["PATH"];
+    const script = `#!/bin/sh\nrm -f _data/b; PATH='${path}' exec restic "$@"`;
+    writeFileSync(join(root, "bin/restic"), script, { mode: 0o755 });
+    process.env["PATH"] = `${root}/bin:${path}`;
+    const failure = backUp().finally(() => Object.assign(process.env, { PATH: path }));
+    await t.rejects(failure, /has lost files during the upload/);
+  },
+);
 
 t.test("volumes get their new data all, or none does", { skip }, async t => {
   const { disk, source } = world(t);

@@ -7,12 +7,12 @@ import { plainEnv } from "./run.ts";
 /** The programs that a lab runs on this machine. */
 const PROGRAMS = ["dockerd", "docker", "iptables", "nft", "ip", "nsenter", "unshare", "mountpoint"];
 const CGROUPS = "/sys/fs/cgroup";
-const TRIAL_TIMEOUT_MS = 10_000;
+const PROBE_TIMEOUT_MS = 10_000;
 
 /** A small host that ends at once: namespaces, mounts and network devices as the lab's hosts have. */
-const TRIAL = [
+const PROBE = [
   ...["unshare", "--mount", "--uts", "--ipc", "--net", "--pid", "--fork", "sh", "-ec"],
-  `mount -t tmpfs trial /run
+  `mount -t tmpfs probe /run
   mount -t proc proc /proc
   if command -v ip >/dev/null; then ip link add br0 type bridge; fi`,
 ];
@@ -26,7 +26,7 @@ export function labObstacles(): string[] {
       `Programs are missing: ${missing.join(", ")} (\`sudo sh scripts/bootstrap.sh lab\` installs them on Debian).`,
     );
   }
-  const refusal = missing.includes("unshare") ? null : trialRefusal();
+  const refusal = missing.includes("unshare") ? null : probeRefusal();
   if (refusal !== null) {
     obstacles.push(
       `This user may not create hosts from namespaces: ${refusal} (it needs root, and in a container all capabilities).`,
@@ -51,13 +51,13 @@ export function isInstalled(program: string): boolean {
   return folders.some(folder => existsSync(join(folder, program)));
 }
 
-/** The last line of what the trial printed when it failed; null when it succeeded. */
-function trialRefusal(): string | null {
-  const [program = "", ...args] = TRIAL;
+/** The last line of what the probe printed when it failed; null when it succeeded. */
+function probeRefusal(): string | null {
+  const [program = "", ...args] = PROBE;
   const result = spawnSync(program, args, {
     env: plainEnv(),
     encoding: "utf8",
-    timeout: TRIAL_TIMEOUT_MS,
+    timeout: PROBE_TIMEOUT_MS,
   });
   if (result.status === 0) return null;
   const output = result.error?.message ?? result.stderr;

@@ -5,7 +5,7 @@ import { isWanted } from "../../src/model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../src/model/state/view.ts";
 
 /**
- * Returns a task that takes a new version to a second slot during its trial or while its update is
+ * Returns a task that takes a new version to a second slot during its canary phase or while its update is
  * paused, or an empty string.
  */
 export function spreadTooEarly(view: StateView, events: readonly RowEvent[]): string {

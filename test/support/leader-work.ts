@@ -2,8 +2,8 @@ import { isSwarmError } from "../../src/base/errors.ts";
 import { RngIdSource } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
-import { errandsOf } from "../../src/bucket/core/agenda.ts";
-import { bucketView } from "../../src/bucket/core/standing.ts";
+import { dueWorkItems } from "../../src/bucket/core/agenda.ts";
+import { bucketView } from "../../src/bucket/core/bucket-view.ts";
 import { newLeaderPlanners } from "../../src/control/core/planning/leader-planners.ts";
 import { findProblems } from "../../src/control/problems.ts";
 import { ChangeEncoder } from "../../src/dispatcher/core/change-encoder.ts";
@@ -116,7 +116,9 @@ class Leader {
     const [view, nowMs] = [this.#view, this.#clock.nowMs()];
     this.#do("feed", () => JSON.stringify([...snapshotOf(view)]));
     this.#do("problems", () => findProblems(view, { nowMs, managers: [] }, new Map()));
-    this.#do("backups", () => errandsOf(view, bucketView(view, nowMs, DUE_TIMES).backups, nowMs));
+    this.#do("backups", () =>
+      dueWorkItems(view, bucketView(view, nowMs, DUE_TIMES).backups, nowMs),
+    );
     const items = [...this.#sites.itemsFor(view.table("nodes").get(SELF_ID)).values()];
     const sites = items.filter(item => "routes" in item);
     this.#do("proxy", () => planSites({ id: EDGE_ID, thumbprint: "" }, sites, new Map()));

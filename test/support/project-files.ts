@@ -50,7 +50,7 @@ export function readIn(cwd: string, reading: Reading = {}): Promise<Project> {
 }
 
 /** A directory with the file PG_VERSION has local data. */
-export function lookAt(path: string): PathFacts {
+export function inspectPath(path: string): PathFacts {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats === undefined) return { is: "missing" };
   if (stats.isFile()) return { is: "file", bytes: stats.size };

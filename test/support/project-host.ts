@@ -4,11 +4,11 @@ import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer, json } from "node:stream/consumers";
 import { NO_MEMORY, type PathMemory, pathMemory } from "../../cli/compose/core/path-memory.ts";
-import { type Look, volumesToRead } from "../../cli/compose/core/project-paths.ts";
+import { type InspectPath, volumesToRead } from "../../cli/compose/core/project-paths.ts";
 import type { ReadyImage } from "../../cli/compose/core/sources.ts";
 import { sourcesOf, translate } from "../../cli/compose/core/translate.ts";
 import { packFiles } from "../../cli/compose/files-image.ts";
-import { lookAt } from "../../cli/compose/path-content.ts";
+import { inspectPath } from "../../cli/compose/path-content.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
@@ -117,15 +117,16 @@ export class ProjectHost {
   async specsOf(directory: string, reading: Reading = {}): Promise<readonly ServiceSpec[]> {
     const project = await readIn(directory, reading);
     const memory = await this.#memory(volumesToRead(project, await this.#memory([])));
-    const look: Look = (path, covered, purpose) => lookAt(path, directory, covered, purpose);
+    const inspect: InspectPath = (path, covered, purpose) =>
+      inspectPath(path, directory, covered, purpose);
     const ready = new Map<string, ReadyImage>();
-    for (const source of sourcesOf(project, look, undefined, memory).files) {
+    for (const source of sourcesOf(project, inspect, undefined, memory).files) {
       const { image, labels, archive } = await packFiles(source, directory, "amd64");
       for await (const { header, content } of tarEntries(Readable.from(await archive())))
         if (header.name === "layer.tar") this.#layers.set(nameOnNode(image), await buffer(content));
       ready.set(source.name, { image, labels, platforms: [], volumes: [] });
     }
-    return translate(project, look, ready, FROM_DISK, memory).request.Services ?? [];
+    return translate(project, inspect, ready, FROM_DISK, memory).request.Services ?? [];
   }
 
   async startTask(spec: ServiceSpec): Promise<Container> {

@@ -43,9 +43,9 @@ export interface ClusterView {
 }
 
 /** How the page draws a task. */
-export type TaskLook = "running" | "starting" | "stopping" | "failed" | "waiting" | "ended";
+export type TaskPhase = "running" | "starting" | "stopping" | "failed" | "waiting" | "ended";
 
-export function taskLook(task: FeedTask): TaskLook {
+export function taskPhase(task: FeedTask): TaskPhase {
   const state = task.state as TaskState;
   const wanted = isWanted(task.desired as DesiredState);
   if (state === "failed" || state === "rejected" || state === "orphaned") return "failed";
@@ -69,7 +69,7 @@ export function countText({ service, running, wanted, newest }: ServiceView): st
   if (!isJob(service) || wanted > 0) return `${running}/${wanted}`;
   if (newest === undefined) return "not run yet";
   if (newest.state === "complete") return "completed";
-  return taskLook(newest) === "failed" ? "failed" : "stopped";
+  return taskPhase(newest) === "failed" ? "failed" : "stopped";
 }
 
 /** `web.2`; a task of a global service has the name of its service. */
@@ -121,10 +121,10 @@ export function clusterView(picture: Picture, verdicts: readonly NamedVerdict[] 
   for (const task of tables.task.values()) {
     if (task.createdAtMs >= (newest.get(task.serviceId)?.createdAtMs ?? 0))
       newest.set(task.serviceId, task);
-    const look = taskLook(task);
-    if (look === "ended" || (look === "failed" && !isWanted(task.desired as DesiredState)))
+    const phase = taskPhase(task);
+    if (phase === "ended" || (phase === "failed" && !isWanted(task.desired as DesiredState)))
       continue;
-    if (look === "waiting") waiting.push(task);
+    if (phase === "waiting") waiting.push(task);
     else onHost.get(task.nodeId)?.push(task);
   }
   const services = [...tables.service.values()].sort((a, b) => byName(a.name, b.name));

@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../src/base/units.ts";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import { failureText, taskLabel, taskLook } from "./cluster.ts";
+import { failureText, taskLabel, taskPhase } from "./cluster.ts";
 
 /** An event of Docker's API. */
 export interface ApiEvent {
@@ -36,7 +36,7 @@ const PAGES: Readonly<Record<string, PageOf>> = {
 
 /** Lists the events and the failures of tasks, the newest first. */
 export function happeningsOf(events: readonly ApiEvent[], picture: Picture): Happening[] {
-  const failed = [...picture.tables.task.values()].filter(task => taskLook(task) === "failed");
+  const failed = [...picture.tables.task.values()].filter(task => taskPhase(task) === "failed");
   return [
     ...events.map(event => happeningOf(event, picture)),
     ...failed.map(task => failureOf(task, picture)),

@@ -1,7 +1,7 @@
 import { Component } from "preact";
 import { useContext } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
-import { type ClusterView, freeOf, type HostView, taskLabel, taskLook } from "../core/cluster.ts";
+import { type ClusterView, freeOf, type HostView, taskLabel, taskPhase } from "../core/cluster.ts";
 import { matches } from "../core/filter.ts";
 import { bytes, plural, rounded } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
@@ -182,11 +182,11 @@ function Tasks({ tasks, view, isNamed }: TasksProps) {
       {tasks.map(task => {
         const found = view.services.get(task.serviceId);
         const label = taskLabel(task, found?.service);
-        const look = taskLook(task);
+        const phase = taskPhase(task);
         return (
           <li key={task.id}>
             <a
-              class={`task ${look} c${found?.colour ?? 0}`}
+              class={`task ${phase} c${found?.colour ?? 0}`}
               data-service={task.serviceId}
               href={`#/tasks/${task.id}`}
               tabIndex={-1}
@@ -197,7 +197,7 @@ function Tasks({ tasks, view, isNamed }: TasksProps) {
                   <span class="name">
                     {taskLabel(task, found && { ...found.service, name: found.shortName })}
                   </span>{" "}
-                  <small>{look === "running" ? "" : task.state}</small>
+                  <small>{phase === "running" ? "" : task.state}</small>
                 </>
               )}
             </a>

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useContext, useState } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
-import { type ClusterView, failureText, taskLabel, taskLook } from "../core/cluster.ts";
+import { type ClusterView, failureText, taskLabel, taskPhase } from "../core/cluster.ts";
 import { bytes, duration } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 
@@ -49,14 +49,14 @@ export function TaskTable({ tasks, view, nowMs, isOfHost = false }: TaskTablePro
       <tbody>
         {tasks.map(task => {
           const found = view.services.get(task.serviceId);
-          const look = taskLook(task);
+          const phase = taskPhase(task);
           const used = usage.tasks.get(task.id);
           const title = taskLabel(task, found?.service);
           const link = `#/tasks/${task.id}`;
           return (
             <tr key={task.id}>
               <td class="first">
-                <a class={`task named ${look} c${found?.colour ?? 0}`} href={link} title={title}>
+                <a class={`task named ${phase} c${found?.colour ?? 0}`} href={link} title={title}>
                   {taskLabel(task, found && { ...found.service, name: found.shortName })}
                 </a>
               </td>
@@ -65,7 +65,7 @@ export function TaskTable({ tasks, view, nowMs, isOfHost = false }: TaskTablePro
                   <HostLink id={task.nodeId} view={view} />
                 </td>
               )}
-              <td class={look === "failed" ? "bad" : ""}>{task.state}</td>
+              <td class={phase === "failed" ? "bad" : ""}>{task.state}</td>
               <td class="number" data-label="for">
                 {duration(nowMs - task.sinceMs)}
               </td>

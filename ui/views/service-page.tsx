@@ -11,7 +11,7 @@ import {
   failureText,
   isJob,
   type ServiceView,
-  taskLook,
+  taskPhase,
 } from "../core/cluster.ts";
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
 import { siteText } from "../core/site-text.ts";
@@ -56,7 +56,7 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
   const rollout = full === null ? null : rolloutOf(service, full.Spec, tasks);
   const sorted = [...tasks].sort((a, b) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);
   const isPast = (task: FeedTask): boolean =>
-    taskLook(task) === "ended" || (taskLook(task) === "failed" && task.desired !== "running");
+    taskPhase(task) === "ended" || (taskPhase(task) === "failed" && task.desired !== "running");
   return (
     <>
       <h1>
@@ -150,7 +150,7 @@ function slotName(tasks: readonly FeedTask[], taskId: string): string {
 
 function Past({ tasks, view, nowMs }: Pick<Props, "tasks" | "view" | "nowMs">) {
   if (tasks.length === 0) return null;
-  const failed = tasks.filter(task => taskLook(task) === "failed");
+  const failed = tasks.filter(task => taskPhase(task) === "failed");
   const last = failed.sort((a, b) => b.sinceMs - a.sinceMs)[0];
   return (
     <details>

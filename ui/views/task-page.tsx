@@ -1,7 +1,7 @@
 import { useContext } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
 import { mayWrite } from "../access.ts";
-import { type ClusterView, failureText, taskLabel, taskLook } from "../core/cluster.ts";
+import { type ClusterView, failureText, taskLabel, taskPhase } from "../core/cluster.ts";
 import type { LifeEvent } from "../core/life.ts";
 import { bytes, dateTime, duration, imageName, shortId } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
@@ -32,7 +32,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
   const found = view.services.get(task.serviceId);
   const label = taskLabel(task, found?.service);
   const service = found?.service.name ?? task.serviceId;
-  const look = taskLook(task);
+  const phase = taskPhase(task);
   const path = `/tasks/${task.id}`;
   const { value: full } = useAnswer<ApiTask>(path, task.containerId);
   const used = useContext(UsageContext).tasks.get(task.id);
@@ -40,7 +40,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
     <>
       <h1>
         <i class={`swatch c${found?.colour ?? 0}`} /> {label}{" "}
-        <small class={look === "failed" ? "bad" : ""}>{task.state}</small>
+        <small class={phase === "failed" ? "bad" : ""}>{task.state}</small>
       </h1>
       {task.err !== "" && <p class="card urgent">{failureText(task)}</p>}
       <dl class="summary">
@@ -64,7 +64,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
       </dl>
       <section>
         <h2>Life</h2>
-        <Life life={life} nowMs={nowMs} isOver={look === "ended" || look === "failed"} />
+        <Life life={life} nowMs={nowMs} isOver={phase === "ended" || phase === "failed"} />
       </section>
       {others.length > 0 && (
         <section>

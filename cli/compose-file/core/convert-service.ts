@@ -288,7 +288,7 @@ export interface PlannedService {
   readonly secrets: readonly string[];
   readonly configs: readonly string[];
   /** The spec without the ids. */
-  readonly trial: ApiObject;
+  readonly placeholderSpec: ApiObject;
   /** Throws if an id is missing. */
   spec(ids: ObjectIds): ApiObject;
 }
@@ -316,8 +316,8 @@ function planOne(name: string, dict: Dict, context: ServiceContext): PlannedServ
   const configs = uses.configs.map(use => use.name);
   const spec = (ids: ObjectIds): ApiObject =>
     inService(name, () => convertOne(name, service, uses, ids, context));
-  const trial = spec({ secrets: placeholders(secrets), configs: placeholders(configs) });
-  return { name, secrets, configs, spec, trial };
+  const placeholderSpec = spec({ secrets: placeholders(secrets), configs: placeholders(configs) });
+  return { name, secrets, configs, spec, placeholderSpec };
 }
 
 /**
@@ -334,7 +334,9 @@ export function planServices(stack: string, file: ComposeFile): PlannedService[]
     ),
   );
   faults.check();
-  const trials = new Map(services.map(service => [service.name, service.trial]));
-  checkConditions(file, name => trials.get(name) ?? {});
+  const placeholderSpecs = new Map(
+    services.map(service => [service.name, service.placeholderSpec]),
+  );
+  checkConditions(file, name => placeholderSpecs.get(name) ?? {});
   return services;
 }

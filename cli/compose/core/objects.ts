@@ -50,14 +50,14 @@ function place(
   { file, paths }: PlacedObjects,
   section: Section,
   project: string,
-  look: (path: string) => PathFacts,
+  inspect: (path: string) => PathFacts,
 ): PlacedObjects {
   const { directory, bytesEnd } = KINDS[section];
   const mounted = new Map<string, string>();
   const objects: Record<string, Dict> = {};
   for (const [key, object] of Object.entries(usedObjects(file, section))) {
     const { file: path } = fileObjectOf(object);
-    const facts = path === undefined ? null : look(path);
+    const facts = path === undefined ? null : inspect(path);
     const fits =
       facts?.is === "file" ? facts.bytes > 0 && facts.bytes < bytesEnd : facts?.is === "missing";
     const isValid = isDnsName(scoped(project, key).replaceAll(/\.(?!$)/g, "-"));
@@ -86,9 +86,12 @@ function place(
 }
 
 /** Leaves out unused objects. A file that is empty, too large or a directory becomes a mount. */
-export function placeObjects(project: Project, look: (path: string) => PathFacts): PlacedObjects {
+export function placeObjects(
+  project: Project,
+  inspect: (path: string) => PathFacts,
+): PlacedObjects {
   const { file, name } = project;
-  return place(place({ file, paths: [] }, "secrets", name, look), "configs", name, look);
+  return place(place({ file, paths: [] }, "secrets", name, inspect), "configs", name, inspect);
 }
 
 export interface ContentReader {

@@ -32,7 +32,11 @@ import type { FileSource, PathFacts, Purpose } from "./sources.ts";
 /** Decides what becomes of each path of this machine that services mount. */
 
 /** `covered` has the relative paths below `path` whose content is not sent. */
-export type Look = (path: string, covered?: readonly string[], purpose?: Purpose) => PathFacts;
+export type InspectPath = (
+  path: string,
+  covered?: readonly string[],
+  purpose?: Purpose,
+) => PathFacts;
 
 export interface ProjectPath extends PathNote {
   readonly path: string;
@@ -172,7 +176,7 @@ class Contents {
   readonly #project: Project;
   readonly #uses: ReadonlyMap<string, readonly Use[]>;
   readonly #memory: PathMemory;
-  readonly #look: Look;
+  readonly #inspect: InspectPath;
   readonly #listed: readonly string[];
   readonly #places: readonly Place[];
   readonly paths = new Map<string, ProjectPath>();
@@ -181,19 +185,19 @@ class Contents {
     project: Project,
     uses: ReadonlyMap<string, readonly Use[]>,
     memory: PathMemory,
-    look: Look,
+    inspect: InspectPath,
   ) {
     this.#project = project;
     this.#uses = uses;
     this.#memory = memory;
-    this.#look = look;
+    this.#inspect = inspect;
     this.#listed = listOf(dictOf(project.resolved["x-swarmd"])["data"]).map(textOf);
     const layout = layOut({
       project,
       memory,
       mounted: mountedPaths(project, uses),
       isListed: path => this.#isListed(path),
-      hasContent: path => !["missing", "empty directory"].includes(look(path).is),
+      hasContent: path => !["missing", "empty directory"].includes(inspect(path).is),
       isDataFile: path => this.#isDataFile(path),
     });
     this.#places = [...layout.values()];
@@ -205,8 +209,8 @@ class Contents {
   }
 
   #isDataFile(path: string): boolean {
-    if (this.#look(path, [""], "follow").is !== "file") return false;
-    const facts = this.#look(path, [], "follow");
+    if (this.#inspect(path, [""], "follow").is !== "file") return false;
+    const facts = this.#inspect(path, [], "follow");
     return facts.is !== "file" || facts.isDatabase === true;
   }
 
@@ -236,7 +240,7 @@ class Contents {
   #sent(place: Place, rest: Omit<ProjectPath, "is" | "volume">): ProjectPath {
     const { path, shown } = place;
     const source = this.#sourceOf(place, below(path, this.#listed));
-    const facts = this.#look(path, source.covered);
+    const facts = this.#inspect(path, source.covered);
     if (facts.is !== "local data")
       return { ...rest, is: facts.is === "missing" ? "missing" : "sent", volume: null, source };
     throw composeError(
@@ -255,7 +259,7 @@ class Contents {
   }
 
   #data(path: ProjectPath): ProjectPath {
-    const facts = this.#look(path.path, [""], "follow");
+    const facts = this.#inspect(path.path, [""], "follow");
     const marks = markLabels([{ access: ("access" in facts && facts.access) || "" }]);
     const kind = path.subpath !== "" && facts.is === "file" && { [KIND_LABEL]: "file" };
     return { ...path, is: "kept", source: null, labels: { ...path.labels, ...marks, ...kind } };
@@ -266,7 +270,8 @@ class Contents {
     const isData = ({ path: part }: Place): boolean =>
       known !== undefined &&
       !statesBelow(known, relativePath(path, part))?.some(({ sent }) => sent !== undefined) &&
-      (this.#isDataFile(part) || !["file", "directory"].includes(this.#look(part, [], "new").is));
+      (this.#isDataFile(part) ||
+        !["file", "directory"].includes(this.#inspect(part, [], "new").is));
     const parts = this.#places.filter(one => one.home === path && one.path !== path);
     const ofMounts = (known?.mounts ?? []).flatMap(({ image, subpath, labels }) =>
       image === null ? [subpath] : dataPathsOf(labels),
@@ -295,7 +300,7 @@ class Contents {
     const data = holds === "file" ? [] : this.#dataIn(place, known);
     const source = this.#sourceOf(place, data);
     const purpose = known === undefined ? "new" : "follow";
-    const facts = this.#look(path, isListed ? [""] : source.covered, purpose);
+    const facts = this.#inspect(path, isListed ? [""] : source.covered, purpose);
     const images = [...new Set(deployed.flatMap(({ image }) => image ?? []))];
     const filled = (paths: readonly string[], isBlank = false): ProjectPath => {
       const fills = {
@@ -335,12 +340,16 @@ function dataLabels({ labels }: ProjectPath, data: readonly string[]): ProjectPa
   return { ...labels, ...dataPathsLabel(data) };
 }
 
-export function projectPaths(project: Project, look: Look, memory = NO_MEMORY): ProjectPaths {
-  const placed = placeObjects(project, look);
+export function projectPaths(
+  project: Project,
+  inspect: InspectPath,
+  memory = NO_MEMORY,
+): ProjectPaths {
+  const placed = placeObjects(project, inspect);
   const file = withBoundVolumes(project, placed.file);
   const uses = usesOf(
     file,
     path => placed.paths.includes(path) || shownPath(project, path) !== null,
   );
-  return { file, paths: new Contents(project, uses, memory, look).paths };
+  return { file, paths: new Contents(project, uses, memory, inspect).paths };
 }

@@ -26,7 +26,12 @@ import type { Differ, Notes, ServiceNote } from "./notes.ts";
 import { type ContentReader, objectSpecs } from "./objects.ts";
 import { filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import type { Project } from "./project.ts";
-import { type Look, type ProjectPath, type ProjectPaths, projectPaths } from "./project-paths.ts";
+import {
+  type InspectPath,
+  type ProjectPath,
+  type ProjectPaths,
+  projectPaths,
+} from "./project-paths.ts";
 import { servicesOf, withServices } from "./services.ts";
 import type { ImageSource, ReadyImage, ReadyImages, Sources } from "./sources.ts";
 import { localVolumes, volumeName, withStorage } from "./storage.ts";
@@ -60,11 +65,11 @@ export function fullName({ name: project }: Project, service: string): string {
 /** The images and files that a project needs. `pull` replaces the policies of the file. */
 export function sourcesOf(
   project: Project,
-  look: Look,
+  inspect: InspectPath,
   pull?: ImageSource["pull"],
   memory = NO_MEMORY,
 ): Sources {
-  const paths = selectedPaths(project, projectPaths(project, look, memory));
+  const paths = selectedPaths(project, projectPaths(project, inspect, memory));
   const order = startOrder(project.file).filter(name => project.selected.has(name));
   return {
     images: projectImages(project, order, pull).sources,
@@ -169,7 +174,7 @@ function dataNotes(project: string, file: ComposeFile): Notes["data"] {
  */
 export function translate(
   project: Project,
-  look: Look,
+  inspect: InspectPath,
   ready: ReadyImages,
   read: ContentReader,
   memory = NO_MEMORY,
@@ -182,7 +187,7 @@ export function translate(
   const built = new Set(images.sources.filter(({ build }) => build).map(({ name }) => name));
   const readyOf = (source: string): ReadyImage =>
     ready.get(source) ?? { image: source, platforms: [], volumes: [] };
-  const planned = projectPaths(project, look, memory);
+  const planned = projectPaths(project, inspect, memory);
   const stored = withStorage(planned, {
     project,
     filesOf: readyOf,
@@ -217,7 +222,7 @@ export function translate(
     Secrets: objectSpecs(file, "secrets", { project, read, differ }),
     Configs: objectSpecs(file, "configs", { project, read, differ }),
     Services: planServices(stack, named)
-      .map(({ trial }) => withImage(trial, readyOf))
+      .map(({ placeholderSpec }) => withImage(placeholderSpec, readyOf))
       .filter(spec => deployed.has(String(spec["Name"]))),
     Exposed: Object.fromEntries(
       servicesOf(file).map(([name, one]) => [fullName(project, name), exposedTcpPorts(one).join()]),

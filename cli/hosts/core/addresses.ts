@@ -56,20 +56,20 @@ export function privateAlternatives({ addresses, route }: HostFacts): string[] {
 }
 
 /** For each address that a host has reached, its own address in that connection. */
-export type Trial = ReadonlyMap<string, string>;
+export type Probe = ReadonlyMap<string, string>;
 
 /**
  * The address that a host advertises if it joins at one of `targets`: the one from which it reaches
- * them. Null if it reaches none. `trial` is absent if the host could not try.
+ * them. Null if it reaches none. `probe` is absent if the host could not try.
  */
 export function joiningAddress(
   facts: HostFacts,
-  trial: Trial | undefined,
+  probe: Probe | undefined,
   targets: readonly string[],
   network: string | null,
 ): string | null {
-  if (trial === undefined) return network === null ? "" : untriedAddress(facts, network);
-  const source = targets.map(target => trial.get(target)).find(one => one !== undefined);
+  if (probe === undefined) return network === null ? "" : untriedAddress(facts, network);
+  const source = targets.map(target => probe.get(target)).find(one => one !== undefined);
   if (source === undefined) return null;
   return network === null || isWithin(source, network) ? source : untriedAddress(facts, network);
 }

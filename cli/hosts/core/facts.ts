@@ -97,7 +97,7 @@ export function isMember({ swarmd }: HostFacts): boolean {
   return swarmd.nodeId !== "";
 }
 
-/** Reads the output of the script `LOOK`. `nowMs` is this machine's time. */
+/** Reads the output of the script `FACTS_SCRIPT`. `nowMs` is this machine's time. */
 export function parseFacts(text: string, nowMs: number): HostFacts {
   const values = new Map<string, string[]>();
   for (const line of text.split("\n")) {
@@ -115,7 +115,7 @@ export function parseFacts(text: string, nowMs: number): HostFacts {
     machine: one("machine"),
     hasSystemd: has("systemd"),
     hasApt: has("apt"),
-    canTry: has("trial"),
+    canTry: has("probe"),
     clockAheadMs: Number(one("seconds")) * MS_PER_S - nowMs,
     freeBytes: Number(one("freeKib")) * KIB,
     addresses: (values.get("address") ?? []).flatMap(parseAddress),

@@ -117,7 +117,7 @@ class Deployment {
   /** Asks the leader what `run` would change. */
   async plan(file: ComposeFile): Promise<DeployOutcome> {
     const { networks, secrets, configs, services } = await this.#checked(file);
-    const specs = new Map(services.map(({ name, trial }) => [name, trial]));
+    const specs = new Map(services.map(({ name, placeholderSpec }) => [name, placeholderSpec]));
     const held = new Map((await this.#held(specs)).map(one => [one.Spec.Name, one]));
     const Services: ApiObject[] = [];
     for (const spec of specs.values()) {

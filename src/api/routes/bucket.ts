@@ -61,7 +61,7 @@ export const BUCKET_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/bucket/check",
     operation: "bucket.check",
-    help: "Requests a trial restore of the newest backups. Returns their names.",
+    help: "Requests a test restore of the newest backups. Returns their names.",
   }),
   operationRoute({
     method: "POST",

@@ -15,7 +15,7 @@ import { OFF } from "./policy.ts";
 
 /** What the leader does next with the bucket. */
 
-export interface Errand {
+export interface WorkItem {
   /** `sample` is the weekly check, and `check` one that a user has requested. */
   readonly kind: "backup" | "check" | "sample";
   /** Volumes that are copied at one moment, or `CLUSTER_BACKUP`. */
@@ -27,9 +27,9 @@ export interface Errand {
 }
 
 /** Changes of labels, and of the cluster's objects, are noticed within this time. */
-export const LOOK_AGAIN_MS = MS_PER_MINUTE;
+export const RECHECK_MS = MS_PER_MINUTE;
 
-export function placeOf(view: StateView, name: string): Pick<Errand, "nodeId" | "obstacle"> {
+export function placeOf(view: StateView, name: string): Pick<WorkItem, "nodeId" | "obstacle"> {
   if (name === CLUSTER_BACKUP) return { nodeId: "", obstacle: "" };
   const [home, other] = homesOf(view, name);
   if (home === undefined) return { nodeId: "", obstacle: "no node has the volume" };
@@ -51,15 +51,15 @@ export function placeOf(view: StateView, name: string): Pick<Errand, "nodeId" | 
 }
 
 /** In the order in which to start them. */
-export function errandsOf(
+export function dueWorkItems(
   view: StateView,
   backups: readonly BackupView[],
   nowMs: number,
-): readonly Errand[] {
+): readonly WorkItem[] {
   const free = backups.filter(({ name }) => moveOf(view, name) === undefined);
   const byName = new Map(free.map(backup => [backup.name, backup]));
-  const known = new Map<string, Errand>();
-  const backUp = (first: BackupView): Errand => {
+  const known = new Map<string, WorkItem>();
+  const backUp = (first: BackupView): WorkItem => {
     const ofGroup = known.get(first.name);
     if (ofGroup !== undefined) return ofGroup;
     const place = placeOf(view, first.name);
@@ -71,14 +71,14 @@ export function errandsOf(
       return isSame && !known.has(name) && placeOf(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], isAlike);
-    const partAt = (at: number): Errand => {
-      const errand: Errand = {
+    const partAt = (at: number): WorkItem => {
+      const item: WorkItem = {
         kind: "backup",
         names: names.slice(at, at + BACKED_UP_AT_ONCE),
         ...place,
       };
-      for (const name of errand.names) known.set(name, errand);
-      return errand;
+      for (const name of item.names) known.set(name, item);
+      return item;
     };
     for (let at = BACKED_UP_AT_ONCE; at < names.length; at += BACKED_UP_AT_ONCE) partAt(at);
     return partAt(0);
@@ -91,23 +91,25 @@ export function errandsOf(
   const samples = free.filter(({ checkDueMs }) => checkDueMs !== null && checkDueMs <= nowMs);
   // Each group is searched once, and not once for each of its volumes.
   const taken = new Set<string>();
-  const errands = due.flatMap(first => {
+  const items = due.flatMap(first => {
     if (taken.has(first.name)) return [];
-    const errand = backUp(first);
-    for (const name of errand.names) taken.add(name);
-    return errand;
+    const item = backUp(first);
+    for (const name of item.names) taken.add(name);
+    return item;
   });
   return [
-    ...errands,
-    ...checks.map(({ name }): Errand => ({ kind: "check", names: [name], ...placeOf(view, name) })),
+    ...items,
+    ...checks.map(
+      ({ name }): WorkItem => ({ kind: "check", names: [name], ...placeOf(view, name) }),
+    ),
     ...samples.map(
-      ({ name }): Errand => ({ kind: "sample", names: [name], nodeId: "", obstacle: "" }),
+      ({ name }): WorkItem => ({ kind: "sample", names: [name], nodeId: "", obstacle: "" }),
     ),
   ];
 }
 
-/** By node id: the volumes whose stills are needed again. */
-export function stillsOf(
+/** By node id: the volumes whose shadow copies are needed again. */
+export function neededShadowCopies(
   view: StateView,
   backups: readonly BackupView[],
 ): ReadonlyMap<string, readonly string[]> {
@@ -115,9 +117,9 @@ export function stillsOf(
     .table("nodes")
     .unordered()
     .filter(({ status, description }) => status.state === "ready" && description?.backsUp);
-  const stills = new Map(nodes.map(({ id }): [string, string[]] => [id, []]));
+  const shadowCopies = new Map(nodes.map(({ id }): [string, string[]] => [id, []]));
   for (const { name, schedule } of backups) {
-    if (schedule !== OFF) stills.get(placeOf(view, name).nodeId)?.push(name);
+    if (schedule !== OFF) shadowCopies.get(placeOf(view, name).nodeId)?.push(name);
   }
-  return stills;
+  return shadowCopies;
 }

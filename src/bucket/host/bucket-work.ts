@@ -29,7 +29,7 @@ import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
 import type { PauseDeps } from "./pause.ts";
-import { keepStills, type Moment, needRoom, Stills } from "./stills.ts";
+import { keepShadowCopies, type Moment, needRoom, ShadowCopies } from "./shadow-copies.ts";
 
 const ANSWER_LIMIT_MS = 12_000;
 /** restic refuses an empty one before it connects. */
@@ -68,14 +68,14 @@ export class BucketWork implements BucketWorker {
   };
   readonly #cacheDir: string;
   readonly #deps: PauseDeps;
-  readonly #stills: Stills;
+  readonly #shadowCopies: ShadowCopies;
   readonly #stages: Stages;
 
   constructor({ runDir, cacheDir, engineSocket }: BucketWorkOptions, deps: BucketWorkDeps) {
     this.#cacheDir = cacheDir;
     this.#deps = { ...deps, engineSocket };
     this.#stages = new Stages(deps.engine);
-    this.#stills = new Stills(runDir, this.#deps);
+    this.#shadowCopies = new ShadowCopies(runDir, this.#deps);
   }
 
   async backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult> {
@@ -94,11 +94,11 @@ export class BucketWork implements BucketWorker {
     try {
       return await this.#upload(
         job,
-        await this.#stills.take(names, job.pauseLimitMs, signal),
+        await this.#shadowCopies.take(names, job.pauseLimitMs, signal),
         signal,
       );
     } finally {
-      await this.#stills.release(names);
+      await this.#shadowCopies.release(names);
     }
   }
 
@@ -107,22 +107,22 @@ export class BucketWork implements BucketWorker {
     { folders, atMs, pauseMs }: Moment,
     signal: AbortSignal,
   ): Promise<BackupResult> {
-    const stills: Measured[] = [];
-    for (const dir of folders) stills.push(await measure(dir, signal));
+    const shadowCopies: Measured[] = [];
+    for (const dir of folders) shadowCopies.push(await measure(dir, signal));
     for (const [i, { name, repository, generation }] of volumes.entries()) {
-      const { dir = "", bytes = 0, length, files } = stills[i] ?? {};
+      const { dir = "", bytes = 0, length, files } = shadowCopies[i] ?? {};
       const facts = { atMs, bytes, length, generation, isLive: pauseLimitMs === 0 };
       const tags = tagsOf(writer === undefined ? facts : { ...facts, writer });
       // By its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
-      // Users may remove a still. restic succeeds without the files that were gone before it came to them.
+      // Users may remove a shadow copy. restic succeeds without the files that were gone before it came to them.
       if ((await filesOf(dir, signal)) !== files) {
         const text = `the copy of volume ${name} has lost files during the upload`;
         throw new SwarmError("failed_precondition", text);
       }
     }
-    return { pauseMs, bytes: stills.map(({ bytes }) => bytes), atMs };
+    return { pauseMs, bytes: shadowCopies.map(({ bytes }) => bytes), atMs };
   }
 
   async restore({ stageId, volumes }: RestoreJob, signal: AbortSignal): Promise<void> {
@@ -149,7 +149,7 @@ export class BucketWork implements BucketWorker {
   }
 
   async maintain(job: UpkeepJob, signal: AbortSignal): Promise<void> {
-    if (job.action === "keep-stills") return keepStills(this.#deps.engine, job.names, signal);
+    if (job.action === "keep-stills") return keepShadowCopies(this.#deps.engine, job.names, signal);
     if (job.action === "expire") {
       throw new SwarmError("failed_precondition", runsOlder("the leader"));
     }

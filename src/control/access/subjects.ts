@@ -47,7 +47,7 @@ export const ofCluster = (): On => [CLUSTER];
 export const ofAnyProject = (): On => [];
 
 export const ADMINS = { role: "admin", on: ofCluster } as const;
-export const LOOKERS = { role: "view", on: ofCluster } as const;
+export const VIEWERS = { role: "view", on: ofCluster } as const;
 
 export const ofService = ({ view }: Asked, { ref }: Ref): On => {
   const { spec } = findService(view, ref);

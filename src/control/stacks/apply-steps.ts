@@ -12,7 +12,7 @@ import { checkConflicts, locksOf } from "../core/conflicts/conflicts.ts";
 import type { Lock } from "../core/locks.ts";
 import { isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
 import { checkCompanions } from "../core/services/companions.ts";
-import { concerning, trialOf } from "../trial.ts";
+import { concerning, dryRunContext } from "../dry-run.ts";
 import { refuse } from "./data-places.ts";
 
 /** A service needs two changes, and the history a few. */
@@ -34,9 +34,9 @@ export async function checkedChanges(
     throw new SwarmError("invalid_argument", text);
   }
   const changes = all.flatMap(step => stepChanges(step, ctx, { ...options, all }));
-  const trial = await trialOf(ctx);
-  await trial.submit(changes);
-  const { view } = trial;
+  const dryRun = await dryRunContext(ctx);
+  await dryRun.submit(changes);
+  const { view } = dryRun;
   for (const step of all) {
     const { before, after: spec } = step;
     const service = spec && view.serviceByName(spec.Name);

@@ -32,13 +32,13 @@ import { checkOperation } from "../access/rules.ts";
 import type { OperationContext } from "../context.ts";
 import { resolveNetworks } from "../core/conflicts/references.ts";
 import { appendRelease, releasesOf, servicesOfStack } from "../core/releases/history.ts";
+import { releaseProgressOf } from "../core/releases/progress.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
-import { standingOf } from "../core/releases/standing.ts";
 import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
-import { lookForRequirements } from "../ops/services/host-requirements.ts";
+import { againIfStale, concerning, dryRunContext, idsFrom } from "../dry-run.ts";
+import { probeRequirements } from "../ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
-import { againIfStale, concerning, idsFrom, trialOf } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 import { backupNotes, findVolumes, refuse } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
@@ -94,14 +94,14 @@ export async function deployProject(
   const request = { ...sent, Services };
   const ids = idsFrom(id);
   const deployment = { stack, request, ids, isRun, live: ctx };
-  const trial = await trialOf(ctx);
-  const { objects, warnings } = await putObjects(trial, request, ids);
-  const { writes, steps, outcome: plan } = await planRelease(trial, deployment);
-  await trial.submit(writes);
-  const ofServices = servicesOfStack(trial.view, stack).flatMap(one => [
-    ...volumeWarnings(trial.view, one),
-    ...usersWarnings(trial.view, one.spec),
-    ...affinityWarnings(trial.view, one.spec),
+  const dryRun = await dryRunContext(ctx);
+  const { objects, warnings } = await putObjects(dryRun, request, ids);
+  const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
+  await dryRun.submit(writes);
+  const ofServices = servicesOfStack(dryRun.view, stack).flatMap(one => [
+    ...volumeWarnings(dryRun.view, one),
+    ...usersWarnings(dryRun.view, one.spec),
+    ...affinityWarnings(dryRun.view, one.spec),
   ]);
   const facts = {
     objects,
@@ -112,11 +112,11 @@ export async function deployProject(
       ...warnings,
       ...ofServices,
       ...backupNotes(ctx.view, volumes),
-      ...watcherNotes(trial.view, stack),
+      ...watcherNotes(dryRun.view, stack),
     ],
   };
   if (isPlan) {
-    const shown = args.withSpecs === true ? steps.map(step => shownStep(trial, step)) : [];
+    const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
     return { ...facts, ...plan, obstacles, steps: shown };
   }
   const spareJobs = ({ changes }: StackOutcome): void => {
@@ -126,7 +126,7 @@ export async function deployProject(
   spareJobs(plan);
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);
-  for (const spec of Services) await lookForRequirements(ctx, spec);
+  for (const spec of Services) await probeRequirements(ctx, spec);
   const attempt = async (): Promise<StackOutcome> => {
     const { writes: changes, outcome } = await planRelease(ctx, deployment);
     spareJobs(outcome);
@@ -143,7 +143,7 @@ interface Deployment {
   readonly ids: IdSource;
   /** The request has only a one-off job. */
   readonly isRun: boolean;
-  /** A trial lacks the tasks that have failed. */
+  /** A dry run lacks the tasks that have failed. */
   readonly live: OperationContext;
 }
 
@@ -191,15 +191,15 @@ async function stepsOf(
 ): Promise<{ readonly steps: readonly Step[]; readonly services: readonly NamedSpec[] }> {
   const { stack, request, ids } = deployment;
   // A companion is read with its main service as that will be.
-  const trial = await trialOf(ctx);
+  const dryRun = await dryRunContext(ctx);
   const steps: Step[] = [];
   const take = async (step: Step | null): Promise<void> => {
     if (step === null) return;
     if (step.before !== undefined && !isUpdate(step)) {
-      checkOperation(trial, SERVICE_OPERATIONS["service.remove"].access, { ref: step.before.id });
+      checkOperation(dryRun, SERVICE_OPERATIONS["service.remove"].access, { ref: step.before.id });
     }
     steps.push(step);
-    await trial.submit(stepChanges(step, trial, { ids, all: [] }));
+    await dryRun.submit(stepChanges(step, dryRun, { ids, all: [] }));
   };
   for (const before of servicesOfStack(ctx.view, stack)) {
     if (request.Remove?.includes(before.spec.Name)) await take({ before });
@@ -209,24 +209,24 @@ async function stepsOf(
     const name = spec.Name;
     await concerning(`service ${name}`, () => {
       if (names.has(name)) throw new SwarmError("invalid_argument", "it occurs twice");
-      return take(stepFor(trial, spec, deployment));
+      return take(stepFor(dryRun, spec, deployment));
     });
     names.add(name);
   }
-  const leftOut = servicesOfStack(trial.view, stack)
+  const leftOut = servicesOfStack(dryRun.view, stack)
     .map(({ spec }) => spec)
     .filter(spec => !deployment.isRun && !names.has(spec.Name));
   const changed = steps.flatMap(({ after }) => after ?? []);
   for (const spec of withSharedFiles(leftOut, changed)) {
-    await concerning(`service ${spec.Name}`, () => take(stepFor(trial, spec, deployment)));
+    await concerning(`service ${spec.Name}`, () => take(stepFor(dryRun, spec, deployment)));
   }
-  return { steps, services: servicesOfStack(trial.view, stack).map(({ spec }) => spec) };
+  return { steps, services: servicesOfStack(dryRun.view, stack).map(({ spec }) => spec) };
 }
 
 /** Null if the service stays as it is. */
-function stepFor(trial: OperationContext, sent: NamedSpec, deployment: Deployment): Step | null {
+function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployment): Step | null {
   const { stack, request, live } = deployment;
-  const { view } = trial;
+  const { view } = dryRun;
   const name = sent.Name;
   const before = view.serviceByName(name);
   if ([sent, before?.spec ?? sent].some(({ Labels }) => stackOf(Labels) !== stack)) {
@@ -242,12 +242,12 @@ function stepFor(trial: OperationContext, sent: NamedSpec, deployment: Deploymen
   const isNew = before === undefined || !isUpdate({ before, after: withMode(view, spec) });
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];
-    const after = read(checkOperation(trial, access, { ...args, id: "" }));
+    const after = read(checkOperation(dryRun, access, { ...args, id: "" }));
     return { before, after: withRegistryAuth(after, registryAuth) };
   }
   const { id: ref, version } = before;
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
-  const allowed = checkOperation(trial, SERVICE_OPERATIONS["service.update"].access, update);
+  const allowed = checkOperation(dryRun, SERVICE_OPERATIONS["service.update"].access, update);
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
   if (readService(after).isCompose && sameTasks(before.spec, after) && isStuck(live, before))
     return { before, after: restarted(after) };
@@ -266,7 +266,7 @@ function withExposed(view: StateView, spec: NamedSpec, ports: string): NamedSpec
 
 /** As with docker compose, a deployment starts what has failed, even if nothing has changed. */
 function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
-  return !service.startWait && standingOf(view, service, nowMs).state === "failed";
+  return !service.startWait && releaseProgressOf(view, service, nowMs).state === "failed";
 }
 
 /** A companion gets the mode of its main service. */

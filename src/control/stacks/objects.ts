@@ -6,10 +6,10 @@ import type { StateView } from "../../model/state/view.ts";
 import { checkOperation } from "../access/rules.ts";
 import type { OperationContext } from "../context.ts";
 import { objectNamed } from "../core/services/versions.ts";
+import { concerning } from "../dry-run.ts";
 import type { Operation } from "../operation.ts";
 import { NETWORK_OPERATIONS } from "../ops/networks/networks.ts";
 import { VERSION_OPERATIONS } from "../ops/secrets/versions.ts";
-import { concerning } from "../trial.ts";
 
 /** Runs a part of a deployment with the rights that it needs as a request of its own. */
 async function run<Args, Result>(

@@ -20,10 +20,10 @@ import {
   releasesOf,
   servicesOfStack,
 } from "../core/releases/history.ts";
+import { releaseProgressOf } from "../core/releases/progress.ts";
 import { runningJobs } from "../core/releases/running-jobs.ts";
-import { standingOf } from "../core/releases/standing.ts";
+import { againIfStale } from "../dry-run.ts";
 import { operation } from "../operation.ts";
-import { againIfStale } from "../trial.ts";
 import { deployProject } from "./deploy.ts";
 import { pathVolumesOf } from "./path-volumes.ts";
 import { rollBackStack } from "./rollback.ts";
@@ -76,7 +76,7 @@ function statusOf(
   return {
     release: release === undefined ? null : viewOf(release),
     services: services.map(service => {
-      const { state, text } = standingOf(view, service, nowMs);
+      const { state, text } = releaseProgressOf(view, service, nowMs);
       return { name: service.spec.Name, state, text };
     }),
     runningJobs: runningJobs(view, args.name),

@@ -14,8 +14,8 @@ import {
 } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
 import { linesOf, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
+import { againIfStale, idsFrom } from "../dry-run.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
-import { againIfStale, idsFrom } from "../trial.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 
 export interface RollbackArgs {

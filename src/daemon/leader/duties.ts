@@ -2,12 +2,12 @@ import { aborted, TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { BackupRunDeps } from "../../bucket/backup-run.ts";
 import { Backups } from "../../bucket/backups.ts";
-import type { ErrandRunDeps } from "../../bucket/errand-run.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { nameLeases } from "../../dispatcher/lease-names.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
-import { lookAtName } from "../../edge/acme/look.ts";
+import { checkReachable } from "../../edge/acme/reachability.ts";
 import { relieveDisks } from "../../images/disk-relief.ts";
 import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
@@ -38,8 +38,8 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly stalls?: Stalls;
   /** Carries the questions about volumes. If absent, the sessions of the nodes do. */
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
-  readonly cluster: ErrandRunDeps["cluster"];
-  readonly catalog: ErrandRunDeps["catalog"];
+  readonly cluster: BackupRunDeps["cluster"];
+  readonly catalog: BackupRunDeps["catalog"];
   readonly engine: OldSwarmDeps["engine"];
   /** Absent in simulations, whose nodes have no tunnels. */
   readonly probeNetwork?: ProbeNetwork;
@@ -102,7 +102,7 @@ export class LeaderDuties {
     const loop = new PlannerLoop({}, { ...this.#deps, planners: planners(), onNotes });
     const carrier = this.#deps.carrier?.(dispatcher) ?? dispatcher;
     const volumes = { ...options, carrier, store, clock, ids, logger };
-    const certificates = new CertificateOrders({ store, clock, logger, look: lookAtName });
+    const certificates = new CertificateOrders({ store, clock, logger, selfCheck: checkReachable });
     const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });
     const roles = new RoleManager({ store, raft, clock, logger });
     group.start("planners", inner => loop.run(inner));

@@ -4,8 +4,8 @@ import type { Logger } from "../../base/logger.ts";
 import type { NodeState } from "../disk/node-state.ts";
 import type { Interfaces } from "../node/addresses.ts";
 
-/** Between two looks at the addresses of the host. An address that is renewed is gone for less. */
-const LOOK_EVERY_MS = 10_000;
+/** Between two polls of the addresses of the host. An address that is renewed is gone for less. */
+const POLL_MS = 10_000;
 
 export interface AddressWatchDeps {
   readonly clock: Clock;
@@ -19,7 +19,7 @@ export interface AddressWatchDeps {
   readonly move: () => Promise<void>;
 }
 
-/** Moves the node when two looks in a row have found the same new addresses. */
+/** Moves the node when two polls in a row have found the same new addresses. */
 export class AddressWatch {
   readonly #deps: AddressWatchDeps;
   #timer: Timer | null = null;
@@ -33,8 +33,8 @@ export class AddressWatch {
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = this.#deps.clock.setTimer("host addresses", LOOK_EVERY_MS, () => {
-      void this.#look().finally(() => this.start());
+    this.#timer = this.#deps.clock.setTimer("host addresses", POLL_MS, () => {
+      void this.#poll().finally(() => this.start());
     });
   }
 
@@ -45,7 +45,7 @@ export class AddressWatch {
     await this.#moving;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const interfaces = this.#deps.state() === null ? null : await this.#readInterfaces();
     if (this.#stopped) return;
     const found = interfaces === null ? null : this.#newAddresses(interfaces);

@@ -19,7 +19,7 @@ import { checkDesiredRoot } from "../../pki/root-check.ts";
 import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
-import { signTrialNode, tryRoot } from "../../tls/root-trial.ts";
+import { signProbeNode, tryRoot } from "../../tls/root-probe.ts";
 import { newUnlockKey } from "../../tls/unlock-key.ts";
 import { hostOf } from "../node/addresses.ts";
 import { nodeRow } from "../node/ca-backend.ts";
@@ -79,7 +79,7 @@ async function givenRoot(
   }
   const root = { certPem, keyPem };
   checkDesiredRoot(root, clock.nowMs());
-  await tryRoot(root, { ids, sign: async (node, by) => signTrialNode(node, by, { clock, rng }) });
+  await tryRoot(root, { ids, sign: async (node, by) => signProbeNode(node, by, { clock, rng }) });
   return root;
 }
 

@@ -98,7 +98,7 @@ export class ClusterNode {
     const { identity, clock, rng, logger } = deps;
     this.#clients = new RpcClients({ own: options.state }, { identity, clock, logger });
     const isLast = (id: string, certificate: X509Certificate): boolean =>
-      this.manager?.standing.isLast(id, certificate) ?? false;
+      this.manager?.rights.isLast(id, certificate) ?? false;
     this.#raftClients = new RpcClients(
       { limits: RAFT_CLIENT_LIMITS },
       { identity, clock, logger, isLast },

@@ -64,7 +64,7 @@ import { PlanFile } from "../leader/plan-file.ts";
 import { StateCaBackend } from "./ca-backend.ts";
 import { logLimitsOf, oldSnapshotsOf } from "./log-limits.ts";
 import { ManagerRecord } from "./manager-record.ts";
-import { NodeStanding, takesRights } from "./node-standing.ts";
+import { NodeRights, takesRights } from "./node-rights.ts";
 import { tokenSource } from "./token-source.ts";
 
 /** Time for calls in progress when the daemon stops. */
@@ -115,7 +115,7 @@ export class Manager {
   readonly tunnels: Switchboard;
   readonly images: ImageOffers;
   readonly ca: CaServer;
-  readonly standing: NodeStanding;
+  readonly rights: NodeRights;
   readonly #server: RpcServer;
   readonly #deps: ManagerDeps;
   readonly #options: ManagerOptions;
@@ -190,21 +190,21 @@ export class Manager {
     const view = store.view;
     this.images = new ImageOffers({ ...deps.images, nodeId, view, clock });
     const leaderAddr = (): string => leaderAddrOf(raft, view);
-    const standing = new NodeStanding(store, {
+    const rights = new NodeRights(store, {
       isCurrent: () => raft.status().role === "leader" && leadership.dispatcher !== null,
       isLed: () => leaderAddr() !== "",
     });
-    this.standing = standing;
+    this.rights = rights;
     this.#server = new RpcServer(
       { listenAddr: options.listenAddr },
       {
         identity: deps.identity,
         clock,
         logger,
-        isRemoved: id => standing.isRemoved(id),
-        isDemoted: (id, certificate) => standing.isDemoted(id, certificate),
-        isRenewed: id => standing.isValid(id, clock.nowMs()),
-        isLast: (id, certificate) => standing.isLast(id, certificate),
+        isRemoved: id => rights.isRemoved(id),
+        isDemoted: (id, certificate) => rights.isDemoted(id, certificate),
+        isRenewed: id => rights.isValid(id, clock.nowMs()),
+        isLast: (id, certificate) => rights.isLast(id, certificate),
       },
     );
     const server = this.#server;

@@ -8,7 +8,7 @@ import type { ImageStore } from "../../images/store.ts";
 import type { Answerers, Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
-import { lookAtPaths } from "../../volumes/host/host-paths.ts";
+import { inspectHostPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
 import { containerNames } from "../../worker/docker/container-names.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
@@ -24,7 +24,7 @@ import type { UsageMeter } from "../../worker/usage-meter.ts";
 export interface NodeAnswersDeps {
   readonly clock: Clock;
   readonly engine: DockerEngine;
-  readonly executor: Pick<DockerExecutor, "lookFor" | "getImage">;
+  readonly executor: Pick<DockerExecutor, "findMissing" | "getImage">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
   readonly bucket: Pick<BucketWork, "answers">;
@@ -51,8 +51,8 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.projectFiles.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
-    "host-paths": lookAtPaths,
-    requirements: question => deps.executor.lookFor(question),
+    "host-paths": inspectHostPaths,
+    requirements: question => deps.executor.findMissing(question),
     "get-image": (question, signal) => deps.executor.getImage(question, signal),
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),

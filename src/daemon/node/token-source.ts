@@ -8,7 +8,7 @@ import { type CrossSign, newJoinToken, nextRoot } from "../../pki/ca.ts";
 import { checkDesiredRoot } from "../../pki/root-check.ts";
 import type { ExternalCa } from "../../tls/external-ca.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
-import { signTrialNode, type TrialDeps, tryChange, tryRoot } from "../../tls/root-trial.ts";
+import { type RootProbeDeps, signProbeNode, tryChange, tryRoot } from "../../tls/root-probe.ts";
 import { newUnlockKey } from "../../tls/unlock-key.ts";
 
 export interface TokenSourceDeps {
@@ -30,7 +30,7 @@ export function tokenSource(deps: TokenSourceDeps): TokenSource {
     newMeshKey,
     checkRoot: async (given, urlsOf, signal) => {
       checkDesiredRoot(given, clock.nowMs());
-      await tryRoot(given, trialDeps(urlsOf, signal, deps));
+      await tryRoot(given, rootProbeDeps(urlsOf, signal, deps));
     },
     newAccessRoot: () => newAccessRoot({ nowMs: clock.nowMs(), rng }),
     signPerson: (request, root) => signPerson({ ...request, nowMs: clock.nowMs() }, root, rng),
@@ -45,21 +45,21 @@ export function tokenSource(deps: TokenSourceDeps): TokenSource {
           });
       const vouch = present.keyPem === "" ? { crossSign } : {};
       const next = await nextRoot(present, given, { clock, rng, ...vouch });
-      await tryChange(present, next, trialDeps(urlsOf, signal, deps));
+      await tryChange(present, next, rootProbeDeps(urlsOf, signal, deps));
       return next;
     },
   };
 }
 
-function trialDeps(
+function rootProbeDeps(
   urlsOf: AuthorityUrls,
   signal: AbortSignal,
   { external, clock, rng, ids }: TokenSourceDeps,
-): TrialDeps {
+): RootProbeDeps {
   return {
     ids,
     sign: async (node, root) => {
-      if (root.keyPem !== "") return signTrialNode(node, root, { clock, rng });
+      if (root.keyPem !== "") return signProbeNode(node, root, { clock, rng });
       const authorities = { urls: urlsOf(root.certPem), caPem: root.certPem };
       return external.signNode(node, root.certPem, authorities, signal);
     },

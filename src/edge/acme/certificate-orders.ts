@@ -10,7 +10,7 @@ import { loadPrivateKey, newKeyPair } from "../../pki/keys.ts";
 import { type Duty, onChanges } from "../../state/on-changes.ts";
 import { planOrders, renewalIn, renewalMs, retryMs, wantedNames } from "../core/orders.ts";
 import { AcmeClient, type RenewalAdvice } from "./client.ts";
-import { type FirstLooksDeps, passFirstLook } from "./first-looks.ts";
+import { passSelfCheck, type SelfCheckDeps } from "./self-check.ts";
 import { isProblem } from "./session.ts";
 
 /** Orders at the same time. */
@@ -32,7 +32,7 @@ type Fields = Partial<Omit<SiteCertificate, "id" | "version" | "createdAtMs" | "
  * it continues, so another leader finishes it and orders nothing twice.
  */
 export class CertificateOrders {
-  readonly #deps: FirstLooksDeps;
+  readonly #deps: SelfCheckDeps;
   /** Orders at the same time share it, so that only one registers the account. */
   #client: Promise<AcmeClient> | null = null;
   /** The settings for which the client was made. */
@@ -40,7 +40,7 @@ export class CertificateOrders {
   /** When to ask for the time of a certificate's renewal, by host name. */
   readonly #askAtMs = new Map<string, number>();
 
-  constructor(deps: FirstLooksDeps) {
+  constructor(deps: SelfCheckDeps) {
     this.#deps = deps;
   }
 
@@ -67,7 +67,7 @@ export class CertificateOrders {
     if (due.length > 0) {
       const names = due.slice(0, NAMES_MAX);
       await this.#createRows(names, signal);
-      const passed = await passFirstLook(names, edge.thumbprint, this.#deps, signal);
+      const passed = await passSelfCheck(names, edge.thumbprint, this.#deps, signal);
       // All of them have ended before the next step, so no order runs twice.
       await allOf(passed.slice(0, ORDERS_MAX).map(name => this.#obtain(edge, name, signal)));
       return 0;

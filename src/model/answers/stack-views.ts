@@ -20,7 +20,7 @@ export interface StackHistory {
   readonly outside: Pick<ReleaseView, "by" | "atMs" | "changes"> | null;
 }
 
-export interface ServiceStanding {
+export interface ServiceProgress {
   readonly name: string;
   readonly state: "ready" | "waiting" | "failed";
   readonly text: string;
@@ -29,7 +29,7 @@ export interface ServiceStanding {
 export interface StackStatus {
   /** The one that was asked for, or the newest. */
   readonly release: ReleaseView | null;
-  readonly services: readonly ServiceStanding[];
+  readonly services: readonly ServiceProgress[];
   /** The jobs for which a deployment or rollback waits. COMPAT(0.3): absent. */
   readonly runningJobs?: readonly string[];
   /** If they were asked for. Images have their digests, also those that no registry has. */

@@ -50,7 +50,7 @@ export type BucketJob =
   | ({ readonly action: "verify"; readonly stageId: string } & VolumeInBucket)
   /** COMPAT(0.3): only such a leader leaves the removal of old backups to nodes. */
   | { readonly action: "expire" }
-  /** Removes the stills of all other volumes. */
+  /** Removes the shadow copies of all other volumes. */
   | { readonly action: "keep-stills"; readonly names: readonly string[] };
 
 type Job<Action extends BucketJob["action"]> = Extract<BucketJob, { readonly action: Action }>;

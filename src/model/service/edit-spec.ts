@@ -111,7 +111,7 @@ const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL];
 
 /**
  * Takes over what is changed to run a service, but not what it is: the version of its image, the number of
- * its replicas, restarts, and the trial of updates.
+ * its replicas, restarts, and the canary phase of updates.
  */
 export function operatedAs(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
   const labels = [

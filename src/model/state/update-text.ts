@@ -6,16 +6,16 @@ import { isWaitReason } from "./wait-reasons.ts";
  */
 
 const ROLLED_BACK = "update rolled back";
-const ON_TRIAL = "waits until the first new task has run for";
+const CANARY_WAIT = "waits until the first new task has run for";
 
-export function trialText(time: string): string {
-  return `${ON_TRIAL} ${time}`;
+export function canaryText(time: string): string {
+  return `${CANARY_WAIT} ${time}`;
 }
 
 /** Whether the update waits for its canary or for other services. */
 export function saysWaiting(message: string): boolean {
   const isForOthers = isWaitReason("service", message) || isWaitReason("settle", message);
-  return isForOthers || message.startsWith(ON_TRIAL);
+  return isForOthers || message.startsWith(CANARY_WAIT);
 }
 
 export function pausedText(what: "update" | "rollback", reason: string): string {

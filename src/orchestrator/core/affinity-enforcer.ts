@@ -54,7 +54,7 @@ export class AffinityEnforcer implements Planner {
     if (this.#labelled.size === 0) return [];
     if (event.table === "tasks") {
       const { before, after } = event;
-      if (standingOf(before) === standingOf(after)) return [];
+      if (placementKey(before) === placementKey(after)) return [];
       const service = view.table("services").get((after ?? before)?.serviceId ?? "");
       return service === undefined ? [] : concernedBy(view, service);
     }
@@ -110,7 +110,7 @@ function concernedBy(view: StateView, service: Service): readonly string[] {
 }
 
 /** All that this planner reads of a task. */
-function standingOf(task: Task | null): string {
+function placementKey(task: Task | null): string {
   if (task === null || !isWanted(task.desiredState)) return "";
   return `${occupiesNode(task)} ${isUnplaced(task)} ${Boolean(task.relocation)}`;
 }

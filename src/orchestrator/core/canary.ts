@@ -5,9 +5,9 @@ import type { ServiceDraft, Slot } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { HeldVersions } from "./held-versions.ts";
 import { canaryPolicyOf } from "./policy.ts";
-import { bySettling, measureTrial, type Progress } from "./update-progress.ts";
+import { bySettling, measureCanary, type Progress } from "./update-progress.ts";
 
-export interface TrialStep {
+export interface CanaryStep {
   readonly policy: UpdatePolicy;
   readonly progress: Progress;
 }
@@ -16,17 +16,17 @@ export interface TrialStep {
  * The next step while the update tries its first new task, the canary. Null if it does not, or no
  * longer. Of several new tasks, the one that has run for the longest time counts.
  */
-export function trialStep(
+export function canaryStep(
   draft: ServiceDraft,
   check: DirtyCheck,
   slots: readonly Slot[],
-): TrialStep | null {
+): CanaryStep | null {
   const policy = canaryPolicyOf(draft.service);
   if (policy === null) return null;
-  const progress = measureTrial(draft, check, policy, slots);
+  const progress = measureCanary(draft, check, policy, slots);
   const { dirty, results } = progress;
   if (results.length === 0) return dirty.length === 0 ? null : { policy, progress };
-  // A trial goes on if the service is scaled down to its canary.
+  // A canary phase goes on if the service is scaled down to its canary.
   if (dirty.length === 0 && draft.service.updateStatus?.isOnTrial !== true) return null;
   const [first] = results.filter(({ settledAtMs }) => settledAtMs !== null).sort(bySettling);
   const hasPassed =
@@ -37,7 +37,7 @@ export function trialStep(
   return hasPassed ? null : { policy: { ...policy, parallelism: 0 }, progress };
 }
 
-/** Keeps the present spec from spreading while its update is paused, or its trial has not passed. */
+/** Keeps the present spec from spreading while its update is paused, or its canary phase has not passed. */
 export function holdBackUnproven(draft: ServiceDraft): void {
   if (isUnproven(draft)) draft.held = new HeldVersions(draft.view, draft.service);
 }
@@ -46,5 +46,5 @@ function isUnproven(draft: ServiceDraft): boolean {
   const state = draft.service.updateStatus?.state ?? "updating";
   if (state !== "updating") return state === "paused";
   if (canaryPolicyOf(draft.service) === null) return false;
-  return trialStep(draft, new DirtyCheck(draft.view, draft.service), draft.slots()) !== null;
+  return canaryStep(draft, new DirtyCheck(draft.view, draft.service), draft.slots()) !== null;
 }

@@ -49,10 +49,10 @@ export function measure(
 }
 
 /**
- * The progress of a trial, judged by all tasks of the new spec. A resumed update takes over those of
+ * The progress of a canary phase, judged by all tasks of the new spec. A resumed update takes over those of
  * its first attempt, so that repeating a deployment does not spread it.
  */
-export function measureTrial(
+export function measureCanary(
   draft: ServiceDraft,
   check: DirtyCheck,
   policy: UpdatePolicy,

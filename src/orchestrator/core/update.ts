@@ -6,15 +6,15 @@ import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import {
+  canaryText,
   completedText,
   pausedText,
   rolledBackText,
-  trialText,
 } from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { formatDuration } from "../../model/text/quantities.ts";
 import { dependsOnData } from "../../scheduler/core/data-need.ts";
-import { trialStep } from "./canary.ts";
+import { canaryStep } from "./canary.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
@@ -63,32 +63,34 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const running = isUpdating(draft.service);
   if (progress.dirty.length === 0 && !running) return;
   if (!running) startUpdate(draft);
-  const trial = trialStep(draft, check, slots);
-  const step = trial ?? { policy, progress };
+  const canary = canaryStep(draft, check, slots);
+  const step = canary ?? { policy, progress };
   if (actOnFailures(draft, step.policy, step.progress)) return;
   // Places may have become free since.
   advance(
     draft,
     { policy: step.policy, free: new FreePlaces(draft) },
     step.progress,
-    trial !== null,
+    canary !== null,
   );
   // If the first new task was also the last one, nothing waits for it.
   const isAwaited = (): boolean =>
     draft.service.updateStatus?.isOnTrial === true ||
     measure(draft, check, policy, ofUpdate()).dirty.length > 0;
-  showTrial(draft, trial !== null && isAwaited());
+  showCanaryPhase(draft, canary !== null && isAwaited());
 }
 
 /** Records whether the update waits for its canary, and tells users. */
-function showTrial(draft: ServiceDraft, isOnTrial: boolean): void {
+function showCanaryPhase(draft: ServiceDraft, isCanaryPhase: boolean): void {
   const { updateStatus, spec } = draft.service;
   if (updateStatus?.state !== "updating") return;
-  const { isOnTrial: wasOnTrial = false, ...status } = updateStatus;
+  const { isOnTrial: wasCanaryPhase = false, ...status } = updateStatus;
   const time = formatDuration(readService(spec).updateCanaryMs * NS_PER_MS);
-  const message = isOnTrial ? trialText(time) : IN_PROGRESS_TEXT;
-  if (isOnTrial === wasOnTrial && message === status.message) return;
-  draft.setService({ updateStatus: { ...status, message, ...(isOnTrial && { isOnTrial }) } });
+  const message = isCanaryPhase ? canaryText(time) : IN_PROGRESS_TEXT;
+  if (isCanaryPhase === wasCanaryPhase && message === status.message) return;
+  draft.setService({
+    updateStatus: { ...status, message, ...(isCanaryPhase && { isOnTrial: true }) },
+  });
 }
 
 /**
@@ -252,7 +254,7 @@ function advance(
   draft: ServiceDraft,
   means: UpdateMeans,
   progress: Progress,
-  isTrial: boolean,
+  isCanaryPhase: boolean,
 ): void {
   const { policy } = means;
   let busy = 0;
@@ -263,7 +265,7 @@ function advance(
       draft.wakeAt(stuckAtMs);
     } else {
       lastMs = Math.max(lastMs, settledAtMs);
-      const isAwaited = isTrial || progress.dirty.length > 0;
+      const isAwaited = isCanaryPhase || progress.dirty.length > 0;
       if (isAwaited && elapsedMs(draft.nowMs, settledAtMs) < policy.delayMs) {
         busy += 1;
         draft.wakeAt(settledAtMs + policy.delayMs);
@@ -274,9 +276,10 @@ function advance(
   const next = draft.isStateful
     ? nextToUpdate(draft, progress.dirty, free)
     : idleFirst(draft.view, progress.dirty).slice(0, free);
-  // Broken replicas of a stateful service exceed the parallelism, but not in a trial.
-  for (const slot of isTrial ? next.slice(0, free) : next) replaceSlot(draft, means, slot);
-  if (progress.dirty.length === 0 && busy === 0 && !isTrial) finishUpdate(draft, policy, lastMs);
+  // Broken replicas of a stateful service exceed the parallelism, but not in a canary phase.
+  for (const slot of isCanaryPhase ? next.slice(0, free) : next) replaceSlot(draft, means, slot);
+  if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase)
+    finishUpdate(draft, policy, lastMs);
   const isIdle = progress.dirty.length > 0 && next.length === 0 && busy === 0;
   if (draft.isStateful && isIdle) pauseForEmptySlot(draft);
 }

@@ -16,9 +16,9 @@ const FOUND_NEIGHBOUR = / (?:INCOMPLETE|REACHABLE|STALE|DELAY|PROBE|NOARP)\s*$/;
 const WITH_DAEMON = ["setpriv", "--pdeathsig", "KILL", "sh", "-c"];
 
 /** Looks at a new namespace, because its monitors need a moment to start. */
-export const FIRST_LOOKS = 4;
+export const FIRST_READS = 4;
 /** Looks after a change: the first may see it half done. */
-export const LOOKS_AFTER_CHANGE = 2;
+export const READS_AFTER_CHANGE = 2;
 /** Output after which monitors are replaced, because `nft monitor` keeps a part of it in memory. */
 export const MAX_PRINTED_CHARS = 1024 * 1024;
 /** Limit of namespaces with monitors, because each takes about a megabyte of memory. */
@@ -28,7 +28,7 @@ interface Monitored {
   readonly inode: number;
   readonly programs: readonly LineProgram[];
   /** Audits that must still read the namespace. */
-  looks: number;
+  reads: number;
   printedChars: number;
   /** A monitor has ended, so changes are unknown. */
   isBlind: boolean;
@@ -57,8 +57,8 @@ export class ChangeMonitors {
   async mayHaveChanged(namespace: string): Promise<boolean> {
     const monitored = await this.#of(namespace);
     if (monitored === null) return true;
-    if (monitored.looks === 0) return monitored.isBlind;
-    monitored.looks -= 1;
+    if (monitored.reads === 0) return monitored.isBlind;
+    monitored.reads -= 1;
     return true;
   }
 
@@ -68,7 +68,7 @@ export class ChangeMonitors {
    */
   async distrust(): Promise<void> {
     const all = [...this.#monitored];
-    for (const [, monitored] of all) monitored.looks = Math.max(monitored.looks, 1);
+    for (const [, monitored] of all) monitored.reads = Math.max(monitored.reads, 1);
     await Promise.all(
       all.map(async ([namespace, { isBlind, printedChars, inode }]) => {
         const isWorn = isBlind || printedChars > MAX_PRINTED_CHARS;
@@ -107,7 +107,7 @@ export class ChangeMonitors {
     const monitored: Monitored = {
       inode,
       programs,
-      looks: FIRST_LOOKS,
+      reads: FIRST_READS,
       printedChars: 0,
       isBlind: false,
     };
@@ -118,7 +118,7 @@ export class ChangeMonitors {
         onOutput: text => {
           monitored.printedChars += text.length;
           if (!reportsChange(text)) return;
-          monitored.looks = Math.max(monitored.looks, LOOKS_AFTER_CHANGE);
+          monitored.reads = Math.max(monitored.reads, READS_AFTER_CHANGE);
         },
         onEnded: () => {
           monitored.isBlind = true;

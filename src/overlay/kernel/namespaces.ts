@@ -92,7 +92,7 @@ const SOURCE_PORTS = "srcport 49152 49216";
  * One program answers all of these, because its start costs most and the audit runs often. After a
  * listing of links, `ip` shows no addresses any more, so addresses come first.
  */
-const LOOKS = [
+const LIST_COMMANDS = [
   "addr show dev lo",
   "route show",
   `neigh show dev ${TUNNEL_DEVICE}`,
@@ -322,7 +322,9 @@ export class Namespaces {
   async read(plan: ReadOf): Promise<Programmed | null> {
     const { networkId, families } = plan;
     const all = ["ip", "-n", namespaceOf(networkId), "-j", "-d", "-batch", "-"];
-    const text = await this.#commands.run(all, `${LOOKS.join("\n")}\n`).catch(emptyIfAbsent);
+    const text = await this.#commands
+      .run(all, `${LIST_COMMANDS.join("\n")}\n`)
+      .catch(emptyIfAbsent);
     const tunnel = parseLink(text);
     if (tunnel === null || (plan.ingress && !(await this.hasUplink(plan)))) return null;
     const routes = new Map(parseRoutes(text));

@@ -20,7 +20,7 @@ export class MeshKeeper {
   readonly #deps: MeshKeeperDeps;
   readonly #worker: RetryingWorker;
   #timer: Timer | null = null;
-  #looks = 0;
+  #quickChecks = 0;
 
   constructor(deps: MeshKeeperDeps) {
     this.#deps = deps;
@@ -34,7 +34,7 @@ export class MeshKeeper {
 
   /** Resolves when the mesh matches the tables at the time of the call. */
   request(): Promise<void> {
-    this.#looks = 0;
+    this.#quickChecks = 0;
     return this.#worker.request();
   }
 
@@ -66,8 +66,8 @@ export class MeshKeeper {
     const { mesh, clock, signal } = this.#deps;
     await mesh.sync();
     this.#timer?.cancel();
-    if (mesh.lagging.length === 0 || this.#looks >= MAX_QUICK || signal.aborted) return;
-    this.#looks += 1;
+    if (mesh.lagging.length === 0 || this.#quickChecks >= MAX_QUICK || signal.aborted) return;
+    this.#quickChecks += 1;
     this.#timer = clock.setTimer("mesh", QUICK_MS, () => void this.#worker.request());
   }
 }

@@ -14,19 +14,19 @@ export interface Placement {
 export interface Placed {
   readonly placements: readonly Placement[];
   /** Nodes examined. */
-  readonly looks: number;
+  readonly visits: number;
   /** A limit was reached, so the next plan continues. */
   readonly unfinished: boolean;
 }
 
 export interface PlacingLimits {
   readonly tasks: number;
-  readonly looks: number;
+  readonly visits: number;
   readonly isTimeUp: () => boolean;
 }
 
-/** Nodes that are examined between two looks at the clock. */
-const LOOKS_AT_ONCE = 16;
+/** Nodes that are examined between two readings of the clock. */
+const VISITS_AT_ONCE = 16;
 
 /**
  * Chooses nodes for tasks and claims their resources in `cluster`, until a limit is reached. Ends at
@@ -40,24 +40,24 @@ export function placeTasks(
   limits: PlacingLimits,
 ): Placed {
   const placements: Placement[] = [];
-  let looks = 0;
+  let visits = 0;
   const isOver = (): boolean =>
-    looks >= limits.looks || (looks + placements.length > 0 && limits.isTimeUp());
+    visits >= limits.visits || (visits + placements.length > 0 && limits.isTimeUp());
   for (const task of tasks) {
-    if (placements.length === limits.tasks) return { placements, looks, unfinished: true };
+    if (placements.length === limits.tasks) return { placements, visits, unfinished: true };
     while (!survey.ready && !isOver()) {
-      looks += survey.advance(Math.min(LOOKS_AT_ONCE, limits.looks - looks));
+      visits += survey.advance(Math.min(VISITS_AT_ONCE, limits.visits - visits));
     }
     if (!survey.ready || (placements.length > 0 && limits.isTimeUp())) {
-      return { placements, looks, unfinished: true };
+      return { placements, visits, unfinished: true };
     }
     const info = survey.choose(task.id);
     if (info === null) break;
     placements.push(claimNode(cluster, survey.group, task, info));
     survey.refresh(info.node.id);
-    if (survey.group.affinity?.isOutdatedBy(info)) return { placements, looks, unfinished: true };
+    if (survey.group.affinity?.isOutdatedBy(info)) return { placements, visits, unfinished: true };
   }
-  return { placements, looks, unfinished: false };
+  return { placements, visits, unfinished: false };
 }
 
 /** Assigns a task to a node that can run it. Its companions follow, and find their resources free. */

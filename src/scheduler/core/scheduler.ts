@@ -44,20 +44,20 @@ export const CHANGES_PER_PLAN_MAX = 1_000;
  * Limits of examined nodes and tasks in one plan. A task costs a tenth of a node. They make usual
  * plans short. `PlanContext.isTimeUp` ends others.
  */
-const NODE_LOOKS_PER_PLAN_MAX = 10_000;
-const TASK_LOOKS_PER_PLAN_MAX = 100_000;
+const NODE_VISITS_PER_PLAN_MAX = 10_000;
+const TASK_VISITS_PER_PLAN_MAX = 100_000;
 /** Reading a task from the state costs as much as examining this many. */
-const LOOKS_PER_TASK_READ = 40;
+const VISITS_PER_TASK_READ = 40;
 /** Each volume of a task costs as much as examining this many tasks. */
-const LOOKS_PER_VOLUME = 10;
+const VISITS_PER_VOLUME = 10;
 /** Limit of tasks read in one plan while nodes are read from the state. */
 const NODE_TASK_READS_PER_PLAN_MAX = 10_000;
 
 /** The limits of one plan. */
 export interface PlanLimits {
   readonly changes: number;
-  readonly nodeLooks: number;
-  readonly taskLooks: number;
+  readonly nodeVisits: number;
+  readonly taskVisits: number;
   readonly nodeTaskReads: number;
   /**
    * Node.js has not compiled the code of a new leader's first plans yet, and runs it at a tenth of
@@ -68,8 +68,8 @@ export interface PlanLimits {
 
 export const PLAN_LIMITS: PlanLimits = {
   changes: CHANGES_PER_PLAN_MAX,
-  nodeLooks: NODE_LOOKS_PER_PLAN_MAX,
-  taskLooks: TASK_LOOKS_PER_PLAN_MAX,
+  nodeVisits: NODE_VISITS_PER_PLAN_MAX,
+  taskVisits: TASK_VISITS_PER_PLAN_MAX,
   nodeTaskReads: NODE_TASK_READS_PER_PLAN_MAX,
   plansToWarmUp: 8,
 };
@@ -83,8 +83,8 @@ function limitsOf(limits: PlanLimits, plan: number): PlanLimits {
   return {
     ...limits,
     changes: portionOf(limits.changes, limits, plan),
-    nodeLooks: portionOf(limits.nodeLooks, limits, plan),
-    taskLooks: portionOf(limits.taskLooks, limits, plan),
+    nodeVisits: portionOf(limits.nodeVisits, limits, plan),
+    taskVisits: portionOf(limits.taskVisits, limits, plan),
   };
 }
 
@@ -223,8 +223,8 @@ class Pass {
   readonly #data: DataPlacement;
   /** Groups that have found no node in this pass. */
   readonly #refused = new Map<TaskGroup, Explanation>();
-  #nodeLooks = 0;
-  #taskLooks = 0;
+  #nodeVisits = 0;
+  #taskVisits = 0;
   #unfinished = false;
   #hasAffinity = false;
   #refreshAtMs: number | null = null;
@@ -244,8 +244,8 @@ class Pass {
   }
 
   get exhausted(): boolean {
-    const { nodeLooks, taskLooks } = this.#limits;
-    const isFull = this.#nodeLooks >= nodeLooks || this.#taskLooks >= taskLooks;
+    const { nodeVisits, taskVisits } = this.#limits;
+    const isFull = this.#nodeVisits >= nodeVisits || this.#taskVisits >= taskVisits;
     return isFull || this.#room === 0 || this.#isTimeUp();
   }
 
@@ -275,10 +275,10 @@ class Pass {
 
   /** Returns false if there was too much to read in one plan. */
   #read(serviceId: string, queue: ServiceQueue): boolean {
-    const looks = Math.max(0, this.#limits.taskLooks - this.#taskLooks);
-    const tasksMax = Math.ceil(looks / LOOKS_PER_TASK_READ);
-    this.#taskLooks += LOOKS_PER_TASK_READ * queue.read(this.#view, serviceId, tasksMax);
-    this.#taskLooks += queue.waiting;
+    const visits = Math.max(0, this.#limits.taskVisits - this.#taskVisits);
+    const tasksMax = Math.ceil(visits / VISITS_PER_TASK_READ);
+    this.#taskVisits += VISITS_PER_TASK_READ * queue.read(this.#view, serviceId, tasksMax);
+    this.#taskVisits += queue.waiting;
     return queue.complete;
   }
 
@@ -318,8 +318,8 @@ class Pass {
       if (this.#unfinished || this.#room === 0) return;
       // If its node is gone, another planner handles the task.
       if (task.nodeId !== "" && this.#cluster.get(task.nodeId) === undefined) continue;
-      this.#nodeLooks += 1;
-      this.#taskLooks += LOOKS_PER_VOLUME * volumes;
+      this.#nodeVisits += 1;
+      this.#taskVisits += VISITS_PER_VOLUME * volumes;
       const decision = this.#data.decide(group, task, spec);
       if ("wait" in decision) this.#refuse(task, decision.wait, decision.why, EXPLAIN_REFRESH_MS);
       else {
@@ -335,7 +335,7 @@ class Pass {
     const known = this.#refused.get(group);
     if (known !== undefined) return known;
     const survey = this.#tools.surveys.of(group);
-    this.#nodeLooks += survey.advance(Number.POSITIVE_INFINITY);
+    this.#nodeVisits += survey.advance(Number.POSITIVE_INFINITY);
     const info = survey.choose(task.id);
     if (info !== null) return info;
     const why = explain(survey.refusals(), group.demand);
@@ -353,7 +353,7 @@ class Pass {
       if (this.#room === 0) return;
       const info = this.#cluster.get(task.nodeId);
       if (info === undefined) continue;
-      this.#nodeLooks += 1;
+      this.#nodeVisits += 1;
       const refusing = refusedBy(filters, info, group.demand, group.serviceId);
       if (refusing === null) {
         this.#assign(claimNode(this.#cluster, group, task, info), CONFIRMED_MESSAGE);
@@ -369,12 +369,12 @@ class Pass {
   #planGroup(group: TaskGroup, tasks: SortedSet<Task>): void {
     if (tasks.size === 0 || this.#room === 0) return;
     const survey = this.#tools.surveys.of(group);
-    const { placements, looks, unfinished } = placeTasks(this.#cluster, survey, tasks, {
+    const { placements, visits, unfinished } = placeTasks(this.#cluster, survey, tasks, {
       tasks: Math.min(this.#room, this.#choicesOf(survey)),
-      looks: Math.max(1, this.#limits.nodeLooks - this.#nodeLooks),
+      visits: Math.max(1, this.#limits.nodeVisits - this.#nodeVisits),
       isTimeUp: this.#isTimeUp,
     });
-    this.#nodeLooks += looks;
+    this.#nodeVisits += visits;
     for (const placement of placements) this.#assign(placement, ASSIGNED_MESSAGE);
     if (unfinished) this.#unfinished = true;
     else if (placements.length < tasks.size) this.#explain(survey, tasks, placements.length);
@@ -383,12 +383,12 @@ class Pass {
   /** The random strategy examines every node for each task, the others only the best ones. */
   #choicesOf(survey: Survey): number {
     if (survey.group.demand.strategy !== "random") return Number.POSITIVE_INFINITY;
-    return Math.ceil(this.#limits.nodeLooks / Math.max(1, this.#cluster.ids.length));
+    return Math.ceil(this.#limits.nodeVisits / Math.max(1, this.#cluster.ids.length));
   }
 
   /** Writes the reason to the tasks after the first `placed`. */
   #explain(survey: Survey, tasks: SortedSet<Task>, placed: number): void {
-    this.#nodeLooks += this.#cluster.ids.length;
+    this.#nodeVisits += this.#cluster.ids.length;
     const why = explain(survey.refusals(), survey.group.demand);
     const err = noSuitableNode(why);
     const unplaced = tasks.size - placed;

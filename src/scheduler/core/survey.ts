@@ -86,25 +86,25 @@ export class Survey {
   }
 
   /**
-   * Examines up to `looks` further nodes until the survey is ready. Returns how many it examined.
+   * Examines up to `visits` further nodes until the survey is ready. Returns how many it examined.
    */
-  advance(looks: number): number {
+  advance(visits: number): number {
     const neededId = this.group.affinity?.neededId ?? null;
     if (neededId !== null && !this.#hasShortlist) {
       const nodes = this.#cluster.nodesWith(neededId);
-      for (const { id } of nodes) this.#look(id);
+      for (const { id } of nodes) this.#visit(id);
       this.#hasShortlist = true;
       if (this.ready) return nodes.length;
     }
-    return this.#byLevel ? this.#advanceByLevel(looks) : this.#advanceById(looks);
+    return this.#byLevel ? this.#advanceByLevel(visits) : this.#advanceById(visits);
   }
 
-  #advanceByLevel(looks: number): number {
+  #advanceByLevel(visits: number): number {
     const levels = this.#cluster.levels();
     const { ids } = this.#cluster;
     let done = 0;
     let place = this.#cluster.firstAfter(this.#seenTo);
-    while (done < looks && !this.ready) {
+    while (done < visits && !this.ready) {
       const next = levels.next(this.#level, place);
       if (next === null) {
         this.#complete = true;
@@ -114,21 +114,21 @@ export class Survey {
       this.#level = next.level;
       this.#seenTo = id;
       place = next.place + 1;
-      this.#look(id);
+      this.#visit(id);
       done += 1;
     }
     return done;
   }
 
-  #advanceById(looks: number): number {
+  #advanceById(visits: number): number {
     if (this.#complete) return 0;
     const { ids } = this.#cluster;
     const start = this.#cluster.firstAfter(this.#seenTo);
-    const end = Math.min(ids.length, start + looks);
+    const end = Math.min(ids.length, start + visits);
     for (let i = start; i < end; i++) {
       const id = ids[i] ?? "";
       this.#seenTo = id;
-      this.#look(id);
+      this.#visit(id);
     }
     this.#complete = end === ids.length;
     return end - start;
@@ -138,7 +138,7 @@ export class Survey {
   refresh(nodeId: string): void {
     const tasks = this.#cluster.get(nodeId)?.tasks ?? 0;
     const isKnown = this.#hasShortlist || this.#entries.has(nodeId);
-    if (isKnown || this.#isBehind(tasks, nodeId)) this.#look(nodeId);
+    if (isKnown || this.#isBehind(tasks, nodeId)) this.#visit(nodeId);
   }
 
   /** Whether the examination has passed the position of this node, and will not come back to it. */
@@ -163,7 +163,7 @@ export class Survey {
     return refused;
   }
 
-  #look(nodeId: string): void {
+  #visit(nodeId: string): void {
     const info = this.#cluster.get(nodeId);
     const known = this.#entries.get(nodeId);
     if (known !== undefined && (info === undefined || known.info.node !== info.node)) {

@@ -7,7 +7,7 @@ import { isEmptyFolder } from "./folders.ts";
 const DIRECTORY_MODE = 0o755;
 
 /** Says which of the paths this host has. */
-export async function lookAtPaths({
+export async function inspectHostPaths({
   paths,
   creates,
 }: Question<"host-paths">): Promise<AnswerTo<"host-paths">> {

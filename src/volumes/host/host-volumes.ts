@@ -29,8 +29,8 @@ import { type UserWatch, watchUsers } from "./volume-users.ts";
 
 /** Stages of moves that nobody has finished are removed this often. */
 const SWEEP_MS = 600_000;
-/** In place of a stage's id, so that the jobs that use stills run one after another. */
-const STILLS = "stills";
+/** In place of a stage's id, so that the jobs that use shadow copies run one after another. */
+const SHADOW_COPIES = "shadow-copies";
 
 /** Does the jobs that use the bucket. */
 export interface BucketWorker {
@@ -204,11 +204,11 @@ export class HostVolumes {
   }
 
   #start(id: string, job: LocalJob): void {
-    const usesStills = job.action === "backup" || job.action === "keep-stills";
+    const usesShadowCopies = job.action === "backup" || job.action === "keep-stills";
     let result: BackupResult | undefined;
     this.#jobs.start({
       id,
-      stageId: "stageId" in job ? job.stageId : usesStills ? STILLS : "",
+      stageId: "stageId" in job ? job.stageId : usesShadowCopies ? SHADOW_COPIES : "",
       // The stage of a restore that was canceled is discarded.
       isInterruptible: job.action === "restore",
       result: () => result,

@@ -4,7 +4,7 @@ import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
 import type { Engine } from "./folders.ts";
 
 /**
- * Proves that no container has run on some volumes during a copy. A look at the end cannot: a job may have
+ * Proves that no container has run on some volumes during a copy. A check at the end cannot: a job may have
  * come and gone, and `docker stop` resumes a paused container.
  */
 

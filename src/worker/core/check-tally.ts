@@ -39,7 +39,7 @@ export function tally(
 export type Tallies = Readonly<Record<CheckKind, Tally>>;
 
 /** The result of all checks of a task. */
-export interface Standing {
+export interface CheckStatus {
   /** Whether the task gets connections. */
   readonly isReady: boolean;
   /** Whether the task may continue. */
@@ -54,7 +54,7 @@ export function dueKinds(checks: Checks, tallies: Tallies): readonly CheckKind[]
   return CHECK_KINDS.filter(kind => kind !== "startup" && checks[kind] !== undefined);
 }
 
-export function standingOf(checks: Checks, tallies: Tallies): Standing {
+export function checkStatusOf(checks: Checks, tallies: Tallies): CheckStatus {
   const isStarted = checks.startup === undefined || tallies.startup.isGood === true;
   const isReady = isStarted && (checks.ready === undefined || tallies.ready.isGood === true);
   const dead = (["startup", "live"] as const).find(kind => tallies[kind].isGood === false);

@@ -17,7 +17,7 @@ export type ContainerPhase =
  */
 export type ContainerHealth = "none" | "starting" | "healthy" | "unhealthy" | "unsure";
 
-/** A task's container at the last look. */
+/** A task's container at the last inspection. */
 export interface ContainerView {
   readonly phase: ContainerPhase;
   /** Empty when absent. */

@@ -4,7 +4,7 @@ import { declaredTcpPorts, isInRange, routedPorts } from "../../model/service/li
 import { readService } from "../../model/service/read-service.ts";
 import { targetKey } from "../../model/service/service-port.ts";
 import { hasCheck } from "../../model/service/start-order.ts";
-import type { Standing } from "./check-tally.ts";
+import type { CheckStatus } from "./check-tally.ts";
 
 /** The start-up of a task without a check ends when it listens on the ports of its service. */
 
@@ -54,10 +54,10 @@ export function nextReadingMs(
 
 /** A task is not ready while it lacks an awaited port. `listening` is null until it is known. */
 export function withAwaitedPorts(
-  checks: Standing,
+  checks: CheckStatus,
   awaited: readonly number[],
   listening: readonly number[] | null,
-): Standing {
+): CheckStatus {
   const missing = awaited.filter(port => !listening?.includes(port));
   if (missing.length === 0 || !checks.isReady || !checks.isLive) return checks;
   const ports = `${missing.length === 1 ? "port" : "ports"} ${missing.join(", ")}`;

@@ -10,7 +10,7 @@ import {
   UNHEALTHY_TEXT,
 } from "../../model/state/task-state.ts";
 import { isWaitReason, waitReason } from "../../model/state/wait-reasons.ts";
-import type { Standing } from "./check-tally.ts";
+import type { CheckStatus } from "./check-tally.ts";
 import type { ContainerView } from "./container-view.ts";
 
 /**
@@ -78,7 +78,7 @@ export interface MachineInput {
   /** The task's IPv4 address on each of its networks. */
   readonly addresses: readonly string[];
   /** The result of the checks that labels define, for the running container. */
-  readonly checks: Standing;
+  readonly checks: CheckStatus;
   /** A failing health check makes the task not ready, and does not stop it. */
   readonly keepsUnhealthy?: boolean;
   readonly stopReason: StopReason | null;

@@ -185,10 +185,10 @@ export class DockerExecutor implements Executor {
     return this.#requirements.missing();
   }
 
-  async lookFor({
+  async findMissing({
     names,
   }: Question<"requirements">): Promise<{ readonly missing: readonly string[] }> {
-    return { missing: await this.#requirements.lookFor(names) };
+    return { missing: await this.#requirements.findMissing(names) };
   }
 
   async getImage({ image, registryAuth }: Question<"get-image">, signal: AbortSignal) {

@@ -51,7 +51,7 @@ export class HostRequirements {
   }
 
   /** Returns the requirements that the host does not meet. The managers know them by then. */
-  async lookFor(requirements: readonly string[]): Promise<readonly string[]> {
+  async findMissing(requirements: readonly string[]): Promise<readonly string[]> {
     const lacking: string[] = [];
     for (const requirement of requirements.filter(isVisible)) {
       if (!(await this.#has(requirement))) lacking.push(requirement);
@@ -62,7 +62,7 @@ export class HostRequirements {
 
   /** Throws not_found if the host lacks one of them. */
   async check(requirements: readonly string[]): Promise<void> {
-    const lacking = await this.lookFor(requirements);
+    const lacking = await this.findMissing(requirements);
     if (lacking.length === 0) return;
     throw new SwarmError("not_found", `${lacking.join(", ")} not found on this node`);
   }

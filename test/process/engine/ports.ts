@@ -5,7 +5,7 @@ import { Refusal } from "./refusal.ts";
 /** Below the ports that the kernel uses for outgoing connections (ip_local_port_range). */
 const FIRST = 20_000;
 const COUNT = 12_000;
-const LOOK_EVERY_MS = 20;
+const POLL_MS = 20;
 
 /**
  * Returns null if a server could listen there now, otherwise the kernel's code, for example
@@ -25,7 +25,7 @@ export async function untilListening(
   port: number,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!signal.aborted && !(await accepts(host, port))) await sleep(LOOK_EVERY_MS);
+  while (!signal.aborted && !(await accepts(host, port))) await sleep(POLL_MS);
 }
 
 function accepts(host: string, port: number): Promise<boolean> {

@@ -335,7 +335,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "canary-spreads",
-    what: "new tasks get the newest spec during its trial",
+    what: "new tasks get the newest spec during its canary phase",
     foundBy: null,
     edits: [
       {

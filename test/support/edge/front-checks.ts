@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
 import { join } from "node:path";
 import t from "tap";
-import { lookAtName } from "../../../src/edge/acme/look.ts";
+import { checkReachable } from "../../../src/edge/acme/reachability.ts";
 import { HEALTH_PATH, NO_FRONT } from "../../../src/model/state/edge.ts";
 import type { EdgeFront } from "../../../src/model/state/rows.ts";
 import { trustedNetworks } from "../../../src/model/state/trusted-proxies.ts";
@@ -161,7 +161,7 @@ t.test("the leader's look at a name works where its own address is trusted", asy
   rig.setAccount("thumb", { front });
   await answers(`http://${SHOP}/`, 0);
   const place = { addressesOf: async () => ["127.0.0.1"], httpPort: 80, httpsPort: 443 };
-  t.equal(await lookAtName(SHOP, "thumb", new AbortController().signal, place), "");
+  t.equal(await checkReachable(SHOP, "thumb", new AbortController().signal, place), "");
 });
 
 t.test("others can be refused, except for challenges and health checks", async t => {

@@ -2,11 +2,11 @@ import t, { type Test } from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import type { BackupRunDeps } from "../../../src/bucket/backup-run.ts";
 import { Backups } from "../../../src/bucket/backups.ts";
-import { errandsOf } from "../../../src/bucket/core/agenda.ts";
+import { dueWorkItems } from "../../../src/bucket/core/agenda.ts";
+import { bucketView, newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
-import { bucketView, newBackup } from "../../../src/bucket/core/standing.ts";
-import type { ErrandRunDeps } from "../../../src/bucket/errand-run.ts";
 import { backupProblems } from "../../../src/control/core/problems/backups.ts";
 import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
@@ -61,7 +61,7 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
   const fail = (step: keyof typeof errors): void => {
     if (errors[step] !== "") throw new Error(errors[step]);
   };
-  const catalog: ErrandRunDeps["catalog"] = {
+  const catalog: BackupRunDeps["catalog"] = {
     prepare: async (_, [first]) => {
       fail("prepare");
       if (first?.name === "data") bucket.prepare.push(first.isRecorded);
@@ -136,8 +136,8 @@ t.test(
 
 t.test("a volume that many replicas share is in one backup, like each of their own", async t => {
   const { sim, view } = world(t, { volumes: ["data", "own-{{.Task.Slot}}"], replicas: 105 });
-  const errands = errandsOf(sim.store.view, view().backups, sim.clock.nowMs());
-  const names = errands.flatMap(errand => errand.names).filter(name => /^(data|own)/.test(name));
+  const items = dueWorkItems(sim.store.view, view().backups, sim.clock.nowMs());
+  const names = items.flatMap(item => item.names).filter(name => /^(data|own)/.test(name));
   t.same([names.length, new Set(names).size], [106, 106]);
 });
 

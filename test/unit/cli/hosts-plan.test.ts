@@ -115,7 +115,7 @@ t.test("three fresh hosts become three managers, by their private addresses", as
   ]);
 });
 
-t.test("private addresses are tried first, and without a trial none is guessed", async t => {
+t.test("private addresses are tried first, and without a probe none is guessed", async t => {
   const { facts } = fresh(1);
   const anchor = { device: "eth0", address: "10.19.0.5", cidr: "10.19.0.5/16" };
   const droplet = { ...facts, addresses: facts.addresses.toSpliced(1, 0, anchor) };
@@ -128,14 +128,14 @@ t.test("private addresses are tried first, and without a trial none is guessed",
 t.test("a host joins with the address from which it reaches a manager", async t => {
   const { facts } = fresh(4);
   const managers = ["203.0.113.1:2377", "203.0.113.2:2377"];
-  const trial = new Map([["203.0.113.2:2377", "203.0.113.4"]]);
-  t.equal(joiningAddress(facts, trial, managers, null), "203.0.113.4");
-  t.equal(joiningAddress(facts, trial, managers, "10.0.0.0/24"), "10.0.0.4");
+  const probe = new Map([["203.0.113.2:2377", "203.0.113.4"]]);
+  t.equal(joiningAddress(facts, probe, managers, null), "203.0.113.4");
+  t.equal(joiningAddress(facts, probe, managers, "10.0.0.0/24"), "10.0.0.4");
   t.equal(joiningAddress(facts, new Map(), managers, null), null);
   t.equal(
     joiningAddress(facts, undefined, managers, null),
     "",
-    "without a trial, its daemon chooses",
+    "without a probe, its daemon chooses",
   );
   const { faults } = sortOut([fresh(4), member(1, true)], null, {
     ...NO_WISH,

@@ -20,7 +20,7 @@ import t, { type Test } from "tap";
 import { mayNeed } from "../../../cli/compose/core/build-order.ts";
 import type { Build, ImageSource, Sources } from "../../../cli/compose/core/sources.ts";
 import { packFiles } from "../../../cli/compose/files-image.ts";
-import { lookAt } from "../../../cli/compose/path-content.ts";
+import { inspectPath } from "../../../cli/compose/path-content.ts";
 import { type PrepareOptions, prepareSources } from "../../../cli/compose/prepare-sources.ts";
 import { contentDigest } from "../../../src/images/content.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
@@ -44,30 +44,30 @@ t.test("a mounted path is classified", async t => {
     "db/pg/PG_VERSION": "16",
     "big/sub/file": "",
   });
-  const look = (path: string, covered?: string[]) => lookAt(join(dir, path), dir, covered);
+  const inspect = (path: string, covered?: string[]) => inspectPath(join(dir, path), dir, covered);
   truncateSync(join(dir, "big/sub/file"), FILES_MAX_BYTES + 1);
   symlinkSync("conf", join(dir, "inner"));
   symlinkSync("..", join(dir, "outer"));
-  t.same(look("conf/a"), { is: "file", bytes: 3 });
+  t.same(inspect("conf/a"), { is: "file", bytes: 3 });
   t.same(
-    ["none", "conf/a/b", "data", "conf", "inner"].map(path => look(path).is),
+    ["none", "conf/a/b", "data", "conf", "inner"].map(path => inspect(path).is),
     ["missing", "missing", "empty directory", "directory", "directory"],
   );
-  t.same(look("db"), { is: "local data", why: "it has a database of PostgreSQL" });
-  t.same(look("big"), { is: "local data", why: "it has more than 100 MB" });
-  t.same(look("big", ["sub"]), { is: "directory" });
-  t.throws(() => look("outer"), /leads out of the project through a link/);
+  t.same(inspect("db"), { is: "local data", why: "it has a database of PostgreSQL" });
+  t.same(inspect("big"), { is: "local data", why: "it has more than 100 MB" });
+  t.same(inspect("big", ["sub"]), { is: "directory" });
+  t.throws(() => inspect("outer"), /leads out of the project through a link/);
   t.same(
-    lookAt(join(dir, "conf"), join(dir, "data")),
+    inspectPath(join(dir, "conf"), join(dir, "data")),
     { is: "directory" },
     "a path beside the project",
   );
   const server = createServer();
   await once(server.listen(join(dir, "socket")), "listening");
-  t.throws(() => look("socket"), /is a socket or a device/);
+  t.throws(() => inspect("socket"), /is a socket or a device/);
   server.close();
   writeFileSync(join(dir, "conf/.wh.a"), "");
-  t.throws(() => look("conf"), /its name begins with \.wh\./);
+  t.throws(() => inspect("conf"), /its name begins with \.wh\./);
 });
 
 async function unpacked(archive: Readable): Promise<Map<string, Buffer>> {

@@ -14,7 +14,10 @@ async function planned(text: string): Promise<{ readonly specs: unknown; readonl
       warn: line => void told.push(line),
     },
   );
-  return { specs: planServices("st", file).map(({ trial }) => trial), told: told.join("\n") };
+  return {
+    specs: planServices("st", file).map(({ placeholderSpec }) => placeholderSpec),
+    told: told.join("\n"),
+  };
 }
 
 t.test("values have the types that docker compose gives them", async t => {

@@ -5,14 +5,18 @@ import type { Project } from "../../../cli/compose/core/project.ts";
 import { sourcesOf, translate } from "../../../cli/compose/core/translate.ts";
 import { printProject } from "../../../cli/compose/read.ts";
 import { PROJECT_CASES } from "../../golden/project/cases.ts";
-import { FROM_DISK, lookAt, readIn, writeProject } from "../../support/project-files.ts";
+import { FROM_DISK, inspectPath, readIn, writeProject } from "../../support/project-files.ts";
 
 /** A project must mean the same as the one file that `docker compose config` prints for it. */
 
 /** Without the defaults that only `docker compose` writes out. */
 function meaningOf(project: Project): unknown {
-  const { request } = translate(project, lookAt, new Map(), FROM_DISK);
-  const text = JSON.stringify({ name: project.name, request, sources: sourcesOf(project, lookAt) });
+  const { request } = translate(project, inspectPath, new Map(), FROM_DISK);
+  const text = JSON.stringify({
+    name: project.name,
+    request,
+    sources: sourcesOf(project, inspectPath),
+  });
   return JSON.parse(
     text.replaceAll("/run/secrets/", "").replaceAll(/"--file","[^"]*\/Dockerfile",?/g, ""),
   );

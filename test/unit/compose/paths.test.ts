@@ -18,7 +18,7 @@ import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { volumeOfPath } from "../../../cli/compose/core/path-memory.ts";
 import { volumeChanges } from "../../../cli/compose/core/volume-changes.ts";
-import { lookAt } from "../../../cli/compose/path-content.ts";
+import { inspectPath } from "../../../cli/compose/path-content.ts";
 import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { FileEntry } from "../../../src/model/node/file-entry.ts";
@@ -94,11 +94,11 @@ t.test("a database outside the project's code is data to bring along", async t =
     "src/main": "",
   });
   track(directory, "src/main");
-  const look = (path: string) => lookAt(join(directory, path), directory, [], "new");
-  t.same(look("data"), { is: "local data", why: "it has the database app.db" });
-  t.same(look("src"), { is: "directory" });
+  const inspect = (path: string) => inspectPath(join(directory, path), directory, [], "new");
+  t.same(inspect("data"), { is: "local data", why: "it has the database app.db" });
+  t.same(inspect("src"), { is: "directory" });
   writeFileSync(join(directory, "data/app.db-wal"), "");
-  t.throws(() => look("data/app.db"), /not complete without .*app.db-wal/);
+  t.throws(() => inspect("data/app.db"), /not complete without .*app.db-wal/);
 });
 
 t.test("a database that is mounted alone is sent once", async t => {

@@ -10,7 +10,7 @@ import {
 import {
   type Files,
   FROM_DISK,
-  lookAt,
+  inspectPath,
   type Reading,
   readIn,
   writeProject,
@@ -37,12 +37,12 @@ async function translated(
 ): Promise<Translated> {
   const directory = writeProject(t, { "compose.yaml": text, ...files });
   const project = await readIn(directory, reading);
-  const sources = sourcesOf(project, lookAt);
+  const sources = sourcesOf(project, inspectPath);
   const ready = [...sources.images, ...sources.files].map(({ name }): [string, ReadyImage] => [
     name,
     { image: name + PIN, platforms: PLATFORMS, volumes: name === "db" ? ["/var/db/"] : [] },
   ]);
-  const result = translate(project, lookAt, new Map(ready), FROM_DISK);
+  const result = translate(project, inspectPath, new Map(ready), FROM_DISK);
   const specs = result.request.Services ?? [];
   for (const one of specs) {
     const text = JSON.stringify(one).replaceAll(/(?<="(?:Secret|Config)ID":)""/g, '"id"');

@@ -411,7 +411,7 @@ t.test("a tool's image takes nothing over without Docker's socket", async t => {
   t.match(jobs, [{ note: /handled by service \(hidden\)/ }]);
 });
 
-t.test("operate can send back what it reads, and set the trial of updates", async t => {
+t.test("operate can send back what it reads, and set the canary phase of updates", async t => {
   const rig = controlRig();
   const spec = aSpec("shop_web", {
     UpdateConfig: { Order: "start-first" },

@@ -1,7 +1,7 @@
 import t from "tap";
 import { GIB } from "../../../src/base/units.ts";
+import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { lastOrderOf, writerOf } from "../../../src/bucket/core/marks.ts";
-import { newBackup } from "../../../src/bucket/core/standing.ts";
 import type { BucketCatalog, NodeAsker } from "../../../src/control/ports.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";

@@ -504,7 +504,7 @@ t.test("replaced certificates are used if they match", async t => {
   copyFileSync(next.cert, own.cert);
   for (let looks = 0; looks < 2; looks += 1) {
     clock.advance(10_000);
-    await eventually(() => clock.pending > 0, { what: "the next look" });
+    await eventually(() => clock.pending > 0, { what: "the next check" });
   }
   await eventually(() => said.length > 0, { what: "the fault" });
   t.match(

@@ -11,9 +11,9 @@ import { demandOf } from "../../../src/scheduler/core/demand.ts";
 import { filtersFor } from "../../../src/scheduler/core/filters.ts";
 import { emptyNodeInfo } from "../../../src/scheduler/core/node-info.ts";
 import {
+  checkStatusOf,
   dueKinds,
   NO_ANSWERS,
-  standingOf,
   type Tallies,
   type Tally,
   tally,
@@ -116,13 +116,17 @@ t.test("the startup check comes first, and a failed check is named", async t => 
   const bad: Tally = { isGood: false, inRow: 3, error: "refused" };
   const none: Tallies = { startup: NO_ANSWERS, ready: NO_ANSWERS, live: NO_ANSWERS };
   t.same(dueKinds(checks, none), ["startup"]);
-  t.same(standingOf(checks, none), { isReady: false, isLive: true, why: "" });
+  t.same(checkStatusOf(checks, none), { isReady: false, isLive: true, why: "" });
   const started = { ...none, startup: good };
   t.same(dueKinds(checks, started), ["ready", "live"]);
-  t.same(standingOf(checks, { ...started, ready: good }), { isReady: true, isLive: true, why: "" });
+  t.same(checkStatusOf(checks, { ...started, ready: good }), {
+    isReady: true,
+    isLive: true,
+    why: "",
+  });
   const targets = { startup: "tcp://:1", ready: "http://:8080", live: "tcp://:2" };
   for (const kind of CHECK_KINDS) {
-    const { isLive, why } = standingOf(checks, { ...started, ready: good, [kind]: bad });
+    const { isLive, why } = checkStatusOf(checks, { ...started, ready: good, [kind]: bad });
     t.equal(isLive, kind === "ready");
     t.equal(
       why,
@@ -200,11 +204,11 @@ t.test("a check is repeated if this process itself was late", async t => {
   };
   clock.advance(0);
   await fail(5_000);
-  t.equal(checks.standing.isLive, true);
+  t.equal(checks.status.isLive, true);
   clock.advance(1_000);
   t.equal(answers.length, 2);
   await fail(1_000);
-  t.equal(checks.standing.isLive, false);
+  t.equal(checks.status.isLive, false);
   checks.follow(0);
   t.equal(clock.pending, 0);
 });

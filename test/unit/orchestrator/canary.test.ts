@@ -7,7 +7,7 @@ import { SimCluster } from "../../support/sim-cluster.ts";
 
 /** What the scripts of test/golden/planner cannot show: references, and what wakes the planner. */
 
-const TRIAL_MS = 600_000;
+const CANARY_MS = 600_000;
 
 function web(Image: string, Replicas: number, container: object = {}): NamedSpec {
   return {
@@ -34,7 +34,7 @@ function update(sim: SimCluster, spec: NamedSpec): void {
   run(sim);
 }
 
-function onTrial(first: NamedSpec): SimCluster {
+function inCanaryPhase(first: NamedSpec): SimCluster {
   const sim = new SimCluster(1);
   sim.addNodes(1);
   sim.addService("web", first);
@@ -48,26 +48,26 @@ function images(sim: SimCluster): readonly string[] {
   return specs.map(spec => readService(spec).image).sort();
 }
 
-t.test("repeating a deployment during its trial starts no second canary", async t => {
-  const sim = onTrial(web("old", 2));
+t.test("repeating a deployment during its canary phase starts no second canary", async t => {
+  const sim = inCanaryPhase(web("old", 2));
   for (const replicas of [2, 3, 3, 4]) update(sim, web("new", replicas));
   t.same(images(sim), ["new", "old", "old", "old"]);
 });
 
 t.test("a new replica gets the new version if the old one cannot start any more", async t => {
   const Secrets = [{ SecretID: "removed", SecretName: "key", File: { Name: "key" } }];
-  const sim = onTrial(web("old", 2, { Secrets }));
+  const sim = inCanaryPhase(web("old", 2, { Secrets }));
   update(sim, web("new", 3));
   t.same(images(sim), ["new", "new", "old"]);
 });
 
 t.test("the update goes on when its canary is ready again", async t => {
-  const sim = onTrial(web("old", 2));
+  const sim = inCanaryPhase(web("old", 2));
   const canary = sim.running("web").find(({ specVersion }) => specVersion === 2);
   if (canary === undefined) throw new Error("the canary runs");
   const { id, status } = canary;
   sim.store.put({ op: "taskStatus", id, status: { ...status, health: "notReady" } });
-  sim.clock.advance(TRIAL_MS);
+  sim.clock.advance(CANARY_MS);
   run(sim);
   t.same(images(sim), ["new", "old"]);
   sim.store.put({ op: "taskStatus", id, status });

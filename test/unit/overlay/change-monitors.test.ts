@@ -2,11 +2,11 @@ import t from "tap";
 import type { LineListener, LineProgram, LinePrograms } from "../../../src/base/commands.ts";
 import {
   ChangeMonitors,
-  FIRST_LOOKS,
+  FIRST_READS,
   HOST_NAMESPACE,
-  LOOKS_AFTER_CHANGE,
   MAX_MONITORED,
   MAX_PRINTED_CHARS,
+  READS_AFTER_CHANGE,
 } from "../../../src/overlay/kernel/change-monitors.ts";
 
 /** Monitors that report what the test tells them. */
@@ -50,14 +50,14 @@ const all = (count: number, answer: boolean): readonly boolean[] => Array(count)
 t.test("a namespace is read after a change only", async t => {
   const { programs, ask } = world();
   t.same(
-    await ask("a", FIRST_LOOKS),
-    all(FIRST_LOOKS, true),
-    "the first looks read the kernel, because the monitors may not listen yet",
+    await ask("a", FIRST_READS),
+    all(FIRST_READS, true),
+    "the first checks read the kernel, because the monitors may not listen yet",
   );
   t.same(await ask("a", 2), [false, false]);
   for (const tool of ["ip monitor", "nft monitor"]) {
     programs.of("netns/a", tool).onOutput("something");
-    t.same(await ask("a", LOOKS_AFTER_CHANGE), all(LOOKS_AFTER_CHANGE, true), tool);
+    t.same(await ask("a", READS_AFTER_CHANGE), all(READS_AFTER_CHANGE, true), tool);
     t.same(await ask("a", 1), [false], tool);
   }
 });
@@ -65,7 +65,7 @@ t.test("a namespace is read after a change only", async t => {
 t.test("namespaces are told apart", async t => {
   const { programs, inodes, ask } = world();
   inodes.set("b", 2);
-  for (const name of ["a", "b", HOST_NAMESPACE]) await ask(name, FIRST_LOOKS);
+  for (const name of ["a", "b", HOST_NAMESPACE]) await ask(name, FIRST_READS);
   programs.of("netns/b", "nft").onOutput("something");
   t.same(await ask("a", 1), [false]);
   t.same(await ask("b", 1), [true]);
@@ -76,11 +76,11 @@ t.test("without a monitor, a namespace is always read", async t => {
   const { programs, inodes, monitors, ask } = world();
   t.same(await ask("gone", 6), all(6, true));
   t.equal(programs.running.size, 0);
-  await ask("a", FIRST_LOOKS);
+  await ask("a", FIRST_READS);
   programs.of("netns/a", "nft").onEnded();
   t.same(await ask("a", 3), all(3, true));
   await monitors.distrust();
-  await ask("a", FIRST_LOOKS);
+  await ask("a", FIRST_READS);
   t.same(
     await ask("a", 1),
     [false],
@@ -88,7 +88,7 @@ t.test("without a monitor, a namespace is always read", async t => {
   );
   for (let i = 0; i < MAX_MONITORED; i += 1) {
     inodes.set(`n${i}`, 10 + i);
-    await ask(`n${i}`, FIRST_LOOKS);
+    await ask(`n${i}`, FIRST_READS);
   }
   t.same(
     await ask(`n${MAX_MONITORED - 1}`, 3),
@@ -101,7 +101,7 @@ t.test("without a monitor, a namespace is always read", async t => {
 
 t.test("monitors do not hold a namespace that was replaced", async t => {
   const { programs, inodes, monitors, ask } = world();
-  await ask("a", FIRST_LOOKS + 1);
+  await ask("a", FIRST_READS + 1);
   inodes.set("a", 7);
   t.same(await ask("a", 1), [true]);
   t.equal(programs.running.size, 2);
@@ -125,7 +125,7 @@ t.test("monitors of a removed network end although no audit asks for it again", 
 
 t.test("an audit can read everything", async t => {
   const { monitors, ask } = world();
-  await ask("a", FIRST_LOOKS);
+  await ask("a", FIRST_READS);
   t.same(await ask("a", 1), [false]);
   await monitors.distrust();
   t.same(await ask("a", 2), [true, false]);
@@ -133,7 +133,7 @@ t.test("an audit can read everything", async t => {
 
 t.test("a monitor that has printed much is replaced", async t => {
   const { programs, monitors, ask } = world();
-  await ask("a", FIRST_LOOKS);
+  await ask("a", FIRST_READS);
   const before = programs.of("netns/a", "nft");
   before.onOutput("x".repeat(MAX_PRINTED_CHARS));
   await monitors.distrust();
@@ -147,7 +147,7 @@ t.test("a monitor that has printed much is replaced", async t => {
 
 t.test("neighbours that the kernel finds by itself are no change", async t => {
   const { programs, ask } = world();
-  await ask("a", FIRST_LOOKS);
+  await ask("a", FIRST_READS);
   const { onOutput } = programs.of("netns/a", "ip monitor");
   onOutput("Deleted ff02::16 dev vx0 lladdr 33:33:00:00:00:16 NOARP \n");
   onOutput("fe80::53:ffff:fe00:1 dev up0 lladdr 02:53:ff:00:00:01 router STALE \n");

@@ -7,16 +7,21 @@ import { checkDesiredRoot } from "../../../src/pki/root-check.ts";
 import { trustAnchors } from "../../../src/pki/trust.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { shakeHands } from "../../../src/tls/handshake.ts";
-import { signTrialNode, type TrialDeps, tryChange, tryRoot } from "../../../src/tls/root-trial.ts";
+import {
+  type RootProbeDeps,
+  signProbeNode,
+  tryChange,
+  tryRoot,
+} from "../../../src/tls/root-probe.ts";
 import { issueAsBefore, opensslRoot, reformat } from "../../support/own-root.ts";
 import { TestCa, testIds, testRng } from "../../support/test-ca.ts";
 
 /** Tests root certificates that users make with OpenSSL and CFSSL. */
 
 const deps = { clock: realClock, rng: testRng };
-const trial: TrialDeps = {
+const probe: RootProbeDeps = {
   ids: testIds,
-  sign: async (node, root) => signTrialNode(node, root, deps),
+  sign: async (node, root) => signProbeNode(node, root, deps),
 };
 const EC = ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
 const IS_CA = "basicConstraints=critical,CA:TRUE";
@@ -27,12 +32,12 @@ const NAMES = "nameConstraints=critical,permitted;DNS:example.com";
 async function takeOver(given: RootCa): Promise<void> {
   const { root: present } = await TestCa.create();
   checkDesiredRoot(given, realClock.nowMs());
-  await tryRoot(given, trial);
+  await tryRoot(given, probe);
   const next = await nextRoot(present, given, deps);
-  await tryChange(present, next, trial);
+  await tryChange(present, next, probe);
   const after = await nextRoot(given, null, deps);
-  await tryChange(given, after, trial);
-  await tryRoot(after, trial);
+  await tryChange(given, after, probe);
+  await tryRoot(after, probe);
 }
 
 // TLS without any root trusts the public ones.
@@ -66,8 +71,8 @@ t.test("two roots of the same name are distinguished, or the second is refused",
   const { root: own } = await TestCa.create();
   await t.rejects(nextRoot(own, bare, deps), { message: /give it another name/ });
   await t.rejects(nextRoot(bare, own, deps), { message: /give it another name/ });
-  await tryChange(bare, await nextRoot(bare, null, deps), trial);
-  await tryChange(own, await nextRoot(own, null, deps), trial);
+  await tryChange(bare, await nextRoot(bare, null, deps), probe);
+  await tryChange(own, await nextRoot(own, null, deps), probe);
 });
 
 t.test("keys in all formats of OpenSSL", async t => {
@@ -77,9 +82,9 @@ t.test("keys in all formats of OpenSSL", async t => {
   const pkcs1 = await reformat(t, rsa.keyPem, ["rsa", "-traditional"]);
   t.match(sec1, /BEGIN EC PRIVATE KEY/);
   t.match(pkcs1, /BEGIN RSA PRIVATE KEY/);
-  await tryRoot({ ...ec, keyPem: sec1 }, trial);
-  await tryRoot({ ...ec, keyPem: params + sec1 }, trial);
-  await tryRoot({ ...rsa, keyPem: pkcs1 }, trial);
+  await tryRoot({ ...ec, keyPem: sec1 }, probe);
+  await tryRoot({ ...ec, keyPem: params + sec1 }, probe);
+  await tryRoot({ ...rsa, keyPem: pkcs1 }, probe);
 });
 
 t.test("an unsuitable root is refused with the reason", async t => {
@@ -114,7 +119,7 @@ t.test("an unsuitable root is refused with the reason", async t => {
 t.test("a change that would separate nodes is refused before it begins", async t => {
   const present = await opensslRoot(t, EC, { extensions: [NO_CA_BELOW] });
   const next = await nextRoot(present, await opensslRoot(t, EC, { subject: "/CN=new" }), deps);
-  await t.rejects(tryChange(present, next, trial), {
+  await t.rejects(tryChange(present, next, probe), {
     code: "invalid_argument",
     message: /path length constraint exceeded.*`swarm ca --rotate` alone/,
   });

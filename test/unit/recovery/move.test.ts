@@ -65,7 +65,7 @@ t.test("the advertised address can follow the host", async t => {
     const after = moved(before, setting, INTERFACES);
     t.equal(after.advertiseAddr, expected, what);
     const again = moved(after, setting, INTERFACES);
-    t.equal(again, after, `${what}: the second look changes nothing`);
+    t.equal(again, after, `${what}: the second check changes nothing`);
   }
   const shared = { eth0: ["10.0.0.9", "10.0.0.4"].map(address => ({ address, internal: false })) };
   const still = state({ advertised: configured });

@@ -34,8 +34,8 @@ import {
 /** Limits with which each plan does very little. */
 const limitsArb: fc.Arbitrary<PlanLimits> = fc.record({
   changes: fc.integer({ min: 1, max: 4 }),
-  nodeLooks: fc.integer({ min: 1, max: 7 }),
-  taskLooks: fc.integer({ min: 1, max: 10 }),
+  nodeVisits: fc.integer({ min: 1, max: 7 }),
+  taskVisits: fc.integer({ min: 1, max: 10 }),
   nodeTaskReads: fc.integer({ min: 1, max: 10 }),
   plansToWarmUp: fc.integer({ min: 1, max: 3 }),
 });
@@ -95,8 +95,8 @@ t.test("each task goes to the best node, also after changes in between", async t
       fc.array(plainArb, { minLength: 1, maxLength: 4 }),
       fc.array(stepArb, { maxLength: 30 }),
       fc.integer({ min: 1, max: 5 }),
-      (nodes, services, steps, nodeLooks) => {
-        const world = aWorld({ ...PLAN_LIMITS, changes: 1, nodeLooks, taskLooks: 100 });
+      (nodes, services, steps, nodeVisits) => {
+        const world = aWorld({ ...PLAN_LIMITS, changes: 1, nodeVisits, taskVisits: 100 });
         const { view } = world.store;
         put(world.store, [...nodes.flatMap(nodeChanges), ...services.flatMap(serviceChanges)]);
         for (const step of steps) {
@@ -193,7 +193,7 @@ t.test(
 );
 
 t.test("tasks that wait for a node with their volumes do not get a plan each", async t => {
-  const world = aWorld({ ...PLAN_LIMITS, taskLooks: 100, plansToWarmUp: 1 });
+  const world = aWorld({ ...PLAN_LIMITS, taskVisits: 100, plansToWarmUp: 1 });
   const Mounts = [{ Source: "data-{{.Task.Slot}}", Target: "/data" }];
   const TaskTemplate = { ContainerSpec: { Mounts } };
   const spec = { Name: "db", Labels: { "swarmd.data": "keep" }, TaskTemplate };

@@ -232,7 +232,7 @@ function arbitrarySlots(maxLength: number): fc.Arbitrary<Slot[]> {
 }
 
 /** Tries all orders, with and without the calls that got no answer. */
-function isGoodByTrial(history: readonly Call[], state: string | null = null): boolean {
+function isGoodByBruteForce(history: readonly Call[], state: string | null = null): boolean {
   const answered = history.filter(({ returnedAt }) => returnedAt !== undefined);
   if (answered.length === 0) return true;
   const firstEnd = Math.min(...answered.map(({ returnedAt = 0 }) => returnedAt));
@@ -242,7 +242,7 @@ function isGoodByTrial(history: readonly Call[], state: string | null = null): b
     const fits = one.output === undefined || JSON.stringify(output) === JSON.stringify(one.output);
     return (
       fits &&
-      isGoodByTrial(
+      isGoodByBruteForce(
         history.filter(other => other !== one),
         next,
       )
@@ -342,7 +342,7 @@ t.test("small histories have the same result as a trial of all orders", async t 
         const output = "value" in one.output ? { value: `v${value}` } : { done: !one.output.done };
         history[at % history.length] = { ...one, output };
       }
-      const verdict = isGoodByTrial(history);
+      const verdict = isGoodByBruteForce(history);
       verdicts[verdict ? "good" : "bad"] += 1;
       return isGood(history) === verdict;
     }),

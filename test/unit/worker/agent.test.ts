@@ -929,7 +929,7 @@ t.test("a task ends if nobody restarts its container, also if a timer fires earl
   await node.reaches("t1", "running");
   const { clock } = node;
   const [nowMs, setTimer] = [clock.nowMs.bind(clock), clock.setTimer.bind(clock)];
-  // Node.js may fire a timer 1 ms early. Then the time goes on between two looks at the clock.
+  // Node.js may fire a timer 1 ms early. Then the time goes on between two readings of the clock.
   let looks = -1;
   clock.nowMs = () => nowMs() + (looks < 0 ? 0 : looks++);
   clock.setTimer = (name, ms, fn) => {

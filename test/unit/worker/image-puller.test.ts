@@ -13,7 +13,7 @@ import { FakeEngine } from "../../support/fake-engine.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
-const LOOK = (image: string): string => `GET /images/${image}/json`;
+const INSPECT = (image: string): string => `GET /images/${image}/json`;
 const PULL = "POST /images/create";
 
 interface Rig {
@@ -64,24 +64,24 @@ t.test("images are pulled unless they cannot have changed", async t => {
   const { engine, pull, asked } = await rig(t);
   answerPull(engine, { status: "Pulling from library/web" });
   t.equal(await pull("web:1"), "done");
-  t.same(asked(), [LOOK("web:1"), PULL], "a missing image is pulled");
-  engine.json(LOOK("web:1"), {});
+  t.same(asked(), [INSPECT("web:1"), PULL], "a missing image is pulled");
+  engine.json(INSPECT("web:1"), {});
   t.equal(await pull("web:1"), "done");
   t.same(
     asked(),
-    [LOOK("web:1"), PULL],
+    [INSPECT("web:1"), PULL],
     "an image with a tag is pulled again, because the tag may have moved",
   );
-  engine.json(LOOK(`web:1@${DIGEST}`), {});
+  engine.json(INSPECT(`web:1@${DIGEST}`), {});
   t.equal(await pull(`web:1@${DIGEST}`), "done");
-  t.same(asked(), [LOOK(`web:1@${DIGEST}`)], "an image with a digest is not pulled again");
+  t.same(asked(), [INSPECT(`web:1@${DIGEST}`)], "an image with a digest is not pulled again");
   await Promise.all([pull("web:1"), pull("web:1"), pull("web:1")]);
-  t.same(asked(), [LOOK("web:1"), PULL], "tasks with the same image share a pull");
+  t.same(asked(), [INSPECT("web:1"), PULL], "tasks with the same image share a pull");
 });
 
 t.test("a registry that does not answer delays only the first task", async t => {
   const { engine, clock, pull, asked } = await rig(t);
-  for (const image of ["web", "db", "host:5000/web"]) engine.json(LOOK(image), {});
+  for (const image of ["web", "db", "host:5000/web"]) engine.json(INSPECT(image), {});
   engine.on(PULL, () => undefined);
   const silent = pull("web");
   await eventually(() => engine.requests.includes(PULL), { what: "the pull" });
@@ -89,7 +89,7 @@ t.test("a registry that does not answer delays only the first task", async t => 
   t.equal(await silent, "the registry docker.io does not answer");
   asked();
   t.equal(await pull("db"), "the registry docker.io does not answer");
-  t.same(asked(), [LOOK("db")]);
+  t.same(asked(), [INSPECT("db")]);
   const lookup = { message: "dial tcp: lookup host: no such host" };
   engine.json(PULL, lookup, 500);
   t.equal(
@@ -112,7 +112,7 @@ t.test("a pull may wait for its turn in silence", async t => {
     goOn = () => void response.end(`${JSON.stringify({ status: "Pull complete" })}\n`);
   });
   for (const isHere of [false, true]) {
-    if (isHere) engine.json(LOOK("web:1"), {});
+    if (isHere) engine.json(INSPECT("web:1"), {});
     const waiting = pull("web:1");
     const hasBegun = (): boolean => engine.requests.includes(PULL) && clock.pending === 0;
     await eventually(hasBegun, { what: "the first message of the pull" });
@@ -128,13 +128,13 @@ t.test("an image with a digest is pulled if only that of another processor is he
   engine.json("GET /version", { ApiVersion: "1.51", Arch: "amd64" });
   answerPull(engine, { status: "Pull complete" });
   const pinned = `web@${DIGEST}`;
-  engine.json(LOOK(pinned), { Architecture: "amd64" });
+  engine.json(INSPECT(pinned), { Architecture: "amd64" });
   t.equal(await pull(pinned), "done");
-  t.same(asked(), [LOOK(pinned)]);
+  t.same(asked(), [INSPECT(pinned)]);
   for (const other of [{ Architecture: "arm64" }, { Architecture: "" }]) {
-    engine.json(LOOK(pinned), other);
+    engine.json(INSPECT(pinned), other);
     t.equal(await pull(pinned), "done");
-    t.same(asked(), [LOOK(pinned), PULL]);
+    t.same(asked(), [INSPECT(pinned), PULL]);
   }
 });
 
@@ -172,7 +172,7 @@ t.test("a node says why it lacks an image", async t => {
   t.equal(await lackOf("web:1"), "");
   engine.json(PULL, { message: "manifest unknown" }, 404);
   t.match(await lackOf("web:1"), /manifest unknown/);
-  engine.json(LOOK("web:1"), {});
+  engine.json(INSPECT("web:1"), {});
   t.equal(await lackOf("web:1"), "", "its own image needs no registry");
   asked();
   engine.on(PULL, () => undefined);

@@ -8,7 +8,7 @@ import {
   taskStateOrder,
   UNHEALTHY_TEXT,
 } from "../../../src/model/state/task-state.ts";
-import type { Standing } from "../../../src/worker/core/check-tally.ts";
+import type { CheckStatus } from "../../../src/worker/core/check-tally.ts";
 import { decideCompanion, type MainTask } from "../../../src/worker/core/companion-machine.ts";
 import { ABSENT_CONTAINER, type ContainerView } from "../../../src/worker/core/container-view.ts";
 import {
@@ -41,9 +41,9 @@ const RUNNING: ContainerView = { ...CREATED, phase: "running", pid: 7 };
 const EXITED: ContainerView = { ...CREATED, phase: "exited", finishedAtMs: 5 };
 const REMOVING: ContainerView = { ...CREATED, phase: "removing" };
 
-const READY: Standing = { isReady: true, isLive: true, why: "" };
-const WAITING: Standing = { ...READY, isReady: false, why: "swarmd.ready tcp://:1: refused" };
-const DEAD: Standing = { isReady: false, isLive: false, why: "swarmd.live tcp://:1: refused" };
+const READY: CheckStatus = { isReady: true, isLive: true, why: "" };
+const WAITING: CheckStatus = { ...READY, isReady: false, why: "swarmd.ready tcp://:1: refused" };
+const DEAD: CheckStatus = { isReady: false, isLive: false, why: "swarmd.live tcp://:1: refused" };
 
 interface Given {
   readonly goal?: Goal;

@@ -3,7 +3,7 @@ import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { StateTables } from "../../../state/core/tables.ts";
 
-/** Rows that are written between two looks at the clock. */
+/** Rows that are written between two readings of the clock. */
 const ROWS_AT_ONCE = 200;
 
 /** Lets other work run if it is time. Rejects if nobody waits for the result any more. */

@@ -12,7 +12,7 @@ import { homesOf } from "../../../model/volumes/homes.ts";
 import { hostOf } from "../lookup.ts";
 import { withRestore } from "./backups.ts";
 
-export interface ManagerStanding {
+export interface ManagerHealth {
   readonly nodeId: string;
   readonly leader: boolean;
   readonly voter: boolean;
@@ -32,7 +32,7 @@ export function hostProblems(
   {
     managers,
     backups,
-  }: { readonly managers: readonly ManagerStanding[]; readonly backups: readonly BackupView[] },
+  }: { readonly managers: readonly ManagerHealth[]; readonly backups: readonly BackupView[] },
   ofServices: readonly Problem[],
 ): readonly Problem[] {
   const voters = managers.filter(({ voter }) => voter);
@@ -65,10 +65,7 @@ export function hostProblems(
 }
 
 /** Null while this manager knows a leader, and can write. */
-export function quorumProblem(
-  view: StateView,
-  managers: readonly ManagerStanding[],
-): Problem | null {
+export function quorumProblem(view: StateView, managers: readonly ManagerHealth[]): Problem | null {
   const full = managers.find(({ isReadOnly }) => isReadOnly);
   if (full !== undefined) return readOnlyProblem(view, full);
   if (managers.some(({ leader }) => leader)) return null;
@@ -86,7 +83,7 @@ export function quorumProblem(
   };
 }
 
-function readOnlyProblem(view: StateView, { nodeId, leader }: ManagerStanding): Problem {
+function readOnlyProblem(view: StateView, { nodeId, leader }: ManagerHealth): Problem {
   const name = hostOf(view, nodeId);
   const effect = leader ? "nothing is changed, replaced or backed up" : "it does not vote";
   return {

@@ -5,7 +5,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { backupProblems, withRestore } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
-import { hostProblems, type ManagerStanding } from "./hosts.ts";
+import { hostProblems, type ManagerHealth } from "./hosts.ts";
 import { networkProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
@@ -16,7 +16,7 @@ import { oldCopyProblems } from "./volumes.ts";
 /** What the replicated state does not contain. */
 export interface ProblemFacts {
   readonly nowMs: number;
-  readonly managers: readonly ManagerStanding[];
+  readonly managers: readonly ManagerHealth[];
   /** With their traffic, if it is known. */
   readonly sites: readonly SiteView[];
   readonly backups: readonly BackupView[];

@@ -6,7 +6,9 @@ import { releasesOf } from "../releases/history.ts";
 import { verdictOf } from "../services/verdict.ts";
 import type { ProblemFacts } from "./problems.ts";
 
-type Look = Pick<ProblemFacts, "managers" | "nowMs"> & { readonly listed: readonly Problem[] };
+type Observation = Pick<ProblemFacts, "managers" | "nowMs"> & {
+  readonly listed: readonly Problem[];
+};
 
 /**
  * Whether a problem may last although it is not listed: a greater one hides it, or the attempt to fix it
@@ -14,7 +16,7 @@ type Look = Pick<ProblemFacts, "managers" | "nowMs"> & { readonly listed: readon
  */
 export function isUnexamined(
   view: StateView,
-  { managers, nowMs, listed }: Look,
+  { managers, nowMs, listed }: Observation,
   key: string,
 ): boolean {
   const [topic, id = ""] = key.split("/");

@@ -12,7 +12,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
 import type { Moment } from "../services/service-rows.ts";
 import { isStoppedServer } from "../services/verdict.ts";
-import { standingOf } from "./standing.ts";
+import { releaseProgressOf } from "./progress.ts";
 
 /** The releases of a stack, and how its services differ from them. */
 
@@ -105,8 +105,8 @@ function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
   return specs.flatMap(spec => {
     const service = view.serviceByName(spec.Name);
     const isSame = service !== undefined && sameTasks(service.spec, spec);
-    const standing = isSame ? standingOf(view, service, nowMs) : null;
-    return standing?.state === "ready" ? [] : { name: spec.Name, standing };
+    const progress = isSame ? releaseProgressOf(view, service, nowMs) : null;
+    return progress?.state === "ready" ? [] : { name: spec.Name, progress };
   });
 }
 
@@ -125,20 +125,20 @@ function foundRelease(moment: Moment, stack: string, doubted: readonly string[])
   );
   // A completed update has seen its tasks work, even if one restarts just now.
   const unproven = unprovenOf(moment, judged).filter(
-    ({ name, standing }) =>
-      standing?.state === "failed" ||
+    ({ name, progress }) =>
+      progress?.state === "failed" ||
       moment.view.serviceByName(name)?.updateStatus?.state !== "completed",
   );
-  const { name: service = "", standing } =
-    unproven.find(one => one.standing?.state === "failed") ?? {};
+  const { name: service = "", progress } =
+    unproven.find(one => one.progress?.state === "failed") ?? {};
   const release: NewRelease = {
     origin: "outside",
     by: outside.by,
     services,
     watched: unproven.map(({ name }) => name),
     changes: outside.changes,
-    state: standing ? "failed" : unproven.length > 0 ? "replaced" : "deployed",
-    ...(standing && { failure: { service, reason: standing.text, jobs: [] } }),
+    state: progress ? "failed" : unproven.length > 0 ? "replaced" : "deployed",
+    ...(progress && { failure: { service, reason: progress.text, jobs: [] } }),
   };
   const proven = releases.findLast(({ state }) => state === "deployed")?.services ?? [];
   return { release, earlier: proven.filter(spec => unproven.some(one => one.name === spec.Name)) };
@@ -173,7 +173,7 @@ export function appendRelease(
   // A first release often fails for a reason outside itself, and works later.
   const unproven = isOpen ? unprovenOf(moment, last.services) : [];
   const inherited = unproven
-    .filter(({ name, standing }) => standing !== null && last?.watched.includes(name))
+    .filter(({ name, progress }) => progress !== null && last?.watched.includes(name))
     .map(({ name }) => name);
   // `stack deploy` has made its changes already, so they cannot be told from those of others.
   const found = added.origin === "stack deploy" ? null : foundRelease(moment, stack, inherited);

@@ -17,8 +17,8 @@ import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { isStep, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
+import { type ReleaseProgress, releaseProgressOf } from "./progress.ts";
 import { isJobRunning } from "./running-jobs.ts";
-import { type Standing, standingOf } from "./standing.ts";
 import { stepChanges, stepsBackTo } from "./steps.ts";
 
 /**
@@ -105,11 +105,12 @@ function resultsOf(
   view: StateView,
   { services, watched }: Release,
   nowMs: number,
-): readonly (Standing & { readonly service: Service })[] {
+): readonly (ReleaseProgress & { readonly service: Service })[] {
   return services.flatMap(spec => {
     const service = watched.includes(spec.Name) ? view.serviceByName(spec.Name) : undefined;
     if (service === undefined) return [];
-    if (sameTasks(service.spec, spec)) return { ...standingOf(view, service, nowMs), service };
+    if (sameTasks(service.spec, spec))
+      return { ...releaseProgressOf(view, service, nowMs), service };
     const { state = "", message = "" } = service.updateStatus ?? {};
     const hasGivenUp = state.startsWith("rollback") && authorOf(service) === null;
     return hasGivenUp ? { state: "failed", text: updateText(message), service } : [];

@@ -139,7 +139,7 @@ function repeatsJob(service: Service, spec: NamedSpec, { view, nowMs }: Moment):
 
 /**
  * The status of the update that goes on after a change to `spec`. Null if the change starts a new
- * update, which also resumes a paused one. A trial survives every change that keeps the tasks, and a
+ * update, which also resumes a paused one. A canary phase survives every change that keeps the tasks, and a
  * pause survives scaling.
  */
 export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | null {

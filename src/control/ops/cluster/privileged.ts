@@ -1,5 +1,5 @@
 import type { PrivilegedSetting } from "../../../model/service/privileged.ts";
-import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { allowsPrivileged, privilegedServices } from "../../core/conflicts/host-access.ts";
 import { operation } from "../../operation.ts";
@@ -23,7 +23,7 @@ async function allowPrivileged(
 }
 
 export const PRIVILEGED_OPERATIONS = {
-  "privileged.get": operation({ kind: "read", access: LOOKERS, run: getPrivileged }),
+  "privileged.get": operation({ kind: "read", access: VIEWERS, run: getPrivileged }),
   /** Allows services that have power over their hosts, or no further ones. */
   "privileged.allow": operation({
     kind: "write",

@@ -212,7 +212,7 @@ async function openAccount(
 
 /**
  * Orders that have failed or are under way begin again. Certificates of another authority are replaced
- * unless browsers trust them, so a trial with a staging authority takes no working site down.
+ * unless browsers trust them, so a test with a staging authority takes no working site down.
  */
 function newOrders(
   { view, nowMs }: OperationContext,

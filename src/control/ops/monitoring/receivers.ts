@@ -8,7 +8,7 @@ import {
   type MessageFormat,
   type Receiver,
 } from "../../../model/state/receiver-rows.ts";
-import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { operation } from "../../operation.ts";
 import type { None } from "../../views.ts";
@@ -115,7 +115,7 @@ const WRITE = { kind: "write", repeatable: false, access: ADMINS } as const;
 export const RECEIVER_OPERATIONS = {
   "receiver.list": operation({
     kind: "read",
-    access: LOOKERS,
+    access: VIEWERS,
     run: ({ view }: OperationContext) => [...view.table("receivers").all()].map(viewOf),
   }),
   "receiver.add": operation({ ...WRITE, run: addReceiver }),

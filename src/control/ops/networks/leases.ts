@@ -1,7 +1,7 @@
 import type { LeaseView } from "../../../model/answers/data-path-status.ts";
 import { hostnameOf, type Task } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
 import { findTask } from "../../core/lookup.ts";
@@ -38,7 +38,7 @@ async function releaseLease(ctx: OperationContext, { ref }: Ref): Promise<None> 
 
 export const LEASE_OPERATIONS = {
   /** The addresses of plain containers on attachable networks. */
-  "lease.list": operation({ kind: "read", access: LOOKERS, run: listLeases }),
+  "lease.list": operation({ kind: "read", access: VIEWERS, run: listLeases }),
   "lease.release": operation({
     kind: "write",
     repeatable: false,

@@ -4,7 +4,7 @@ import { patchOf } from "../../../model/state/change.ts";
 import { type MeshState, meshOf } from "../../../model/state/mesh.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { checkEncryptionPorts } from "../../core/conflicts/cluster-ports.ts";
 import { rpcError } from "../../core/errors.ts";
@@ -100,7 +100,7 @@ function checkNodesEncrypt(view: StateView): void {
 
 export const MESH_OPERATIONS = {
   /** The state of the last change of keys of the encrypted mesh. */
-  "mesh.get": operation({ kind: "leader", access: LOOKERS, run: getMesh }),
+  "mesh.get": operation({ kind: "leader", access: VIEWERS, run: getMesh }),
   /** Starts a change of keys. Refused while one is going on. */
   "mesh.rotate": operation({ kind: "write", repeatable: false, access: ADMINS, run: rotateMesh }),
   /** Encrypts all networks, or only those that ask for it. The nodes replace their tunnels. */

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../base/errors.ts";
 import { MB } from "../../../base/units.ts";
 import { DEFAULT_LOG_LIMIT_BYTES, type Disk } from "../../../model/state/disk.ts";
-import { ADMINS, LOOKERS } from "../../access/subjects.ts";
+import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { operation } from "../../operation.ts";
 import type { None } from "../../views.ts";
@@ -32,7 +32,7 @@ async function setLogLimit(ctx: OperationContext, args: { readonly bytes: number
 }
 
 export const DISK_OPERATIONS = {
-  "disks.get": operation({ kind: "read", access: LOOKERS, run: getDisks }),
+  "disks.get": operation({ kind: "read", access: VIEWERS, run: getDisks }),
   /** It applies to containers that are created from now on. */
   "disks.logLimit": operation({
     kind: "write",

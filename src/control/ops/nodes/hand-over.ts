@@ -1,4 +1,4 @@
-import { LOOKERS } from "../../access/subjects.ts";
+import { VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { findNode } from "../../core/lookup.ts";
 import { handOverOf } from "../../core/tasks/hand-over.ts";
@@ -9,7 +9,7 @@ export const HAND_OVER_OPERATIONS = {
   /** On the leader, because one of an earlier release replaces no tasks, and must say so. */
   "node.handOver": operation({
     kind: "leader",
-    access: LOOKERS,
+    access: VIEWERS,
     run: ({ view }: OperationContext, { ref }: Ref) => handOverOf(view, findNode(view, ref).id),
   }),
 };

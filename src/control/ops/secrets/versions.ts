@@ -13,8 +13,8 @@ import {
   objectNamed,
   revise,
 } from "../../core/services/versions.ts";
+import { againIfStale, dryRunContext } from "../../dry-run.ts";
 import { operation } from "../../operation.ts";
-import { againIfStale, trialOf } from "../../trial.ts";
 import type { Create } from "../../views.ts";
 import { OBJECT_KINDS, readObject } from "./secrets.ts";
 
@@ -56,9 +56,9 @@ async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Re
       updateServiceChanges(service, update, ctx),
     );
     if (next.length > 0 && spec.Templating !== undefined) {
-      const trial = await trialOf(ctx);
-      await trial.submit(changes);
-      for (const { update } of next) checkPayloads(trial.view, update.spec);
+      const dryRun = await dryRunContext(ctx);
+      await dryRun.submit(changes);
+      for (const { update } of next) checkPayloads(dryRun.view, update.spec);
     }
     if (changes.length + updates.length > 0) await ctx.submit([...changes, ...updates]);
     return { id, isNew, services: users.map(service => service.id) };

@@ -22,8 +22,8 @@ import { ofService } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
 import { findService, visibleServices } from "../../core/lookup.ts";
+import { againIfStale } from "../../dry-run.ts";
 import { operation } from "../../operation.ts";
-import { againIfStale } from "../../trial.ts";
 import type { None, Ref } from "../../views.ts";
 
 function listCronJobs(ctx: OperationContext, args: Ref): readonly CronJob[] {

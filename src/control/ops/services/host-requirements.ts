@@ -11,7 +11,7 @@ const ROUNDS_MAX = 5;
  * Makes all nodes look for the devices that the service needs. Then their descriptions contain the
  * missing ones, and no task goes there. A node that does not answer finds out with its first task.
  */
-export async function lookForRequirements(ctx: OperationContext, spec: ServiceSpec): Promise<void> {
+export async function probeRequirements(ctx: OperationContext, spec: ServiceSpec): Promise<void> {
   const { asker, view, signal } = ctx;
   const names = hostRequirements(readService(spec).hostOptions);
   if (names.length === 0 || asker === null) return;

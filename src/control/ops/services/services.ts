@@ -44,7 +44,7 @@ import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from
 import { createOnce } from "../creation.ts";
 import { dataWarnings } from "../volumes/volume-reports.ts";
 import { fetchEarlierImage } from "./earlier-images.ts";
-import { lookForRequirements } from "./host-requirements.ts";
+import { probeRequirements } from "./host-requirements.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
 const PLAN_TIMEOUT_MS = 60_000;
@@ -96,7 +96,7 @@ async function createService(
 ): Promise<Written & { readonly id: string }> {
   const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
   const name = spec.Name;
-  await lookForRequirements(ctx, spec);
+  await probeRequirements(ctx, spec);
   const { id, past } = args;
   if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
     throw new SwarmError(
@@ -132,7 +132,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const given = readSpec(ctx.view, args, args.ref);
   const isBack = isRollback(args.rollback);
   const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
-  await lookForRequirements(ctx, given);
+  await probeRequirements(ctx, given);
   if (previous !== null)
     await fetchEarlierImage(ctx, rollbackOf(findService(ctx.view, args.ref), ctx.nowMs).spec);
   const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
@@ -196,7 +196,7 @@ async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<
   if (service === null) checkConflicts(view, { id: args.id, spec });
   else checkUpdate(view, service, spec);
   refuseLarge(spec);
-  await lookForRequirements(ctx, spec);
+  await probeRequirements(ctx, spec);
   if (service === null) {
     const plan = await rehearse(ctx, args.id, createServiceChanges(args.id, spec, ctx));
     return { ...plan, ...nextRunOf(ctx, spec, null) };

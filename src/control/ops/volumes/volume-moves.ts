@@ -24,8 +24,8 @@ import { ofVolumeGroup, shownMoves } from "../../access/volumes.ts";
 import type { OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
 import { findNode, hostOf } from "../../core/lookup.ts";
+import { againIfStale } from "../../dry-run.ts";
 import { operation } from "../../operation.ts";
-import { againIfStale } from "../../trial.ts";
 import type { None, Ref } from "../../views.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 

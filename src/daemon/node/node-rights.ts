@@ -35,7 +35,7 @@ export interface Guidance {
  * contains each certificate before its node gets it. So if a certificate is newer than everything
  * that a follower knows about the node, the node may be a new manager.
  */
-export class NodeStanding {
+export class NodeRights {
   readonly #store: StateStore;
   readonly #guidance: Guidance;
   /**

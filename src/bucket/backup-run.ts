@@ -15,12 +15,12 @@ import type { MoverDeps } from "../volumes/move-run.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import type { Errand } from "./core/agenda.ts";
+import type { WorkItem } from "./core/agenda.ts";
 import { writerOf } from "./core/marks.ts";
 import { commandsBefore, policyOf, sampleBytes } from "./core/policy.ts";
 import { failure } from "./restic.ts";
 
-export interface ErrandRunDeps extends MoverDeps {
+export interface BackupRunDeps extends MoverDeps {
   readonly cluster: Pick<ClusterBackup, "backUp" | "verify">;
   readonly catalog: Pick<Catalog, "prepare" | "complete" | "expire" | "check">;
 }
@@ -31,21 +31,21 @@ type Marked = BackupResult & { readonly order?: number };
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
 
 /** Makes one backup or check, and records how it has ended. */
-export class ErrandRun {
-  readonly #errand: Errand;
-  readonly #deps: ErrandRunDeps;
+export class BackupRun {
+  readonly #item: WorkItem;
+  readonly #deps: BackupRunDeps;
   readonly #jobs: NodeJobs;
   readonly #bucket: Bucket | undefined;
   /** As they were at the start. */
   readonly #rows: readonly Backup[];
 
-  constructor(errand: Errand, deps: ErrandRunDeps) {
+  constructor(item: WorkItem, deps: BackupRunDeps) {
     const { view } = deps.store;
-    this.#errand = errand;
+    this.#item = item;
     this.#deps = deps;
     this.#jobs = new NodeJobs({ ...deps, view });
     this.#bucket = bucketOf(view);
-    this.#rows = errand.names.flatMap(name => backupOf(view, name) ?? []);
+    this.#rows = item.names.flatMap(name => backupOf(view, name) ?? []);
   }
 
   /** Never rejects. What is not recorded when the signal aborts, the next leader does again. */
@@ -53,7 +53,7 @@ export class ErrandRun {
     const { logger, clock } = this.#deps;
     try {
       if (this.#bucket === undefined) return;
-      if (this.#errand.kind === "backup") await this.#backUp(this.#bucket, signal);
+      if (this.#item.kind === "backup") await this.#backUp(this.#bucket, signal);
       else await this.#check(this.#bucket, signal);
     } catch (error) {
       if (signal.aborted) return;
@@ -64,7 +64,7 @@ export class ErrandRun {
 
   async #backUp(bucket: Bucket, signal: AbortSignal): Promise<void> {
     const { ids, clock, logger } = this.#deps;
-    const { nodeId, names } = this.#errand;
+    const { nodeId, names } = this.#item;
     const earlier = this.#rows[0]?.run;
     const isSame =
       earlier?.nodeId === nodeId && this.#rows.every(row => row.run?.id === earlier.id);
@@ -96,7 +96,7 @@ export class ErrandRun {
 
   async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Marked> {
     const { store, cluster, catalog } = this.#deps;
-    const { nodeId, obstacle } = this.#errand;
+    const { nodeId, obstacle } = this.#item;
     const names = this.#rows.map(row => row.id);
     const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
@@ -137,7 +137,7 @@ export class ErrandRun {
     const problem = await problemOf(catalog.expire(bucket, volumes, signal));
     signal.throwIfAborted();
     if (problem !== "") {
-      logger.warn("old backups are removed later", { volumes: this.#errand.names, error: problem });
+      logger.warn("old backups are removed later", { volumes: this.#item.names, error: problem });
     }
     await this.#write(({ cleanUp }) => {
       return { cleanUp: { atMs: problem === "" ? clock.nowMs() : cleanUp.atMs, problem } };
@@ -147,8 +147,8 @@ export class ErrandRun {
   /** The weekly check reads a sample. One that a user requests also restores the newest backup. */
   async #check(bucket: Bucket, signal: AbortSignal): Promise<void> {
     const { store, catalog, clock } = this.#deps;
-    const [name = ""] = this.#errand.names;
-    const isRequested = this.#errand.kind === "check";
+    const [name = ""] = this.#item.names;
+    const isRequested = this.#item.kind === "check";
     const atMs = clock.nowMs();
     const work = async (): Promise<void> => {
       if (isRequested) await this.#verify(bucket, name, signal);
@@ -165,7 +165,7 @@ export class ErrandRun {
     if (name === CLUSTER_BACKUP) return cluster.verify(bucket, signal);
     const repository = repositoryOf(bucket, name);
     const job = { action: "verify", stageId: ids.newId(), name, repository } as const;
-    await this.#jobs.run(this.#errand.nodeId || leader, job, signal);
+    await this.#jobs.run(this.#item.nodeId || leader, job, signal);
   }
 
   /** Skips the rows of a bucket that was replaced meanwhile. */

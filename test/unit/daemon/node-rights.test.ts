@@ -4,7 +4,7 @@ import { CONTROL_ACCESS } from "../../../src/control/rpc.ts";
 import { GROUP_ACCESS } from "../../../src/daemon/group/ask-group.ts";
 import { MEMBERSHIP_ACCESS } from "../../../src/daemon/group/group-service.ts";
 import { RAFT_ACCESS } from "../../../src/daemon/node/manager.ts";
-import { NodeStanding } from "../../../src/daemon/node/node-standing.ts";
+import { NodeRights } from "../../../src/daemon/node/node-rights.ts";
 import { DISPATCHER_ACCESS } from "../../../src/dispatcher/server.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import type { NodeRole } from "../../../src/model/state/rows.ts";
@@ -26,8 +26,8 @@ const FOLLOWER = { isCurrent: () => false, isLed: () => true };
 class Group {
   readonly clock = new VirtualClock(START_MS);
   readonly store = new MemoryStore(this.clock);
-  readonly leader = new NodeStanding(this.store, { isCurrent: () => true, isLed: () => true });
-  readonly follower = new NodeStanding(this.store, FOLLOWER);
+  readonly leader = new NodeRights(this.store, { isCurrent: () => true, isLed: () => true });
+  readonly follower = new NodeRights(this.store, FOLLOWER);
   readonly #ca: TestCa;
 
   constructor(ca: TestCa) {
@@ -60,8 +60,8 @@ class Group {
   }
 }
 
-function isDemoted(standing: NodeStanding, { nodeId, certPem }: Identity): boolean {
-  return standing.isDemoted(nodeId, validityOf(parseCertificate(certPem, "a certificate")));
+function isDemoted(rights: NodeRights, { nodeId, certPem }: Identity): boolean {
+  return rights.isDemoted(nodeId, validityOf(parseCertificate(certPem, "a certificate")));
 }
 
 t.test("a follower refuses demoted managers, and accepts new ones", async t => {
@@ -80,7 +80,7 @@ t.test("a follower refuses demoted managers, and accepts new ones", async t => {
   t.notOk(isDemoted(group.follower, first));
   group.setRole(worker, "worker");
   t.ok(isDemoted(group.follower, first));
-  const alone = new NodeStanding(group.store, { ...FOLLOWER, isLed: () => false });
+  const alone = new NodeRights(group.store, { ...FOLLOWER, isLed: () => false });
   t.notOk(
     isDemoted(alone, first),
     "without a leader the certificate is accepted: its owner may have been promoted and lead",
@@ -127,7 +127,7 @@ t.test("a follower refuses removed nodes, and learns about new ones", async t =>
     isDemoted(group.follower, unknown),
     "after two hours the follower's state is new enough to refuse an unknown manager",
   );
-  const restarted = new NodeStanding(group.store, FOLLOWER);
+  const restarted = new NodeRights(group.store, FOLLOWER);
   t.ok(isDemoted(restarted, removed), "a restarted manager knows the removal from its state");
 });
 
@@ -189,10 +189,10 @@ async function accessTable(): Promise<string> {
   const removed = await group.join("i".repeat(25), "manager");
   group.remove(removed.nodeId);
   callers.push(["removed managers", removed]);
-  const refused = (access: Access, standing: NodeStanding): string => {
+  const refused = (access: Access, rights: NodeRights): string => {
     const names = callers.filter(([, peer]) => {
-      const gone = peer !== null && standing.isRemoved(peer.nodeId);
-      const lost = peer?.role === "manager" && isDemoted(standing, peer);
+      const gone = peer !== null && rights.isRemoved(peer.nodeId);
+      const lost = peer?.role === "manager" && isDemoted(rights, peer);
       return (
         refusalOf(access, { peer, removed: gone, demoted: lost, expired: false, isLast: true }) !==
         null

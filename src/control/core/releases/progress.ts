@@ -1,14 +1,18 @@
-import type { ServiceStanding } from "../../../model/answers/stack-views.ts";
+import type { ServiceProgress } from "../../../model/answers/stack-views.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { verdictOf, works } from "../services/verdict.ts";
 
-export interface Standing extends Omit<ServiceStanding, "name"> {
+export interface ReleaseProgress extends Omit<ServiceProgress, "name"> {
   readonly wakeAtMs?: number | undefined;
 }
 
 /** What the verdict of a service means for a release. */
-export function standingOf(view: StateView, service: Service, nowMs: number): Standing {
+export function releaseProgressOf(
+  view: StateView,
+  service: Service,
+  nowMs: number,
+): ReleaseProgress {
   const verdict = verdictOf(view, service, nowMs);
   const { state, reason: text, isOverdue, wakeAtMs } = verdict;
   if (state === "failed" || state === "looping" || isOverdue) return { state: "failed", text };

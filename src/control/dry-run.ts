@@ -6,7 +6,7 @@ import type { OperationContext } from "./context.ts";
 import { copyOfState } from "./core/planning/state-copy.ts";
 
 /** A context in which operations change a copy of the state, and nothing else. */
-export async function trialOf(ctx: OperationContext): Promise<OperationContext> {
+export async function dryRunContext(ctx: OperationContext): Promise<OperationContext> {
   const tables = TABLE_NAMES.filter(name => name !== "tasks");
   const copy = await copyOfState(ctx, tables);
   return {

@@ -3,7 +3,7 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import t, { type Test } from "tap";
-import { lookAtName } from "../../../src/edge/acme/look.ts";
+import { checkReachable } from "../../../src/edge/acme/reachability.ts";
 import { newAccessRoot, signServer } from "../../../src/pki/access.ts";
 import { never } from "../../support/control-calls.ts";
 import { testRng } from "../../support/test-ca.ts";
@@ -28,17 +28,17 @@ t.test("every address of the name is asked", async t => {
     OTHER,
     httpPort,
   );
-  const look = (...addresses: string[]) =>
-    lookAtName(HOST, "thumb", never, {
+  const selfCheck = (...addresses: string[]) =>
+    checkReachable(HOST, "thumb", never, {
       addressesOf: async () => addresses,
       httpPort,
       httpsPort: 0,
     });
-  t.equal(await look(EDGE), "");
-  t.equal(await look(SILENT, EDGE), "", "the authority tries another address");
-  t.match(await look(EDGE, OTHER), `points to ${OTHER}, where another program answers`);
-  t.match(await look(SILENT), `points to ${SILENT}, where no host of this cluster answers`);
-  t.match(await look(), "the name has no address");
+  t.equal(await selfCheck(EDGE), "");
+  t.equal(await selfCheck(SILENT, EDGE), "", "the authority tries another address");
+  t.match(await selfCheck(EDGE, OTHER), `points to ${OTHER}, where another program answers`);
+  t.match(await selfCheck(SILENT), `points to ${SILENT}, where no host of this cluster answers`);
+  t.match(await selfCheck(), "the name has no address");
 });
 
 t.test("only a redirect to the same name with HTTPS is followed", async t => {
@@ -55,7 +55,7 @@ t.test("only a redirect to the same name with HTTPS is followed", async t => {
     response.writeHead(301, { Location: `https://${target}${url}` }).end();
   const httpPort = await listen(t, createServer(redirect), EDGE);
   const place = { addressesOf: async () => [EDGE], httpPort, httpsPort };
-  t.equal(await lookAtName(HOST, "thumb", never, place), "");
+  t.equal(await checkReachable(HOST, "thumb", never, place), "");
   target = "other.example.com";
-  t.match(await lookAtName(HOST, "thumb", never, place), "another program answers");
+  t.match(await checkReachable(HOST, "thumb", never, place), "another program answers");
 });

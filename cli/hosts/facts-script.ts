@@ -2,7 +2,7 @@
  * Prints what is known about a host, as lines of `name=value`, and changes nothing. It needs no
  * program that a fresh host lacks.
  */
-export const LOOK = `
+export const FACTS_SCRIPT = `
 say() { printf '%s=%s\\n' "$1" "$2"; }
 has() { command -v "$1" >/dev/null 2>&1; }
 release() { (if [ -r /etc/os-release ]; then . /etc/os-release; fi; eval "echo \\"\\\${$1:-}\\""); }
@@ -14,7 +14,7 @@ say system "$(release PRETTY_NAME)"
 if [ -d /run/systemd/system ]; then say has systemd; fi
 if has apt-get; then say has apt; fi
 if has docker; then say has docker-cli; fi
-if has bash && has timeout && has systemd-socket-activate; then say has trial; fi
+if has bash && has timeout && has systemd-socket-activate; then say has probe; fi
 say freeKib "$(df -Pk /var | awk 'NR == 2 { print $4 }')"
 say route "$(ip -4 route show default | sed -n '1s/.* dev \\([^ ]*\\).*/\\1/p')"
 ip -o -4 addr show scope global | while read -r _ device _ address _; do

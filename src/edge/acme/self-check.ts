@@ -3,33 +3,33 @@ import type { Change } from "../../model/state/change.ts";
 import type { SiteCertificate } from "../../model/state/rows.ts";
 import type { DutyDeps } from "../../state/on-changes.ts";
 
-const LOOK_TIMEOUT_MS = 5_000;
-const LOOK_RETRY_MS = 30_000;
+const CHECK_TIMEOUT_MS = 5_000;
+const CHECK_RETRY_MS = 30_000;
 /** Some networks cannot reach their own public address, so the order is placed after this time. */
-const LOOK_PATIENCE_MS = 10 * 60_000;
+const CHECK_PATIENCE_MS = 10 * 60_000;
 
-export interface FirstLooksDeps extends DutyDeps {
+export interface SelfCheckDeps extends DutyDeps {
   /** Returns why the edge does not answer at a name; empty if it does. Ends when the signal aborts. */
-  readonly look: (name: string, thumbprint: string, signal: AbortSignal) => Promise<string>;
+  readonly selfCheck: (name: string, thumbprint: string, signal: AbortSignal) => Promise<string>;
 }
 
 /**
  * Authorities limit failed orders, so the leader checks that a new name points to the cluster before it
  * orders. Returns the names that can be ordered now. The others are postponed together, in one write.
  */
-export async function passFirstLook(
+export async function passSelfCheck(
   names: readonly string[],
   thumbprint: string,
-  { store, clock, look }: FirstLooksDeps,
+  { store, clock, selfCheck }: SelfCheckDeps,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const newRow = (name: string): SiteCertificate | undefined => {
     const row = store.view.table("certificates").get(name);
-    return row !== undefined && needsLook(row, clock.nowMs()) ? row : undefined;
+    return row !== undefined && needsSelfCheck(row, clock.nowMs()) ? row : undefined;
   };
-  const deadline = startDeadline(clock, "the answer", LOOK_TIMEOUT_MS, signal);
+  const deadline = startDeadline(clock, "the answer", CHECK_TIMEOUT_MS, signal);
   const problems = await Promise.all(
-    names.map(name => (newRow(name) ? look(name, thumbprint, deadline.signal) : "")),
+    names.map(name => (newRow(name) ? selfCheck(name, thumbprint, deadline.signal) : "")),
   ).finally(deadline.done);
   signal.throwIfAborted();
   const passed: string[] = [];
@@ -38,7 +38,7 @@ export async function passFirstLook(
     const [row, problem = ""] = [newRow(id), problems[i]];
     if (row === undefined || problem === "") passed.push(id);
     else {
-      const fields = { problem, orderAtMs: clock.nowMs() + LOOK_RETRY_MS };
+      const fields = { problem, orderAtMs: clock.nowMs() + CHECK_RETRY_MS };
       postponed.push({ op: "patch", table: "certificates", id, fields, ifVersion: row.version });
     }
   });
@@ -46,8 +46,8 @@ export async function passFirstLook(
   return passed;
 }
 
-/** `swarmd edge retry` sets the time to 0, and so orders without a look. */
-function needsLook(row: SiteCertificate, nowMs: number): boolean {
+/** `swarmd edge retry` sets the time to 0, and so orders without a check. */
+function needsSelfCheck(row: SiteCertificate, nowMs: number): boolean {
   const isNew = row.certificatePem === "" && row.order === null && row.failures === 0;
-  return isNew && row.orderAtMs !== 0 && Math.abs(nowMs - row.createdAtMs) < LOOK_PATIENCE_MS;
+  return isNew && row.orderAtMs !== 0 && Math.abs(nowMs - row.createdAtMs) < CHECK_PATIENCE_MS;
 }

@@ -14,22 +14,22 @@ import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 
 /**
- * A still is a copy of a volume at one moment, which restic can read at its own pace. It is a volume
+ * A shadow copy holds a volume at one moment, for restic to read at its own pace. It is a volume
  * itself, so it is on the same file system. docs/design/bucket.md has the reasons for each step.
  */
 
-/** Its value is the name of the volume. */
-const STILL_LABEL = "swarmd.still";
+/** Its value is the name of the volume. Hosts have volumes with this label and these names. */
+const SHADOW_COPY_LABEL = "swarmd.still";
 const HASH_CHARS = 16;
 const ATTEMPTS_MAX = 2;
 /** Left for the services. */
 const SPARE_BYTES = 256 * MIB;
 
-function stillName(name: string): string {
+function shadowCopyName(name: string): string {
   return `swarmd-still-${createHash("sha256").update(name).digest("hex").slice(0, HASH_CHARS)}`;
 }
 
-interface Still {
+interface ShadowCopy {
   readonly from: string;
   readonly to: string;
   /** Changes when the volume gets another folder, and with each boot. */
@@ -46,10 +46,10 @@ export interface Moment {
   readonly pauseMs: number;
 }
 
-export class Stills {
+export class ShadowCopies {
   readonly #runDir: string;
   readonly #deps: PauseDeps;
-  /** The volumes whose stills are clones. */
+  /** The volumes whose shadow copies are clones. */
   readonly #cloned = new Set<string>();
 
   constructor(runDir: string, deps: PauseDeps) {
@@ -71,44 +71,44 @@ export class Stills {
   }
 
   /**
-   * Removes the stills that are clones. The next backup has no use for them, and they would take the
+   * Removes the shadow copies that are clones. The next backup has no use for them, and they would take the
    * disk's free space unchecked, with each block that a service overwrites.
    */
   async release(names: readonly string[]): Promise<void> {
     // Also after a job that was canceled.
     const docker = this.#deps.engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
     for (const name of names) {
-      if (this.#cloned.delete(name)) await orNull(docker.getVolume(stillName(name)).remove());
+      if (this.#cloned.delete(name)) await orNull(docker.getVolume(shadowCopyName(name)).remove());
     }
   }
 
   async #takeOnce(names: readonly string[], limitMs: number, signal: AbortSignal): Promise<Moment> {
     const { clock } = this.#deps;
-    const stills: Still[] = [];
+    const shadowCopies: ShadowCopy[] = [];
     let atMs = clock.nowMs();
-    for (const name of names) stills.push(await this.#prepare(name, limitMs > 0, signal));
+    for (const name of names) shadowCopies.push(await this.#prepare(name, limitMs > 0, signal));
     const finish = async (inner: AbortSignal): Promise<void> => {
       atMs = clock.nowMs();
-      for (const { from, to, isClone, flushedAtMs } of stills) {
+      for (const { from, to, isClone, flushedAtMs } of shadowCopies) {
         if (isClone) await outputOf([...WITH_DAEMON, ...CLONE, `${from}/.`, to], inner);
         else await finishCopy({ from, to, runDir: this.#runDir }, flushedAtMs, inner);
       }
     };
     const pauseMs =
       limitMs === 0 ? 0 : await whilePaused({ names, limitMs }, finish, this.#deps, signal);
-    for (const { from, origin } of stills) {
+    for (const { from, origin } of shadowCopies) {
       if ((await originOf(from)) === origin) continue;
       throw new SwarmError("unavailable", "the volume's data was replaced during the copy");
     }
-    return { folders: stills.map(({ to }) => to), atMs, pauseMs };
+    return { folders: shadowCopies.map(({ to }) => to), atMs, pauseMs };
   }
 
   /** Does all that can be done while the containers run. */
-  async #prepare(name: string, willPause: boolean, signal: AbortSignal): Promise<Still> {
+  async #prepare(name: string, willPause: boolean, signal: AbortSignal): Promise<ShadowCopy> {
     const { engine, clock } = this.#deps;
     const from = await folderOf(engine, name, signal);
-    const Name = stillName(name);
-    await engine.docker(signal).createVolume({ Name, Labels: { [STILL_LABEL]: name } });
+    const Name = shadowCopyName(name);
+    await engine.docker(signal).createVolume({ Name, Labels: { [SHADOW_COPY_LABEL]: name } });
     const to = await folderOf(engine, Name, signal);
     const origin = await originOf(from);
     const notePath = join(dirname(to), "flushed");
@@ -124,11 +124,11 @@ export class Stills {
     const flushedAtMs = clock.nowMs();
     await writeFile(notePath, `${origin} ${flushedAtMs}`);
     await flush(from, signal);
-    const still = { from, to, origin, isClone, flushedAtMs };
-    if (isClone) return still;
+    const shadowCopy = { from, to, origin, isClone, flushedAtMs };
+    if (isClone) return shadowCopy;
     await copyFolder({ from, to, runDir: this.#runDir }, willPause ? "any" : "vanished", signal);
     if (willPause) await prepareNextRound(to, flushedAtMs, signal);
-    return still;
+    return shadowCopy;
   }
 }
 
@@ -178,19 +178,19 @@ export async function needRoom(dir: string, bytes: number, what: string): Promis
   );
 }
 
-/** Removes the stills of all other volumes. */
-export async function keepStills(
+/** Removes the shadow copies of all other volumes. */
+export async function keepShadowCopies(
   engine: Engine,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
   const docker = engine.docker(signal, REMOVAL_TIMEOUT_MS);
   const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } =
-    await docker.listVolumes({ filters: { label: [STILL_LABEL] } });
+    await docker.listVolumes({ filters: { label: [SHADOW_COPY_LABEL] } });
   for (const { Name, Labels } of Volumes ?? []) {
-    const name = Labels?.[STILL_LABEL] ?? "";
+    const name = Labels?.[SHADOW_COPY_LABEL] ?? "";
     // Users choose the labels of their volumes, but not such a name.
-    if (Name === stillName(name) && !names.includes(name))
+    if (Name === shadowCopyName(name) && !names.includes(name))
       await orNull(docker.getVolume(Name).remove());
   }
 }

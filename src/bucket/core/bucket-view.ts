@@ -40,12 +40,12 @@ export function bucketView(view: StateView, nowMs: number, read: ReadDueTimes): 
   const bucket = bucketOf(view);
   if (bucket === undefined) return { address: "", isPaused: false, backups: [] };
   const backups = [CLUSTER_BACKUP, ...keptNames(view)].map(name => {
-    return standingOf(view, bucket, name, { nowMs, read });
+    return backupView(view, bucket, name, { nowMs, read });
   });
   return { address: bucket.address, isPaused: bucket.isPaused, backups };
 }
 
-function standingOf(
+function backupView(
   view: StateView,
   bucket: Bucket,
   name: string,
@@ -84,7 +84,7 @@ function standingOf(
         : null,
     isLost: !isCluster && homesOf(view, name).every(({ nodeId }) => isGone(nodeOf(view, nodeId))),
   };
-  return { ...shown, problem: problemOf(shown, row, bucket, nowMs) };
+  return { ...shown, problem: backupProblem(shown, row, bucket, nowMs) };
 }
 
 function dueOf(
@@ -120,7 +120,7 @@ function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => nu
   });
 }
 
-function problemOf(
+function backupProblem(
   { name, failure, check, lateAtMs, isLost, last }: Omit<BackupView, "problem">,
   { cleanUp, isAwaited }: BackupFields,
   bucket: Bucket,

@@ -7,13 +7,13 @@ import { exchange } from "./exchange.ts";
 const ADDRESSES_MAX = 16;
 
 /** Where the authority asks. */
-export interface LookPlace {
+export interface CheckTarget {
   addressesOf(name: string): Promise<readonly string[]>;
   readonly httpPort: number;
   readonly httpsPort: number;
 }
 
-const INTERNET: LookPlace = {
+const INTERNET: CheckTarget = {
   addressesOf: async name => (await lookup(name, { all: true })).map(({ address }) => address),
   httpPort: 80,
   httpsPort: 443,
@@ -24,7 +24,7 @@ const INTERNET: LookPlace = {
  * empty if it does. The authority may choose any address, and prefers IPv6. It tries another one only if
  * it gets no connection, so a wrong answer at one address is a problem, and silence is not.
  */
-export async function lookAtName(
+export async function checkReachable(
   name: string,
   thumbprint: string,
   signal: AbortSignal,
@@ -55,7 +55,7 @@ export async function lookAtName(
 /** Follows the redirect of a CDN to HTTPS. Like the authority, it accepts any certificate there. */
 async function askChallenge(
   { name, address, token }: Readonly<Record<"name" | "address" | "token", string>>,
-  { httpPort, httpsPort }: LookPlace,
+  { httpPort, httpsPort }: CheckTarget,
   signal: AbortSignal,
 ): Promise<string> {
   const place = `${name}/.well-known/acme-challenge/${token}`;

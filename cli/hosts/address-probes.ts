@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { CliError } from "../errors.ts";
-import { candidates, joiningAddress, type Trial, untriedAddress } from "./core/addresses.ts";
+import { candidates, joiningAddress, type Probe, untriedAddress } from "./core/addresses.ts";
 import { isMember, type SeenCluster, type SeenHost } from "./core/facts.ts";
 import type { Fleet } from "./fleet.ts";
 import { CLUSTER_PORT } from "./membership.ts";
@@ -25,10 +25,10 @@ export async function chooseAddresses(
   const fresh = usable.filter(({ facts }) => !isMember(facts));
   if (cluster === null) return forNewCluster(fleet, fresh, network);
   const targets = cluster.nodes.map(node => node.managerAddr).filter(addr => TARGET.test(addr));
-  const trials = await tryTargets(fleet, targets.length === 0 ? [] : fresh, targets, "");
+  const probes = await tryTargets(fleet, targets.length === 0 ? [] : fresh, targets, "");
   const addresses = new Map<string, string>();
   for (const { host, facts } of fresh) {
-    const address = joiningAddress(facts, trials.get(host), targets, network);
+    const address = joiningAddress(facts, probes.get(host), targets, network);
     if (address !== null) addresses.set(host, address);
     else {
       const cause = `it cannot connect to a manager at ${targets.join(", ")}`;
@@ -47,13 +47,13 @@ async function forNewCluster(
   if (first === undefined) return new Map();
   const own = candidates(first.facts, network);
   const canTry = first.facts.canTry && own.length > 0 && others.some(({ facts }) => facts.canTry);
-  const trials = canTry
+  const probes = canTry
     ? await tryHost(fleet, first.host, others, own.map(targetAt), CLUSTER_PORT)
     : new Map();
   const missing = (address: string): string[] =>
-    [...trials].filter(([, trial]) => !trial.has(targetAt(address))).map(([host]) => host);
+    [...probes].filter(([, probe]) => !probe.has(targetAt(address))).map(([host]) => host);
   const address =
-    trials.size === 0
+    probes.size === 0
       ? untriedAddress(first.facts, network)
       : own.find(one => missing(one).length === 0);
   if (address === undefined) {
@@ -65,7 +65,7 @@ async function forNewCluster(
   }
   const joining = others.map(({ host, facts }): [string, string] => [
     host,
-    joiningAddress(facts, trials.get(host), [targetAt(address)], network) ?? "",
+    joiningAddress(facts, probes.get(host), [targetAt(address)], network) ?? "",
   ]);
   return new Map([[first.host, address], ...joining]);
 }
@@ -86,14 +86,14 @@ export async function cutOffFrom(
 ): Promise<readonly string[]> {
   const target = `${address}:${port}`;
   if (!TARGET.test(target) || !all.some(one => one.host === host && one.facts.canTry)) return [];
-  const trials = await tryHost(
+  const probes = await tryHost(
     fleet,
     host,
     all.filter(one => one.host !== host),
     [target],
     port,
   );
-  return [...trials].filter(([, trial]) => !trial.has(target)).map(([name]) => name);
+  return [...probes].filter(([, probe]) => !probe.has(target)).map(([name]) => name);
 }
 
 /** The host answers with a random word, because a stranger may have its private address elsewhere. */
@@ -103,7 +103,7 @@ async function tryHost(
   others: readonly SeenHost[],
   targets: readonly string[],
   port: number,
-): Promise<ReadonlyMap<string, Trial>> {
+): Promise<ReadonlyMap<string, Probe>> {
   const word = randomUUID();
   const listener = await fleet.host(host).connection.hold(answerWith(word, port));
   try {
@@ -119,13 +119,13 @@ async function tryTargets(
   hosts: readonly SeenHost[],
   targets: readonly string[],
   word: string,
-): Promise<ReadonlyMap<string, Trial>> {
+): Promise<ReadonlyMap<string, Probe>> {
   const names = hosts.filter(({ facts }) => facts.canTry).map(({ host }) => host);
-  const trials = await fleet.each(names, async (host): Promise<[string, Trial]> => {
+  const probes = await fleet.each(names, async (host): Promise<[string, Probe]> => {
     const lines = (await host.run(connectTo(targets, word))).matchAll(/^(\S+) ([\d.]+)$/gm);
     return [host.name, new Map([...lines].map(([, target = "", source = ""]) => [target, source]))];
   });
-  return new Map(trials);
+  return new Map(probes);
 }
 
 /** Defines `answers ADDRESS:PORT WORD`. Without a word, an accepted connection is enough. */

@@ -19,7 +19,7 @@ export interface SignableNode {
   readonly name: NodeName;
 }
 
-export interface TrialDeps {
+export interface RootProbeDeps {
   /**
    * Returns a certificate of `root`, from the cluster's own key or from the external CA that has
    * the key.
@@ -29,7 +29,7 @@ export interface TrialDeps {
 }
 
 /** Signs with the root's own key. */
-export function signTrialNode(
+export function signProbeNode(
   { publicKey, name }: SignableNode,
   root: RootCa,
   { clock, rng }: { readonly clock: Clock; readonly rng: Rng },
@@ -39,7 +39,7 @@ export function signTrialNode(
 }
 
 /** Throws invalid_argument with OpenSSL's error if nodes of `root` refuse each other. */
-export async function tryRoot(root: RootCa, deps: TrialDeps): Promise<void> {
+export async function tryRoot(root: RootCa, deps: RootProbeDeps): Promise<void> {
   const node = await newNode(root, deps);
   await shakeHands(node, node).catch((error: unknown) => {
     throw unusable(`nodes with its certificates would reject each other: ${errorMessage(error)}`);
@@ -53,7 +53,7 @@ export async function tryRoot(root: RootCa, deps: TrialDeps): Promise<void> {
 export async function tryChange(
   present: RootCa,
   next: RootCa & { readonly crossSignedPem: string },
-  deps: TrialDeps,
+  deps: RootProbeDeps,
 ): Promise<void> {
   const waiting = await newNode(present, deps);
   const { certPem, keyPem } = await newNode(next, deps);
@@ -76,7 +76,7 @@ export async function tryChange(
   }
 }
 
-async function newNode(root: RootCa, { sign, ids }: TrialDeps): Promise<Credentials> {
+async function newNode(root: RootCa, { sign, ids }: RootProbeDeps): Promise<Credentials> {
   const { privateKey, keyPem } = await newKeyPair();
   const name = { nodeId: ids.newId(), clusterId: ids.newId(), role: "manager" as const };
   const asked = { csrPem: makeCsr(privateKey), publicKey: createPublicKey(privateKey), name };

@@ -7,14 +7,14 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { SwarmError } from "../../src/base/errors.ts";
 import { whilePaused } from "../../src/bucket/host/pause.ts";
-import { Stills } from "../../src/bucket/host/stills.ts";
+import { ShadowCopies } from "../../src/bucket/host/shadow-copies.ts";
 import { realClock } from "../../src/system/real.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
 import { DESCRIBE_FILES, MAKE_BUILD, MAKE_HOLES, REPLACE_BUILD } from "../support/odd-files.ts";
 
-/** A still is one moment. These tests have the real rsync, and an Engine that can be disturbed. */
+/** A shadow copy is one moment. These tests have the real rsync, and an Engine that can be disturbed. */
 
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
@@ -25,7 +25,7 @@ const sh = (script: string, dir: string): string =>
   execFileSync("sh", ["-ec", script, "sh", dir], { encoding: "latin1" });
 
 // The process that guards a pause outlives a failure for a moment, and waits for an Engine that is gone.
-const engineSocket = join(tmpdir(), `swarmd-stills-${process.pid}.sock`);
+const engineSocket = join(tmpdir(), `swarmd-shadow-${process.pid}.sock`);
 createServer((_, answer) => answer.writeHead(204).end())
   .listen(engineSocket)
   .unref();
@@ -34,14 +34,14 @@ function world(t: Test) {
   const root = t.testdir();
   const disk = new FolderEngine(root);
   const deps = { engine: disk.engine, engineSocket, clock: realClock };
-  const stills = new Stills(join(root, "run"), deps);
+  const shadowCopies = new ShadowCopies(join(root, "run"), deps);
   disk.containers.set("db", ["data"]);
   return {
     root,
     disk,
     source: disk.folder("data"),
-    still: async (limitMs = LIMIT_MS) =>
-      (await stills.take(["data"], limitMs, signal)).folders[0] ?? "",
+    shadowCopy: async (limitMs = LIMIT_MS) =>
+      (await shadowCopies.take(["data"], limitMs, signal)).folders[0] ?? "",
     pause: (meanwhile: () => void) => {
       const work = async (): Promise<void> => {
         await nextMs();
@@ -158,55 +158,62 @@ t.test("a copy without containers fails if a job comes and goes", async t => {
   );
 });
 
-t.test("a still is made again if a container has ended before its pause", { skip }, async t => {
-  const { disk, source, still } = world(t);
-  disk.onCall = call => {
-    if (call !== "pause") return;
-    sh('echo checkpoint >"$1/last"', source);
-    disk.stop("db");
-  };
-  t.ok(existsSync(join(await still(), "last")));
-});
+t.test(
+  "a shadow copy is made again if a container has ended before its pause",
+  { skip },
+  async t => {
+    const { disk, source, shadowCopy } = world(t);
+    disk.onCall = call => {
+      if (call !== "pause") return;
+      sh('echo checkpoint >"$1/last"', source);
+      disk.stop("db");
+    };
+    t.ok(existsSync(join(await shadowCopy(), "last")));
+  },
+);
 
 for (const [what, change] of [
   ["files with the same size and time", REPLACE_BUILD],
   ["new holes", MAKE_HOLES],
 ] as const) {
-  for (const when of ["between two stills", "just before the pause", "without a pause"]) {
-    t.test(`a still has ${what}, made ${when}`, { skip }, async t => {
-      const { disk, source, still } = world(t);
+  for (const when of ["between two shadow copies", "just before the pause", "without a pause"]) {
+    t.test(`a shadow copy has ${what}, made ${when}`, { skip }, async t => {
+      const { disk, source, shadowCopy } = world(t);
       const limitMs = when === "without a pause" ? 0 : LIMIT_MS;
       sh(MAKE_BUILD, source);
-      await still(limitMs);
+      await shadowCopy(limitMs);
       if (when !== "just before the pause") sh(change, source);
       else disk.onCall = call => call === "pause" && sh(change, source);
-      const copy = await still(limitMs);
+      const copy = await shadowCopy(limitMs);
       t.equal(sh(DESCRIBE_FILES, copy), sh(DESCRIBE_FILES, source));
       t.ok(Number(sh('du -sk "$1" | cut -f1', copy)) < 1024);
     });
   }
 }
 
-t.test("a still touches no unchanged file, and none behind a link", { skip }, async t => {
-  const { root, source, still } = world(t);
+t.test("a shadow copy touches no unchanged file, and none behind a link", { skip }, async t => {
+  const { root, source, shadowCopy } = world(t);
   sh(`${MAKE_BUILD}\nmkdir ../outside; cp -p small ../outside; ln -s "$1/../outside" link`, source);
-  const copy = await still();
+  const copy = await shadowCopy();
   const changedAt = (): readonly number[] =>
     [join(copy, "small"), join(root, "volumes/data/outside/small")].map(
       path => statSync(path).ctimeMs,
     );
   const before = changedAt();
   sh('cd "$1"; rm link; mkdir link; echo 3 >link/small', source);
-  await still();
+  await shadowCopy();
   t.same(changedAt(), before);
   t.equal(sh(DESCRIBE_FILES, copy), sh(DESCRIBE_FILES, source));
 });
 
 t.test("a full disk is named, with what to do", { skip }, async t => {
-  const { disk, still } = world(t);
+  const { disk, shadowCopy } = world(t);
   // The probe beside the copy is the first thing that a backup writes.
-  const copy = await still();
+  const copy = await shadowCopy();
   sh('ln -s /dev/full "$1/../probe"', copy);
-  await t.rejects(still(), /the node's disk is full, and a backup first copies data there: free/);
+  await t.rejects(
+    shadowCopy(),
+    /the node's disk is full, and a backup first copies data there: free/,
+  );
   t.equal(disk.paused.size, 0);
 });
