@@ -6,7 +6,7 @@ import { CliError } from "./errors.ts";
  * Calls `work` for each item, also after a failure. Reports all failures at the end, with exit code
  * 1. Ctrl-C leaves out the items that have not begun.
  */
-export async function eachOf(
+export async function changeEach(
   context: CliContext,
   refs: readonly string[],
   work: (ref: string) => Promise<void>,

@@ -7,7 +7,7 @@ import type { AccessView } from "../../src/model/answers/access-view.ts";
 import { USE_STEP_MS } from "../../src/model/state/access-entries.ts";
 import { contextFile } from "../access/context-file.ts";
 import { type AccessLogFlags, printAccessLog } from "../access/log.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { humanDuration } from "../format/human.ts";
@@ -111,7 +111,7 @@ export function addAccessCommands(program: Command, context: CliContext): void {
     .description("Revoke a user's access, and close open connections")
     .argument("<person...>")
     .action((names: string[]) =>
-      eachOf(context, names, async name => {
+      changeEach(context, names, async name => {
         await context.client().own("DELETE /swarmd/v1/access/{name}", { params: { name } });
         context.out(`${name}\n`);
       }),

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { CronJob } from "../../src/model/answers/cron-job.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { lastText, nextText, resultText } from "../cron-jobs.ts";
 import { capitalize } from "../format/human.ts";
@@ -45,7 +45,7 @@ export function addCronCommands(program: Command, context: CliContext): void {
       .description(description)
       .argument("<job...>")
       .action((refs: string[]) =>
-        eachOf(context, refs, async ref => {
+        changeEach(context, refs, async ref => {
           await context.client().own(`POST /swarmd/v1/cron/{ref}/${action}`, { params: { ref } });
           context.out(`${ref}\n`);
         }),

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { LeaseView } from "../../src/model/answers/data-path-status.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
@@ -41,7 +41,7 @@ export function addLeaseCommands(group: Command, context: CliContext): void {
     .description("Release the addresses of standalone containers that no longer exist")
     .argument("<lease...>")
     .action((refs: string[]) =>
-      eachOf(context, refs, async ref => {
+      changeEach(context, refs, async ref => {
         await context.client().own("DELETE /swarmd/v1/leases/{ref}", { params: { ref } });
         context.out(`${ref}\n`);
       }),

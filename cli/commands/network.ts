@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { collect, offSwitch } from "../argv.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import { filtersQuery, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { inspectObjects } from "../format/inspect.ts";
@@ -138,7 +138,7 @@ function addRemoveCommand(group: Command, context: CliContext): void {
     .argument("<network...>")
     .option("-f, --force", "do not fail for a network that does not exist")
     .action((refs: string[], flags: { readonly force?: boolean }) =>
-      eachOf(context, refs, async ref => {
+      changeEach(context, refs, async ref => {
         const path = `/networks/${encodeURIComponent(ref)}`;
         const removed = context.client().call("DELETE", path);
         const answer = await (flags.force === true ? orNull(removed) : removed);

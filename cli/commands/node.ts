@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { collect } from "../argv.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import { ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -173,7 +173,7 @@ export function addNodeCommands(program: Command, context: CliContext): void {
     .argument("<node...>")
     .option("-f, --force", "force remove a node from the swarm")
     .action((refs: string[], flags: { readonly force?: boolean }) =>
-      eachOf(context, refs, async ref => {
+      changeEach(context, refs, async ref => {
         await deleteNode(context, ref, flags.force === true);
         context.out(`${ref}\n`);
       }),

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ReceiverView } from "../../src/model/answers/receiver-view.ts";
 import { MESSAGE_FORMATS } from "../../src/model/state/receiver-rows.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { humanDuration } from "../format/human.ts";
@@ -92,7 +92,7 @@ export function addNotifyCommands(program: Command, context: CliContext): void {
     .description("Remove receivers")
     .argument("<name...>")
     .action((names: string[]) =>
-      eachOf(context, names, async name => {
+      changeEach(context, names, async name => {
         await context.client().own("DELETE /swarmd/v1/receivers/{name}", { params: { name } });
         context.out(`${name}\n`);
       }),

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { errorMessage } from "../../src/base/errors.ts";
 import { collect } from "../argv.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import { filtersQuery } from "../client.ts";
 import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
@@ -171,7 +171,7 @@ export function addObjectCommands(program: Command, context: CliContext): void {
       .description(`Remove one or more ${noun}s`)
       .argument(`<${noun}...>`)
       .action((refs: string[]) =>
-        eachOf(context, refs, async ref => {
+        changeEach(context, refs, async ref => {
           await context.client().call("DELETE", path(ref));
           context.out(`${ref}\n`);
         }),

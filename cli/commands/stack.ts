@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { groupBy } from "../../src/base/group-by.ts";
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { offSwitch } from "../argv.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import { filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -71,7 +71,7 @@ async function remove(
   { detachOff, timeout }: RemoveFlags,
 ): Promise<void> {
   const waits = detachOff === true || timeout !== undefined;
-  await eachOf(context, stacks, async stack => {
+  await changeEach(context, stacks, async stack => {
     const removed = await removeAll(context, stack);
     if (removed === 0) context.warn(`Nothing found in stack: ${stack}`);
     else if (waits) await untilGone(context, stack, timeout);

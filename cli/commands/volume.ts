@@ -3,7 +3,7 @@ import { dataText, type MoveView } from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { backUp, lastText, listBackups } from "../bucket/backups.ts";
 import { restoreVolume } from "../bucket/restore.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -88,7 +88,7 @@ async function list(
 /** A volume that only `ls --all` shows must be named with its node: a script may have meant another. */
 async function remove(context: CliContext, refs: readonly string[]): Promise<void> {
   const client = context.client();
-  await eachOf(context, refs, async ref => {
+  await changeEach(context, refs, async ref => {
     const listed = (await client.own("GET /swarmd/v1/volumes")).filter(one => matches(one, ref));
     const params = onlyOne(listed, ref) ?? placeIn(ref);
     if (params === null) {
@@ -128,7 +128,7 @@ async function release(
   flags: { readonly force?: boolean },
 ): Promise<void> {
   const client = context.client();
-  await eachOf(context, refs, async ref => {
+  await changeEach(context, refs, async ref => {
     const params = { ref };
     const { volumes, hostname } = await client.own("GET /swarmd/v1/replicas/{ref}/tie", { params });
     for (const name of volumes) {

@@ -1,7 +1,7 @@
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
-import { eachOf } from "../changes.ts";
+import { changeEach } from "../changes.ts";
 import { dictOf } from "../compose-file/core/dict.ts";
 import { volumeOf } from "../compose-file/core/model.ts";
 import type { CliContext } from "../context.ts";
@@ -65,7 +65,7 @@ export async function down(
     .map(({ name, hostname }) => `${name} on ${hostname}`);
   if (kept.length > 0) context.out(`Keeping volumes: ${kept.join(", ")}\n`);
   const volumes = new Map(own.map(volume => [`${volume.hostname}/${volume.name}`, volume]));
-  await eachOf(context, [...volumes.keys()], async place => {
+  await changeEach(context, [...volumes.keys()], async place => {
     const { nodeId: node = "", name = "" } = volumes.get(place) ?? {};
     context.out(`Removing volume ${place}\n`);
     await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node, name } });

@@ -14,7 +14,7 @@ import type { Project } from "./core/project.ts";
 import type { InspectPath } from "./core/project-paths.ts";
 import type { ImageSource, PathFacts, ReadyImages, Sources } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
-import { volumeChanges } from "./core/volume-changes.ts";
+import { fillChanges } from "./core/volume-changes.ts";
 import { inspectPath } from "./path-content.ts";
 import { type HeldImage, prepareSources } from "./prepare-sources.ts";
 import { PathVolumes } from "./remember.ts";
@@ -69,7 +69,7 @@ export async function prepare(
       if (typeof view?.facts === "string")
         return [`cannot be compared on ${view.host}: ${view.facts}`];
       const paths = data.map(path => path || SINGLE_FILE);
-      return volumeChanges(view?.content ?? [], { image, tree: tree(), data: paths });
+      return fillChanges(view?.content ?? [], { image, tree: tree(), data: paths });
     },
   });
   const send = async (): Promise<Translation> => translated(await prepared.send());

@@ -8,7 +8,7 @@ import { afterJobs, type JobWaitFlags } from "../releases/job-wait.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
 import { ofStack } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
-import { planText } from "./core/plan-text.ts";
+import { projectPlanText } from "./core/plan-text.ts";
 import type { Translation } from "./core/translate.ts";
 import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
 import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
@@ -71,7 +71,7 @@ export async function up(
   const outcome = await deploy(planned, { plan: true });
   const staying = orphans.filter(one => !Remove.includes(one));
   context.out(
-    planText({ project, translation: planned, sources: lines, outcome, orphans: staying }),
+    projectPlanText({ project, translation: planned, sources: lines, outcome, orphans: staying }),
   );
   const imports = importLines(project, planned, outcome);
   if (flags.start === false && flags.dryRun !== true) {

@@ -57,7 +57,7 @@ function planOf({ hosts }: Takeover, progress: Progress | null): ClusterPlan {
   return { hosts: hosts.map(planHost), others: [] };
 }
 
-export function hostTable(takeover: Takeover, progress: Progress | null): string {
+export function takeoverTable(takeover: Takeover, progress: Progress | null): string {
   return formatTable(
     ["HOST", "SYSTEM", "PLAN"],
     planRows(planOf(takeover, progress), seenOf(takeover)),

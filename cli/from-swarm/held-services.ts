@@ -5,7 +5,13 @@ import { CliError } from "../errors.ts";
 import { until } from "../hosts/until.ts";
 import type { ApiService, ApiTask } from "../types.ts";
 import { withDataLabels } from "./core/copies.ts";
-import { type Hold, hasLimitedRestarts, holdOf, namesakeIn, withHold } from "./core/holds.ts";
+import {
+  type Hold,
+  hasLimitedRestarts,
+  namesakeIn,
+  takeoverHoldOf,
+  withHold,
+} from "./core/holds.ts";
 import { byService, isLive } from "./core/slots.ts";
 import { settingsOf, type Workload } from "./core/swarm.ts";
 import { runningTasks, setAvailability, untilRunning } from "./nodes.ts";
@@ -54,7 +60,7 @@ export async function readHeld(
   const held: Held[] = [];
   const emptied: Held[] = [];
   for (const service of await swarm.get<ApiService[]>("/services")) {
-    const hold = holdOf(service.Spec);
+    const hold = takeoverHoldOf(service.Spec);
     if (hold === null) continue;
     const { name, replicas, isGlobal, mounts } = settingsOf(service);
     const isFree = allowEmpty.includes(name);

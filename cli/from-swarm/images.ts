@@ -9,7 +9,7 @@ import { registryAuth } from "../stack/requests/registry-auth.ts";
 import { authHeader, withDigest } from "../stack/requests/service-image.ts";
 import type { ApiService } from "../types.ts";
 import { type Finding, note } from "./core/findings.ts";
-import { type ListedContainer, serviceOf, settingsOf } from "./core/swarm.ts";
+import { type ListedContainer, settingsOf, swarmServiceOf } from "./core/swarm.ts";
 import { swarmManager, type Takeover } from "./takeover.ts";
 
 /**
@@ -48,7 +48,7 @@ export async function findImages(
     const own = await orNull(swarmManager(takeover).get<{ Id: string }>(`/images/${image}/json`));
     if (own === null) continue;
     const names = users.get(image)?.map(({ name }) => name) ?? [];
-    const tasks = running.flat().filter(container => names.includes(serviceOf(container)));
+    const tasks = running.flat().filter(container => names.includes(swarmServiceOf(container)));
     if (tasks.every(({ ImageID }) => ImageID === own.Id)) ofManager.push(image);
     else findings.push(differing(image));
   }

@@ -15,7 +15,7 @@ import {
   type ServiceCopy,
   serviceCopies,
 } from "./copy.ts";
-import { findingsOf } from "./core/findings.ts";
+import { surveyFindings } from "./core/findings.ts";
 import { type Choices, movedServices, type OldSwarm } from "./core/swarm.ts";
 import { summary, volumeRows } from "./core/words.ts";
 import {
@@ -23,8 +23,8 @@ import {
   findingsOfHosts,
   findingsOfNodes,
   formCluster,
-  hostTable,
   passFirewalls,
+  takeoverTable,
 } from "./form.ts";
 import { findImages } from "./images.ts";
 import { readEngine, readSwarm } from "./read.ts";
@@ -71,14 +71,14 @@ export async function prepare(
   const services = movedServices(old, choices);
   const images = await findImages(takeover, services);
   const replaced = progress === null ? [] : await findingsOfReplaced(progress.manager, old);
-  context.out(`${summary(old)}\n${hostTable(takeover, progress)}`);
+  context.out(`${summary(old)}\n${takeoverTable(takeover, progress)}`);
   const volumes = volumeRows(engines);
   if (volumes.length > 0)
     context.out(`\n${formatTable(["VOLUME", "STAYS ON", "SERVICE"], volumes)}`);
   report(takeover, [
     ...ofNodes,
     ...ofHosts,
-    ...findingsOf({ old, engines, choices }),
+    ...surveyFindings({ old, engines, choices }),
     ...images.findings,
     ...replaced,
   ]);

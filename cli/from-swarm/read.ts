@@ -7,8 +7,8 @@ import {
   type ApiNetwork,
   type ListedContainer,
   type OldSwarm,
-  serviceOf,
   settingsOf,
+  swarmServiceOf,
   type Workload,
 } from "./core/swarm.ts";
 import { isAnonymous } from "./core/words.ts";
@@ -71,7 +71,7 @@ async function filledAnonymousVolumes(
   containers: readonly ListedContainer[],
 ): Promise<readonly string[]> {
   const names = containers
-    .filter(one => one.State === "running" && serviceOf(one) !== "")
+    .filter(one => one.State === "running" && swarmServiceOf(one) !== "")
     .flatMap(({ Mounts }) => (Mounts ?? []).map(({ Name = "" }) => Name))
     .filter(isAnonymous);
   if (names.length === 0) return [];

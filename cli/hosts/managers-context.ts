@@ -23,7 +23,7 @@ export async function writeManagers(
   const missing = new Map(
     managers.flatMap(node => {
       const route = labelledRoute(node);
-      return route === null ? [] : [[placeOf(route), node] as const];
+      return route === null ? [] : [[hostAndPort(route), node] as const];
     }),
   );
   // Any of the known addresses may be that of a manager without a label.
@@ -60,10 +60,10 @@ async function writeAllHosts(name: string, managerUrl: string): Promise<void> {
 }
 
 async function placeOfUrl(url: string): Promise<string> {
-  return placeOf(await routeTo(parseSshHost(url)));
+  return hostAndPort(await routeTo(parseSshHost(url)));
 }
 
 /** HOST[:PORT], without the user. */
-function placeOf({ address }: SshRoute): string {
+function hostAndPort({ address }: SshRoute): string {
   return address.replace(/^.*@/, "");
 }

@@ -1,4 +1,4 @@
-import { againIfOutdated, eachOf } from "../changes.ts";
+import { againIfOutdated, changeEach } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
@@ -35,7 +35,7 @@ export async function setRole(
   role: "manager" | "worker",
 ): Promise<void> {
   const client = context.client();
-  await eachOf(context, refs, async ref => {
+  await changeEach(context, refs, async ref => {
     const node = await readNode(client, ref);
     if (node.Spec.Role === role) {
       context.out(`Node ${ref} is already a ${role}.\n`);

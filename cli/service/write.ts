@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { activeScale, followsLoadText } from "../../src/model/service/replicas.ts";
-import { againIfOutdated, eachOf } from "../changes.ts";
+import { againIfOutdated, changeEach } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -204,7 +204,7 @@ export async function scale(
   // For a service that is named twice, the last word counts.
   const wanted = new Map(words.map(parseScale));
   const scaled: string[] = [];
-  await eachOf(context, [...wanted.keys()], async ref => {
+  await changeEach(context, [...wanted.keys()], async ref => {
     const count = wanted.get(ref) ?? 0;
     const { service, answer } = await change(context.client(), ref, draft => {
       checkScalable({ ...draft }, count);
@@ -226,7 +226,7 @@ function checkScalable(spec: ServiceSpec, count: number): void {
 }
 
 export async function remove(context: CliContext, refs: readonly string[]): Promise<void> {
-  await eachOf(context, refs, async ref => {
+  await changeEach(context, refs, async ref => {
     await context.client().call("DELETE", servicePath(ref));
     context.out(`${ref}\n`);
   });

@@ -10,14 +10,14 @@ import {
 } from "../model/state/bucket-rows.ts";
 import { type Change, isStale } from "../model/state/change.ts";
 import { backupOf, bucketOf } from "../model/volumes/backups.ts";
-import { repositoryOf } from "../recovery/repositories.ts";
+import { resticRepository } from "../recovery/repositories.ts";
 import type { MoverDeps } from "../volumes/move-run.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
 import type { WorkItem } from "./core/agenda.ts";
 import { writerOf } from "./core/marks.ts";
-import { commandsBefore, policyOf, sampleBytes } from "./core/policy.ts";
+import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
 import { failure } from "./restic.ts";
 
 export interface BackupRunDeps extends MoverDeps {
@@ -113,9 +113,9 @@ export class BackupRun {
     const before = commandsBefore(store.view, nodeId, names);
     if (typeof before === "string") throw failure(before);
     const volumes = this.#rows.map(({ id: name, generation }) => {
-      return { name, generation, repository: repositoryOf(bucket, name) };
+      return { name, generation, repository: resticRepository(bucket, name) };
     });
-    const { pauseLimitMs } = policyOf(store.view, first?.id ?? "");
+    const { pauseLimitMs } = backupPolicyOf(store.view, first?.id ?? "");
     const job = {
       action: "backup",
       volumes,
@@ -133,8 +133,11 @@ export class BackupRun {
 
   async #cleanUp(bucket: Bucket, signal: AbortSignal): Promise<void> {
     const { store, catalog, clock, logger } = this.#deps;
-    const volumes = this.#rows.map(({ id }) => ({ name: id, keep: policyOf(store.view, id).keep }));
-    const problem = await problemOf(catalog.expire(bucket, volumes, signal));
+    const volumes = this.#rows.map(({ id }) => ({
+      name: id,
+      keep: backupPolicyOf(store.view, id).keep,
+    }));
+    const problem = await failureMessage(catalog.expire(bucket, volumes, signal));
     signal.throwIfAborted();
     if (problem !== "") {
       logger.warn("old backups are removed later", { volumes: this.#item.names, error: problem });
@@ -155,7 +158,7 @@ export class BackupRun {
       const last = this.#rows[0]?.last ?? null;
       await catalog.check(bucket, { name, last }, sampleBytes(store.view), signal);
     };
-    const check = { atMs, problem: await problemOf(work()) };
+    const check = { atMs, problem: await failureMessage(work()) };
     await this.#write(() => (isRequested ? { check, isCheckRequested: false } : { check }), signal);
   }
 
@@ -163,7 +166,7 @@ export class BackupRun {
   async #verify(bucket: Bucket, name: string, signal: AbortSignal): Promise<void> {
     const { cluster, ids, nodeId: leader } = this.#deps;
     if (name === CLUSTER_BACKUP) return cluster.verify(bucket, signal);
-    const repository = repositoryOf(bucket, name);
+    const repository = resticRepository(bucket, name);
     const job = { action: "verify", stageId: ids.newId(), name, repository } as const;
     await this.#jobs.run(this.#item.nodeId || leader, job, signal);
   }
@@ -188,6 +191,6 @@ export class BackupRun {
 }
 
 /** Empty if the work succeeds. */
-function problemOf(work: Promise<unknown>): Promise<string> {
+function failureMessage(work: Promise<unknown>): Promise<string> {
   return work.then(() => "", errorMessage);
 }

@@ -9,7 +9,7 @@ import {
   type Retention,
 } from "../model/state/bucket-rows.ts";
 import { plural } from "../model/text/amounts.ts";
-import { repositoryOf } from "../recovery/repositories.ts";
+import { resticRepository } from "../recovery/repositories.ts";
 import {
   isForeign,
   MARKS_DIR,
@@ -147,7 +147,7 @@ export class Catalog {
     signal: AbortSignal,
   ): Promise<number> {
     const files = openFiles(bucket, this.#clock, signal);
-    const dirs = names.map(name => `${repositoryOf(bucket, name).path}/${MARKS_DIR}`);
+    const dirs = names.map(name => `${resticRepository(bucket, name).path}/${MARKS_DIR}`);
     const earlier = await this.#ownMarks(files, bucket);
     let last = Math.max(earlier[0]?.order ?? 0, this.#lastOrder());
     // A copy of a bucket may lack its own mark.
@@ -215,7 +215,7 @@ export class Catalog {
     if (!isRecorded) return repository.create();
     if (await repository.exists()) return;
     throw failure(
-      `the bucket has lost the backups in ${repositoryOf(access, name).path}: check its address or ` +
+      `the bucket has lost the backups in ${resticRepository(access, name).path}: check its address or ` +
         "its mount. If they are gone permanently, start anew: swarmd bucket resume --force",
     );
   }
@@ -235,7 +235,7 @@ export class Catalog {
     signal: AbortSignal,
     cacheDir: string | null = this.#cacheDir,
   ): BackupRepository {
-    return new BackupRepository(repositoryOf(access, name), cacheDir, this.#clock, signal);
+    return new BackupRepository(resticRepository(access, name), cacheDir, this.#clock, signal);
   }
 
   #quickly<T>(

@@ -14,7 +14,7 @@ import { givenName, nameOnNode } from "../model/service/options/cluster-image.ts
 import { type Bucket, type BucketAccess, CLUSTER_BACKUP } from "../model/state/bucket-rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { loadBackup } from "../recovery/backup.ts";
-import { repositoryOf } from "../recovery/repositories.ts";
+import { resticRepository } from "../recovery/repositories.ts";
 import { checkAccess } from "./core/address.ts";
 import { writerOf } from "./core/marks.ts";
 import { type Tagged, tagsOf, tagValues } from "./core/snapshots.ts";
@@ -130,7 +130,7 @@ async function open(
   signal: AbortSignal,
 ): Promise<BackupRepository> {
   await checkRestic(signal);
-  return new BackupRepository(repositoryOf(access, CLUSTER_BACKUP), cacheDir, clock, signal);
+  return new BackupRepository(resticRepository(access, CLUSTER_BACKUP), cacheDir, clock, signal);
 }
 
 interface Newest {

@@ -6,7 +6,7 @@ import { json } from "node:stream/consumers";
 import type { Clock } from "../base/clock.ts";
 import { isDiskFull, SwarmError } from "../base/errors.ts";
 import { KIB } from "../base/units.ts";
-import { countOf, fieldsOf, itemsOf, textOf } from "../model/api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf } from "../model/api/untrusted.ts";
 import type { Repository } from "../model/node/backup-work.ts";
 import type { DiskAmount } from "../model/node/volume-work.ts";
 import { CLUSTER_PATH } from "../recovery/repositories.ts";
@@ -87,7 +87,10 @@ export class Restic {
   async snapshots(): Promise<readonly Tagged[]> {
     return itemsOf(await this.#json(["snapshots"]), Number.POSITIVE_INFINITY, item => {
       const { id, tags } = fieldsOf(item);
-      return { id: textOf(id), tags: itemsOf(tags, Number.POSITIVE_INFINITY, tag => textOf(tag)) };
+      return {
+        id: boundedText(id),
+        tags: itemsOf(tags, Number.POSITIVE_INFINITY, tag => boundedText(tag)),
+      };
     });
   }
 

@@ -1,4 +1,4 @@
-import { SwarmError } from "../base/errors.ts";
+import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Person } from "../model/access/person.ts";
 import { type AllAnswers, askAll } from "../model/node/ask.ts";
 import type { Question, QuestionName } from "../model/node/questions.ts";
@@ -7,7 +7,7 @@ import { inParts } from "../model/state/change.ts";
 import type { Node, TableName } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { Lock } from "./core/locks.ts";
-import { hostOf } from "./core/lookup.ts";
+import { nodeHostname } from "./core/lookup.ts";
 import type {
   AccountOpener,
   BucketCatalog,
@@ -69,7 +69,7 @@ export async function askNodes<K extends QuestionName>(
 /** `silent` has the reasons, by node id. */
 export function warnOfSilence(ctx: OperationContext, silent: ReadonlyMap<string, string>): void {
   for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
-    ctx.warn(`no answer from node ${hostOf(ctx.view, id)}: ${why}`);
+    ctx.warn(`no answer from node ${nodeHostname(ctx.view, id)}: ${why}`);
   }
   if (silent.size > NAMED_MAX) ctx.warn(`no answer from ${silent.size - NAMED_MAX} more nodes`);
 }
@@ -80,4 +80,17 @@ export async function submitInParts(
   changes: readonly Change[],
 ): Promise<void> {
   for (const part of inParts(changes)) await ctx.submit(part);
+}
+
+const ATTEMPTS_MAX = 5;
+
+/** Planners write the rows of services too, so a change of many may have to be made again. */
+export async function againIfStale<T>(work: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!isSwarmError(error, "out_of_sequence") || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
 }

@@ -13,7 +13,7 @@ import type { StateStore } from "../state/ports.ts";
 import { checkLogs, checkOperation, showError, showResult } from "./access/rules.ts";
 import type { OperationContext } from "./context.ts";
 import { outOfSequence, rpcError } from "./core/errors.ts";
-import { hostOf } from "./core/lookup.ts";
+import { nodeHostname } from "./core/lookup.ts";
 import { KeyedLocks } from "./locks.ts";
 import { MembershipView } from "./membership.ts";
 import {
@@ -188,7 +188,7 @@ function pauseOf(clock: Clock, signal: AbortSignal): () => Promise<void> {
 
 /** Users of a socket have no name, but only users of that host reach it. */
 function socketUser(view: StateView, nodeId: string): string {
-  return `a user of ${hostOf(view, nodeId)}'s socket`;
+  return `a user of ${nodeHostname(view, nodeId)}'s socket`;
 }
 
 function notLeader(): SwarmError {

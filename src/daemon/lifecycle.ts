@@ -32,19 +32,19 @@ import { removalAdvice } from "./membership/leave-advice.ts";
 import { freeImages, removeLeftContainers } from "./membership/left-containers.ts";
 import { isInterface, movedState } from "./membership/new-address.ts";
 import {
-  backupOf,
   forceNewGroup,
   type NodeControl,
   readRestorable,
+  stateBackupOf,
 } from "./membership/new-cluster.ts";
 import {
   type AskedAddresses,
-  hostOf,
+  hostPart,
   type Interfaces,
   type NodeAddresses,
   resolveAddresses,
 } from "./node/addresses.ts";
-import { clusterOf } from "./node/ca-backend.ts";
+import { receivedCluster } from "./node/ca-backend.ts";
 import type { ClusterNode, ClusterNodeDeps, LocalEngine } from "./node/cluster-node.ts";
 import { newRaftId } from "./node/manager-side.ts";
 import { RunningNode } from "./node/running-node.ts";
@@ -212,7 +212,7 @@ export class Lifecycle implements NodeLifecycle {
     return {
       localNodeState: node.removed ? "error" : this.#changing === null ? "active" : "pending",
       nodeId: identity.nodeId,
-      nodeAddr: hostOf(node.state.advertiseAddr),
+      nodeAddr: hostPart(node.state.advertiseAddr),
       isManager: identity.role === "manager",
       error: node.problem,
       warnings: node.worker?.warnings ?? [],
@@ -349,7 +349,7 @@ export class Lifecycle implements NodeLifecycle {
   async backup(passphrase: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
     const manager = this.#running?.node.manager ?? null;
     if (manager === null) throw new SwarmError("unavailable", NOT_IN);
-    return backupOf(manager, this.#nodeControl(), passphrase, signal);
+    return stateBackupOf(manager, this.#nodeControl(), passphrase, signal);
   }
 
   restore(
@@ -402,7 +402,7 @@ export class Lifecycle implements NodeLifecycle {
     const manager = this.#running?.node.manager ?? null;
     if (manager === null) throw new SwarmError("unavailable", NOT_IN);
     await manager.raft.readBarrier(signal);
-    return clusterOf(manager.store.view).unlockKey ?? "";
+    return receivedCluster(manager.store.view).unlockKey ?? "";
   }
 
   /** If the attempt fails, removes everything that it has made. */

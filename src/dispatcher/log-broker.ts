@@ -3,7 +3,7 @@ import { SwarmError } from "../base/errors.ts";
 import { addTo } from "../base/group-by.ts";
 import type { IdSource } from "../base/ids.ts";
 import { BIG_NS_PER_MS } from "../base/units.ts";
-import { textOf } from "../model/api/untrusted.ts";
+import { boundedText } from "../model/api/untrusted.ts";
 import type { LogMessage, LogRequest, LogSubscription } from "../model/node/assignment.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
@@ -119,7 +119,8 @@ export class LogBroker {
     const part = subscription?.parts.get(nodeId);
     if (subscription === undefined || part === undefined || part.pending === 0) return false;
     if (chunk.done) {
-      if (chunk.error !== "") addProblem(subscription, `node ${nodeId}: ${textOf(chunk.error)}`);
+      if (chunk.error !== "")
+        addProblem(subscription, `node ${nodeId}: ${boundedText(chunk.error)}`);
       part.pending -= 1;
       this.#finishIfDone(subscription);
       return true;

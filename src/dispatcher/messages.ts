@@ -1,5 +1,5 @@
 import { SwarmError } from "../base/errors.ts";
-import { fieldsOf, jsonOf, textMapOf, textOf } from "../model/api/untrusted.ts";
+import { boundedText, fieldsOf, jsonOf, textMapOf } from "../model/api/untrusted.ts";
 import type { LogMessage, TaskStatusUpdate } from "../model/node/assignment.ts";
 import { readNodeDescription, readTaskStatus } from "../model/node/node-report.ts";
 import type { NodeDescription } from "../model/state/rows.ts";
@@ -43,7 +43,7 @@ export function decodeDescription(json: string): NodeDescription {
 
 /** The address in a node's Hello, for display. */
 export function decodeAddr(addr: string): string {
-  return textOf(addr, ADDR_MAX_BYTES);
+  return boundedText(addr, ADDR_MAX_BYTES);
 }
 
 const STATES: ReadonlyMap<unknown, (typeof TASK_STATES)[number]> = new Map(
@@ -62,10 +62,13 @@ export function decodeStatusUpdates(updatesJson: readonly string[]): TaskStatusU
     const said = fieldsOf(fields["status"])["state"];
     const state = STATES.get(said);
     if (state === undefined) {
-      const text = `a task's status has the unknown state ${JSON.stringify(textOf(said))}`;
+      const text = `a task's status has the unknown state ${JSON.stringify(boundedText(said))}`;
       throw new SwarmError("invalid_argument", text);
     }
-    return { taskId: textOf(fields["taskId"]), status: readTaskStatus(state, fields["status"]) };
+    return {
+      taskId: boundedText(fields["taskId"]),
+      status: readTaskStatus(state, fields["status"]),
+    };
   });
 }
 
@@ -86,7 +89,7 @@ export function decodeAnswer(answer: Omit<Answer, "id">): unknown {
   const { answerJson, error, errorCode } = answer;
   const isLimit = errorCode === "resource_exhausted";
   const code = isLimit ? "resource_exhausted" : "failed_precondition";
-  if (error !== "") throw new SwarmError(code, textOf(error));
+  if (error !== "") throw new SwarmError(code, boundedText(error));
   if (Buffer.byteLength(answerJson) > ANSWER_MAX_BYTES) {
     throw new SwarmError("resource_exhausted", "the node's response is too large");
   }

@@ -29,9 +29,9 @@ export function indexFiles({ name, root, config, layers }: ImageInArchive): read
   const annotations = { "io.containerd.image.name": `${domain}/${path}:${tag}` };
   const manifest = { Config: blobName(config), RepoTags: [name], Layers: layers.map(blobName) };
   return [
-    fileOf("oci-layout", jsonOf({ imageLayoutVersion: "1.0.0" })),
-    fileOf("index.json", jsonOf({ schemaVersion: 2, manifests: [{ ...root, annotations }] })),
-    fileOf("manifest.json", jsonOf([manifest])),
+    fileOf("oci-layout", jsonBytes({ imageLayoutVersion: "1.0.0" })),
+    fileOf("index.json", jsonBytes({ schemaVersion: 2, manifests: [{ ...root, annotations }] })),
+    fileOf("manifest.json", jsonBytes([manifest])),
   ];
 }
 
@@ -39,7 +39,7 @@ export function fileOf(name: string, content: Buffer): ArchiveFile {
   return { name, sizeBytes: content.length, parts: () => [content] };
 }
 
-export function jsonOf(value: unknown): Buffer {
+export function jsonBytes(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value));
 }
 

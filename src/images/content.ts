@@ -78,7 +78,7 @@ export function literalDigest({ Architecture, Os, RootFS, Config }: ImageContent
 }
 
 /** Whether a digest of the image begins with these hexadecimal digits. */
-export function hasDigest(image: ImageAnswer, hex: string): boolean {
+export function matchesDigest(image: ImageAnswer, hex: string): boolean {
   const start = `${CONTENT_ALGORITHM}:${hex}`;
   return contentDigest(image).startsWith(start) || literalDigest(image).startsWith(start);
 }

@@ -5,7 +5,7 @@ import type { Logger } from "../base/logger.ts";
 import { type Duty, onChanges } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
 import { neededImages } from "./core/rights.ts";
-import { type ImageHolds, keyOf } from "./holds.ts";
+import { type ImageHolds, imageKey } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
@@ -84,9 +84,9 @@ class Copies {
         if (!isSwarmError(before, "data_loss")) await images.taker.take(image, signal);
         const found = await images.store.find(image, signal);
         if (found === null) throw before ?? new Error("it was removed at once");
-        const isHeld = held.has(keyOf(image)) || heldIds.get(image) === found.Id;
+        const isHeld = held.has(imageKey(image)) || heldIds.get(image) === found.Id;
         if (!isHeld) await images.holds.hold(image, found, signal);
-        held.add(keyOf(image));
+        held.add(imageKey(image));
       } catch (error) {
         signal.throwIfAborted();
         failures.set(image, error);

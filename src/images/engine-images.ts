@@ -10,7 +10,7 @@ import { flush } from "../files/durable.ts";
 import type { LoadMessage } from "../model/answers/load-messages.ts";
 import { parseImageReference } from "../model/text/reference.ts";
 import { repositoriesOf } from "./blob-files.ts";
-import { hasDigest, type ImageAnswer } from "./content.ts";
+import { type ImageAnswer, matchesDigest } from "./content.ts";
 
 /** The `driver-type` of an Engine with containerd's store. */
 const SNAPSHOTTER = "io.containerd.snapshotter.v1";
@@ -48,7 +48,7 @@ export class EngineImages {
    */
   async withDigest(name: string, hex: string, signal: AbortSignal): Promise<ImageAnswer | null> {
     const found = await this.inspect(name, signal);
-    if (found === null || hasDigest(found, hex)) return found;
+    if (found === null || matchesDigest(found, hex)) return found;
     if (!hasContainerdStore(found)) return null;
     const { Manifests = [] } = (await this.inspect(name, signal, { manifests: true })) ?? {};
     for (const { Available, ImageData } of Manifests) {
@@ -56,7 +56,7 @@ export class EngineImages {
       const other = await this.inspect(name, signal, {
         platform: JSON.stringify(ImageData.Platform),
       });
-      if (other !== null && hasDigest(other, hex)) return { ...other, Id: found.Id };
+      if (other !== null && matchesDigest(other, hex)) return { ...other, Id: found.Id };
     }
     return null;
   }

@@ -22,7 +22,7 @@ export class ImageHolds {
 
   /** The id of the Engine's image that is kept for this one. It may have lost its tags. */
   async imageIdOf(image: string, signal: AbortSignal): Promise<string | null> {
-    const [hold] = await this.#list(`${LABEL}=${keyOf(image)}`, signal);
+    const [hold] = await this.#list(`${LABEL}=${imageKey(image)}`, signal);
     return hold?.ImageID ?? null;
   }
 
@@ -32,15 +32,15 @@ export class ImageHolds {
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, string>> {
     const holds = new Map((await this.#list(LABEL, signal)).map(one => [one.Labels[LABEL], one]));
-    const wanted = new Set(images.map(keyOf));
+    const wanted = new Set(images.map(imageKey));
     for (const [key = "", { Id }] of holds) if (!wanted.has(key)) await this.#remove(Id, signal);
-    return new Map(images.map(image => [image, holds.get(keyOf(image))?.ImageID ?? ""]));
+    return new Map(images.map(image => [image, holds.get(imageKey(image))?.ImageID ?? ""]));
   }
 
   /** Keeps `found`, this node's copy of the image, in place of any other. */
   async hold(image: string, found: ImageAnswer, signal: AbortSignal): Promise<void> {
-    const name = `swarmd-keeps-image-${keyOf(image)}`;
-    const body = idleContainer(nameOnNode(image), found, { [LABEL]: keyOf(image) });
+    const name = `swarmd-keeps-image-${imageKey(image)}`;
+    const body = idleContainer(nameOnNode(image), found, { [LABEL]: imageKey(image) });
     await this.#remove(name, signal);
     await createContainer(this.#engine.docker(signal), name, body);
   }
@@ -77,6 +77,6 @@ export function idleContainer(name: string, { Config }: ImageAnswer, labels: Lab
 }
 
 /** Images with the same content share a container. */
-export function keyOf(image: string): string {
+export function imageKey(image: string): string {
   return contentHexOf(image).slice(0, NAME_DIGITS);
 }

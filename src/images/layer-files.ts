@@ -6,7 +6,7 @@ import { pipeline } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { SwarmError } from "../base/errors.ts";
 import { readJsonLines } from "../engine/json-lines.ts";
-import { blobName, fileOf, indexFiles, jsonOf, OCI } from "./archive-index.ts";
+import { blobName, fileOf, indexFiles, jsonBytes, OCI } from "./archive-index.ts";
 import type { ArchiveFile, Part } from "./archive-writer.ts";
 import type { ImageAnswer } from "./content.ts";
 
@@ -68,7 +68,7 @@ export async function filesOfImage(
   const files: ArchiveFile[] = [];
   for (const layer of layers) files.push(await layerFile(layer));
   const config = await readFile(join(database, "imagedb/content", ...Id.split(":")));
-  const manifest = jsonOf({
+  const manifest = jsonBytes({
     schemaVersion: 2,
     mediaType: `${OCI}.manifest.v1+json`,
     config: { mediaType: `${OCI}.config.v1+json`, digest: Id, size: config.length },

@@ -2,7 +2,7 @@ import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
 import { askTraffic } from "../control/core/edge/site-traffic.ts";
-import { hostOf } from "../control/core/lookup.ts";
+import { nodeHostname } from "../control/core/lookup.ts";
 import type { ManagerHealth } from "../control/core/problems/hosts.ts";
 import { isUnexamined } from "../control/core/problems/unexamined.ts";
 import { findProblems } from "../control/problems.ts";
@@ -152,7 +152,7 @@ export class Notifier {
     // A problem that has eased is recorded without a message.
     if (!isTestRequested && news.begun.length + news.ended.length === 0)
       return deepEqual(told, receiver.told) ? {} : { told };
-    const origin = { from: hostOf(store.view, nodeId), atMs: clock.nowMs() };
+    const origin = { from: nodeHostname(store.view, nodeId), atMs: clock.nowMs() };
     const message = { ...news, ...origin, ...(isTestRequested && { isTest: isTestRequested }) };
     const refusal = await deliver(requestFor(format, url, message), this.#deps, signal);
     line.retries.record(refusal, clock.monoMs());

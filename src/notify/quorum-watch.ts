@@ -1,4 +1,4 @@
-import { hostOf } from "../control/core/lookup.ts";
+import { nodeHostname } from "../control/core/lookup.ts";
 import { quorumProblem } from "../control/core/problems/hosts.ts";
 import type { Problem } from "../model/answers/problem.ts";
 import type { Receiver, ToldProblem } from "../model/state/receiver-rows.ts";
@@ -35,7 +35,7 @@ export async function watchQuorum(
     const moment = { damper, nowMs: clock.monoMs() };
     const news = newsFor(store.view, { ...receiver, told: line.told }, lasting, moment);
     if (news.begun.length + news.ended.length === 0 || !line.retries.isDue(clock.monoMs())) return;
-    const message = { ...news, from: hostOf(store.view, nodeId), atMs: clock.nowMs() };
+    const message = { ...news, from: nodeHostname(store.view, nodeId), atMs: clock.nowMs() };
     const refusal = await deliver(requestFor(receiver.format, receiver.url, message), deps, signal);
     line.retries.record(refusal, clock.monoMs());
     if (refusal === null) line.told = news.told;

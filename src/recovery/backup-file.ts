@@ -70,7 +70,7 @@ export async function* encodeBackup(
   yield Buffer.concat([prefix, header]);
   let count = 0;
   for await (const chunk of chunks) {
-    const sealed = sealer.seal(chunk, placeOf(header, count));
+    const sealed = sealer.seal(chunk, associatedData(header, count));
     assert(sealed.length > 0 && sealed.length <= MAX_CHUNK_BYTES, "a chunk keeps to its limit");
     crc = crc32c(sealed, crc);
     count += 1;
@@ -137,7 +137,7 @@ async function* readChunks(
     if (frame.readUInt32LE(4) !== crc) {
       throw damaged(at, `the checksum of chunk ${count} is wrong`);
     }
-    yield openChunk(sealer, sealed, placeOf(header, count));
+    yield openChunk(sealer, sealed, associatedData(header, count));
   }
 }
 
@@ -160,7 +160,7 @@ function openChunk(sealer: Sealer, sealed: Uint8Array, place: Uint8Array): Uint8
 }
 
 /** The header is authenticated with every chunk. */
-function placeOf(header: Uint8Array, chunk: number): Uint8Array {
+function associatedData(header: Uint8Array, chunk: number): Uint8Array {
   return createHash("sha256").update(header).update(`backup ${chunk}`).digest();
 }
 

@@ -8,7 +8,7 @@ export const CLUSTER_PATH = "cluster";
  * The repository of a volume, or of `CLUSTER_BACKUP`. The recovery file derives the same password with
  * sha256sum, so this never changes.
  */
-export function repositoryOf(access: BucketAccess, name: string): Repository {
+export function resticRepository(access: BucketAccess, name: string): Repository {
   const path = name === CLUSTER_BACKUP ? CLUSTER_PATH : `volumes/${name}`;
   const password = createHash("sha256").update(`${path}:${access.password}`).digest("hex");
   return { bucket: access.address, path, credentials: access.credentials, password };

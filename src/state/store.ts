@@ -22,7 +22,7 @@ import {
   encodeImage,
   ImageDecoder,
   type ImageDecoderOptions,
-  imageOf,
+  stateImageOf,
 } from "./core/snapshot-codec.ts";
 import { StateTables, type StateTablesOptions } from "./core/tables.ts";
 import { decodeTransaction, encodeTransaction } from "./core/transaction-codec.ts";
@@ -261,7 +261,7 @@ export class ReplicatedStore implements StateStore, StateMachine {
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    return this.#slices(encodeImage(imageOf(this.#view.tables)));
+    return this.#slices(encodeImage(stateImageOf(this.#view.tables)));
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>, index: number): Promise<void> {

@@ -53,7 +53,7 @@ async function findSockets(env: NodeJS.ProcessEnv, pid: number): Promise<readonl
   return Promise.all(
     fds.map(async fd => {
       const inode = /^socket:\[(\d+)\]$/.exec(await readlink(`/proc/self/fd/${fd}`))?.[1] ?? "";
-      const path = pathOf(inode, table);
+      const path = socketPathOf(inode, table);
       if (path !== null) return { fd, path };
       throw new SwarmError(
         "invalid_argument",
@@ -83,7 +83,7 @@ async function refuseRequests({ fd }: PassedSocket, message: string): Promise<vo
  * The path of a socket in the table /proc/net/unix, with the columns Num RefCount Protocol Flags
  * Type St Inode Path.
  */
-export function pathOf(inode: string, table: string): string | null {
+export function socketPathOf(inode: string, table: string): string | null {
   for (const line of table.split("\n")) {
     const [, found, path] = /^(?:\S+\s+){6}(\d+) (.+)$/.exec(line) ?? [];
     if (found === inode && path !== undefined) return path;

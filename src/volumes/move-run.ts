@@ -9,7 +9,7 @@ import { homesOf } from "../model/volumes/homes.ts";
 import { isUnderWay } from "../model/volumes/moves.ts";
 import { isInDoubt } from "../model/volumes/trust.ts";
 import { heldTasks, type MoveStep, patchMove } from "../orchestrator/core/move-planner.ts";
-import { repositoryOf } from "../recovery/repositories.ts";
+import { resticRepository } from "../recovery/repositories.ts";
 import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
 import { announceCopies, announceKept, commitChanges, forgetChanges } from "./core/move-end.ts";
@@ -88,7 +88,7 @@ export class MoveRun {
     if (bucket === undefined) throw new SwarmError("failed_precondition", "no bucket is set");
     const volumes = names.map((name, i) => {
       const { snapshot = "", length } = backups[i] ?? {};
-      return { name, repository: repositoryOf(bucket, name), snapshot, length };
+      return { name, repository: resticRepository(bucket, name), snapshot, length };
     });
     const job = { action: "restore", stageId: this.#id, volumes } as const;
     await this.#jobs.run(this.#toId, job, signal, `${this.#id}-restore`);

@@ -24,7 +24,7 @@ import { withAwaitedPorts } from "./core/start-up.ts";
 import {
   type Decision,
   decide,
-  isEnding,
+  isEndingGoal,
   laterGoal,
   type MachineInput,
   type StepFailure,
@@ -177,7 +177,7 @@ export class TaskRunner implements Partner {
   }
 
   #goalChanged(): void {
-    if (isEnding(this.#record.goal)) this.#abandon.abort(new SwarmError("canceled", "ending"));
+    if (isEndingGoal(this.#record.goal)) this.#abandon.abort(new SwarmError("canceled", "ending"));
     this.poke();
   }
 
@@ -256,7 +256,7 @@ export class TaskRunner implements Partner {
     const { assigned, goal, status } = this.#record;
     const { state, pid, containerId } = status;
     // Only the Engine knows whether it has completed its work.
-    if (mayKeepContainers && pid !== 0 && !isEnding(goal) && runsOnce(assigned)) return;
+    if (mayKeepContainers && pid !== 0 && !isEndingGoal(goal) && runsOnce(assigned)) return;
     // The Engine may have started the container without answering.
     if (isTerminal(state) || (state === "starting" && pid === 0)) return;
     const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
@@ -346,7 +346,7 @@ export class TaskRunner implements Partner {
     const { goal, status, stopReason } = this.#record;
     const container = this.#container;
     if (container !== null) this.#pid = container.phase === "running" ? container.pid : 0;
-    const isStopping = isEnding(goal) || stopReason !== null;
+    const isStopping = isEndingGoal(goal) || stopReason !== null;
     this.#listening.follow(isStopping ? 0 : this.#pid);
     if (isStopping) this.#checks.follow(0);
     else if (container?.phase === "running") {
@@ -448,7 +448,7 @@ export class TaskRunner implements Partner {
   async #partFromClients(signal: AbortSignal): Promise<void> {
     const { networks, clock } = this.#deps;
     const { assigned, goal, stopReason } = this.#record;
-    if (!isEnding(goal)) {
+    if (!isEndingGoal(goal)) {
       const isUnfit = stopReason === "unhealthy" || stopReason === "disconnected";
       if (!isUnfit || assigned.task.networks.length === 0) return;
       // The other nodes learn from the status that the task is unhealthy. They do not confirm it,
@@ -498,7 +498,7 @@ export class TaskRunner implements Partner {
     const { assigned, status, goal } = this.#record;
     // Started by this process, by an earlier one that was killed then, or by somebody else.
     const isNew = view.phase === "running" && view.pid !== status.pid;
-    const isWanted = !isEnding(goal) && !isTerminal(status.state);
+    const isWanted = !isEndingGoal(goal) && !isTerminal(status.state);
     if (isNew && isWanted) await this.#deps.networks.started(assigned);
     // A container that was stopped for its restart is still cut off.
     if (view.phase !== "exited") this.#isCutOff = await this.#hasLostMain(view, signal);
@@ -515,7 +515,7 @@ export class TaskRunner implements Partner {
       return view;
     } catch (error) {
       const { goal, status, stopReason } = this.#record;
-      const mustStop = isEnding(goal) || isTerminal(status.state) || stopReason !== null;
+      const mustStop = isEndingGoal(goal) || isTerminal(status.state) || stopReason !== null;
       const found = await this.#damages.find(error, { ...ref, mustStop }, signal);
       if (found === undefined) throw error;
       this.#damage = errorMessage(error);

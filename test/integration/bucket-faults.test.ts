@@ -11,7 +11,7 @@ import { tagsOf } from "../../src/bucket/core/snapshots.ts";
 import { openFiles } from "../../src/bucket/files/open.ts";
 import { Restic } from "../../src/bucket/restic.ts";
 import { BUCKET_ID, type Bucket, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
-import { repositoryOf } from "../../src/recovery/repositories.ts";
+import { resticRepository } from "../../src/recovery/repositories.ts";
 import { realClock } from "../../src/system/real.ts";
 import { CACHE } from "../lab/engines.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
@@ -87,7 +87,7 @@ class Site {
   }
 
   #restic(name: string, signal: AbortSignal): Restic {
-    return new Restic(repositoryOf(this.bucket, name), null, realClock, signal);
+    return new Restic(resticRepository(this.bucket, name), null, realClock, signal);
   }
 }
 
@@ -149,7 +149,7 @@ async function world(t: Test, dirs: readonly string[]) {
   const first = new Site(model, scratch);
   for (const name of [CLUSTER_BACKUP, "data"]) {
     await first.catalog.prepare(first.bucket, [{ name, isRecorded: false }], never);
-    const { path, password } = repositoryOf(first.bucket, name);
+    const { path, password } = resticRepository(first.bucket, name);
     weakenKey(join(model, path), password);
     for (const hour of HOURS) await first.backUp(name, hour);
   }

@@ -23,7 +23,7 @@ import { ShadowCopies } from "../../src/bucket/host/shadow-copies.ts";
 import { Restic } from "../../src/bucket/restic.ts";
 import { STALL_MINUTES } from "../../src/bucket/stall-watch.ts";
 import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
-import { repositoryOf } from "../../src/recovery/repositories.ts";
+import { resticRepository } from "../../src/recovery/repositories.ts";
 import { realClock } from "../../src/system/real.ts";
 import { Stages } from "../../src/volumes/host/stages.ts";
 import { isInstalled } from "../lab/preflight.ts";
@@ -50,7 +50,7 @@ function world(t: Test, root = t.testdir()) {
   const work = new BucketWork({ runDir, cacheDir: join(root, "cache"), engineSocket: "" }, deps);
   const access = { address: join(root, "bucket"), credentials: {}, password: "p".repeat(32) };
   mkdirSync(access.address);
-  const repository = repositoryOf(access, "data");
+  const repository = resticRepository(access, "data");
   const times = { version: 1, createdAtMs: 1, updatedAtMs: 1 };
   const bucket = { ...access, ...times, id: BUCKET_ID, isPaused: false };
   const catalog = new Catalog(join(root, "cache"), realClock, () => 0);
@@ -294,7 +294,7 @@ t.test(
     clock.advance(25_000);
     await t.rejects(opening, /no valid answer from s3:.* within 25 s/);
 
-    const restic = new Restic(repositoryOf(access, CLUSTER_BACKUP), null, clock, signal);
+    const restic = new Restic(resticRepository(access, CLUSTER_BACKUP), null, clock, signal);
     const failure = restic.forget(["0"]).catch((error: Error) => error.message);
     await once(server, "connection");
     const passTime = (): Promise<unknown> => {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { gzipSync } from "node:zlib";
-import { blobName, indexFiles, jsonOf, OCI } from "../../src/images/archive-index.ts";
+import { blobName, indexFiles, jsonBytes, OCI } from "../../src/images/archive-index.ts";
 import { findBusybox } from "../lab/images.ts";
 import { type TarEntry, tar } from "../lab/tar.ts";
 
@@ -43,18 +43,18 @@ export async function imageArchive(
       history: [{}],
       config: { Cmd: ["/sleep", "99999"], ...fields },
     };
-    const config = blob("config.v1+json", jsonOf(all));
+    const config = blob("config.v1+json", jsonBytes(all));
     const manifest = {
       schemaVersion: 2,
       mediaType: `${OCI}.manifest.v1+json`,
       config,
       layers: [layer],
     };
-    return { config, descriptor: { ...blob("manifest.v1+json", jsonOf(manifest)), platform } };
+    return { config, descriptor: { ...blob("manifest.v1+json", jsonBytes(manifest)), platform } };
   });
   const manifests = images.map(({ descriptor }) => descriptor);
   const index = { schemaVersion: 2, mediaType: `${OCI}.index.v1+json`, manifests };
-  const root = blob("index.v1+json", jsonOf(index));
+  const root = blob("index.v1+json", jsonBytes(index));
   const image = { name, root, config: images[0]?.config.digest ?? "", layers: [layer.digest] };
   for (const file of indexFiles(image)) add(file.name, Buffer.concat(file.parts() as Buffer[]));
   return tar(files);

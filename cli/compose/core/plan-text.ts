@@ -18,7 +18,13 @@ export interface PlanFacts {
 }
 
 /** What `swarmd compose up` prints before it changes anything. */
-export function planText({ project, translation, sources, outcome, orphans }: PlanFacts): string {
+export function projectPlanText({
+  project,
+  translation,
+  sources,
+  outcome,
+  orphans,
+}: PlanFacts): string {
   const { name, files, envFiles } = project;
   const { notes } = translation;
   const variables = envFiles.length === 0 ? "" : `, with the variables of ${envFiles.join(", ")}`;

@@ -8,10 +8,7 @@ import {
 } from "../../../src/model/volumes/fill-plan.ts";
 
 /** For the plan: what a fill does to a volume with this content. */
-export function volumeChanges(
-  content: readonly PathState[],
-  target: FillTarget,
-): readonly string[] {
+export function fillChanges(content: readonly PathState[], target: FillTarget): readonly string[] {
   const treeOf = (key: "sent" | "now"): Map<string, FileEntry> =>
     new Map(content.flatMap(({ path, [key]: entry }) => (entry ? [[path, entry] as const] : [])));
   const [sent, present] = [treeOf("sent"), treeOf("now")];

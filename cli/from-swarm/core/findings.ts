@@ -15,8 +15,8 @@ import {
   type ListedContainer,
   movedServices,
   type OldSwarm,
-  serviceOf,
   settingsOf,
+  swarmServiceOf,
 } from "./swarm.ts";
 
 /** What cannot be moved, needs a decision, or should be known before the switch. */
@@ -52,7 +52,7 @@ export function note(text: string, remedy = ""): Finding {
   return { blocks: false, text, remedy };
 }
 
-export function findingsOf(survey: Survey): readonly Finding[] {
+export function surveyFindings(survey: Survey): readonly Finding[] {
   const { old, choices } = survey;
   const unmovable = unmovableObjects(old, choices);
   const tasks = byService(old.tasks);
@@ -179,7 +179,7 @@ function ofAnonymousVolumes(
   { allowEmpty, without }: Choices,
 ): readonly Finding[] {
   return engine.containers.flatMap(container => {
-    const name = serviceOf(container);
+    const name = swarmServiceOf(container);
     const filled = (container.Mounts ?? []).filter(({ Name = "" }) =>
       engine.filledVolumes.includes(Name),
     );

@@ -28,7 +28,7 @@ export interface Hold {
   readonly pins: readonly string[];
 }
 
-export function holdOf({ Labels }: ServiceSpec): Hold | null {
+export function takeoverHoldOf({ Labels }: ServiceSpec): Hold | null {
   const text = Labels?.[HOLD_LABEL];
   return text === undefined ? null : (JSON.parse(text) as Hold);
 }
@@ -37,7 +37,7 @@ export function holdOf({ Labels }: ServiceSpec): Hold | null {
 export function withHold(spec: ServiceSpec, hold: Hold | null): ServiceSpec {
   const { [HOLD_LABEL]: _, ...labels } = spec.Labels ?? {};
   const { Placement } = spec.TaskTemplate ?? {};
-  const before = holdOf(spec);
+  const before = takeoverHoldOf(spec);
   const own = (Placement?.Constraints ?? []).filter(
     constraint => !before?.pins.includes(constraint),
   );
@@ -102,7 +102,7 @@ export function placesOf(
   const [oldTasks, tasks] = [byService(old.tasks), byService(present.tasks)];
   return old.services.flatMap((service): Place[] => {
     const settings = settingsOf(service);
-    const before = holdOf(service.Spec);
+    const before = takeoverHoldOf(service.Spec);
     const copy = namesakeIn(present, service);
     const live = (replicas: readonly Replica[]): Replica[] =>
       replicas.filter(({ isAlive }) => isAlive);

@@ -5,7 +5,7 @@ import {
   type ContainerMount,
   ENGINE_SOCKET,
   type ListedContainer,
-  serviceOf,
+  swarmServiceOf,
 } from "./swarm.ts";
 
 /**
@@ -56,7 +56,7 @@ export function isStandaloneOn(
   const own = Object.keys(container.NetworkSettings?.Networks ?? {});
   const isOn = (network: ApiNetwork): boolean =>
     namesOn(side, network).some(name => own.includes(name));
-  return serviceOf(container) === "" && networks.some(isOn);
+  return swarmServiceOf(container) === "" && networks.some(isOn);
 }
 
 export interface ContainerCopy {

@@ -94,6 +94,6 @@ export function containerName({ Names }: ListedContainer): string {
 }
 
 /** Empty for a standalone container. */
-export function serviceOf({ Labels }: ListedContainer): string {
+export function swarmServiceOf({ Labels }: ListedContainer): string {
   return Labels?.["com.docker.swarm.service.name"] ?? "";
 }

@@ -7,7 +7,14 @@ import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiService, ApiTask } from "../../types.ts";
 import { serviceCopy, withDataLabels } from "./copies.ts";
 import { type Finding, note, obstacle } from "./findings.ts";
-import { holdOf, namesakeIn, type Place, type Present, placesOf, withHold } from "./holds.ts";
+import {
+  namesakeIn,
+  type Place,
+  type Present,
+  placesOf,
+  takeoverHoldOf,
+  withHold,
+} from "./holds.ts";
 import { replicasOf } from "./slots.ts";
 import { type Choices, type OldSwarm, settingsOf, type Workload } from "./swarm.ts";
 
@@ -21,7 +28,8 @@ export function findingsOfReturn(
   const added = present.services.filter(service => namesakeIn(old, service) === undefined);
   const changed = old.services.filter(service => {
     const copy = namesakeIn(present, service);
-    if (holdOf(service.Spec) !== null || choices.without.includes(service.Spec.Name)) return false;
+    if (takeoverHoldOf(service.Spec) !== null || choices.without.includes(service.Spec.Name))
+      return false;
     if (copy === undefined) return true;
     const own = serviceCopy(service, old, choices);
     const returned = settingsOf(service).isJob ? own : withDataLabels(own, copy.Spec);

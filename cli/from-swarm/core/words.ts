@@ -2,7 +2,7 @@ import { stackOf } from "../../../src/model/state/stack-names.ts";
 import { plural } from "../../../src/model/text/amounts.ts";
 import type { ApiNode } from "../../types.ts";
 import type { Finding, SeenEngine } from "./findings.ts";
-import { type OldSwarm, serviceOf } from "./swarm.ts";
+import { type OldSwarm, swarmServiceOf } from "./swarm.ts";
 
 export function isAnonymous(volume: string): boolean {
   return /^[0-9a-f]{64}$/.test(volume);
@@ -24,11 +24,11 @@ export function summary({ nodes, services, networks, secrets, configs }: OldSwar
 export function volumeRows(engines: readonly SeenEngine[]): readonly (readonly string[])[] {
   const rows = engines.flatMap(({ hostname, containers }) =>
     containers
-      .filter(one => one.State === "running" && serviceOf(one) !== "")
+      .filter(one => one.State === "running" && swarmServiceOf(one) !== "")
       .flatMap(one =>
         (one.Mounts ?? [])
           .filter(({ Type, Name = "" }) => Type === "volume" && !isAnonymous(Name))
-          .map(({ Name }) => `${Name} ${hostname} ${serviceOf(one)}`),
+          .map(({ Name }) => `${Name} ${hostname} ${swarmServiceOf(one)}`),
       ),
   );
   return [...new Set(rows)].sort().map(row => row.split(" "));

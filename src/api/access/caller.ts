@@ -17,7 +17,7 @@ export interface Caller {
 const SOCKET_USER: Caller = { person: null, key: null };
 
 /** The id of the entry for the client's key. Throws unauthenticated without a certificate. */
-export function keyOf(socket: TLSSocket): string {
+export function peerKey(socket: TLSSocket): string {
   const certificate = socket.getPeerX509Certificate();
   if (certificate !== undefined) return keyDigest(certificate.publicKey);
   throw new SwarmError("unauthenticated", "this connection has no certificate");
@@ -30,7 +30,7 @@ export async function callerOf(
   signal: AbortSignal,
 ): Promise<Caller> {
   if (!(socket instanceof TLSSocket)) return SOCKET_USER;
-  const key = keyOf(socket);
+  const key = peerKey(socket);
   const control = managerOf(node).control.as(key);
   return { person: await control.call("access.self", {}, signal), key };
 }

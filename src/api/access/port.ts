@@ -14,7 +14,7 @@ import { ALPN_HTTP, TlsListener } from "../../rpc/listener.ts";
 import type { Credentials } from "../../rpc/ports.ts";
 import { httpRefusal } from "../../tunnel/http-refusal.ts";
 import type { ApiCredentials, LocalNode } from "../ports.ts";
-import { keyOf } from "./caller.ts";
+import { peerKey } from "./caller.ts";
 
 /** Interval of the search for connections of people who have lost their access. */
 const SWEEP_MS = 30_000;
@@ -164,7 +164,7 @@ export class PeoplePort {
       this.#refuse(socket, NO_CERTIFICATE);
       return false;
     }
-    const key = keyOf(socket);
+    const key = peerKey(socket);
     if (!socket.authorized) {
       const reason = this.#reasonFor(key, String(socket.authorizationError));
       this.#deps.logger.info("refused a certificate", { remote: socket.remoteAddress, reason });

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { LoggedRequest, RequestLine } from "../../model/access/audit-log.ts";
-import { fieldsOf, textOf } from "../../model/api/untrusted.ts";
+import { boundedText, fieldsOf } from "../../model/api/untrusted.ts";
 import { FALLBACK_API_VERSION, splitVersion } from "../../model/api/version.ts";
 import type { BodyReader } from "../exchange.ts";
 import type { AuditStore, LocalNode } from "../ports.ts";
@@ -61,7 +61,7 @@ export class RequestNotes {
     };
     return {
       read: body => {
-        given ||= textOf(fieldsOf(body)["Name"]);
+        given ||= boundedText(fieldsOf(body)["Name"]);
       },
       answered: status => {
         if (isAnswered) return;

@@ -6,7 +6,7 @@ import { VNI_OPTION } from "../../model/state/overlay.ts";
 import type { Network } from "../../model/state/rows.ts";
 import { cidrText, familyOf, masked, parseCidr } from "../../model/text/ip.ts";
 import { metaDto, optional, timeText } from "./common.ts";
-import { hostOf } from "./node.ts";
+import { shownAddress } from "./node.ts";
 
 /** Length of a peer's name in Docker's answers. */
 const PEER_NAME_CHARS = 12;
@@ -93,7 +93,7 @@ export function networkDto(
 
 /** Docker's `PeerInfo`. The names have twelve characters and identify the node. */
 function peerDto({ nodeId, addr }: NetworkPeer): object {
-  return { Name: nodeId.slice(0, PEER_NAME_CHARS), IP: hostOf(addr) };
+  return { Name: nodeId.slice(0, PEER_NAME_CHARS), IP: shownAddress(addr) };
 }
 
 /**
@@ -122,7 +122,7 @@ function servicesDto({ services }: NetworkView, containers: Fields): Fields | nu
           Name: name === "" ? String(endpoint?.["Name"] ?? task.name) : task.name,
           EndpointID: String(endpoint?.["EndpointID"] ?? ""),
           EndpointIP: task.addr,
-          Info: { "Host IP": hostOf(task.hostAddr) },
+          Info: { "Host IP": shownAddress(task.hostAddr) },
         };
       }),
     },

@@ -31,7 +31,7 @@ export function nodeDto(view: NodeView, manager: ManagerInfo | null): object {
     Status: {
       State: node.status.state,
       ...optional("Message", statusMessage(node)),
-      ...optional("Addr", hostOf(node.status.addr)),
+      ...optional("Addr", shownAddress(node.status.addr)),
     },
     ...(manager === null
       ? {}
@@ -78,7 +78,7 @@ function statusMessage({ status, description }: Node): string {
   return isLost ? waitReason("engineLost", {}) : status.message;
 }
 
-export function hostOf(addr: Node["status"]["addr"]): string {
+export function shownAddress(addr: Node["status"]["addr"]): string {
   const bracketed = /^\[(.+)\](?::\d+)?$/.exec(addr);
   if (bracketed !== null) return bracketed[1] ?? addr;
   const plain = /^([^:]+):\d+$/.exec(addr);

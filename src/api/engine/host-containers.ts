@@ -1,7 +1,7 @@
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { askEngine } from "../../engine/engine-client.ts";
-import { fieldsOf, itemsOf, textOf } from "../../model/api/untrusted.ts";
+import { boundedText, fieldsOf, itemsOf } from "../../model/api/untrusted.ts";
 import { formatApiVersion } from "../../model/api/version.ts";
 import { CONTAINER_LIST_PATH } from "../../model/node/container-requests.ts";
 import type { Node } from "../../model/state/rows.ts";
@@ -62,6 +62,6 @@ function containersIn(json: string): HostContainers["containers"] {
 function refusalOf(status: number, json: string): SwarmError {
   // COMPAT(0.2): nodes of earlier releases pass on requests about one container only.
   if (status === 403) return new SwarmError("unavailable", "it runs an older swarmd");
-  const message = textOf(fieldsOf(JSON.parse(json))["message"]);
+  const message = boundedText(fieldsOf(JSON.parse(json))["message"]);
   return new SwarmError(status === 400 ? "invalid_argument" : "unavailable", message);
 }

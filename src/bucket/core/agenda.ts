@@ -29,7 +29,7 @@ export interface WorkItem {
 /** Changes of labels, and of the cluster's objects, are noticed within this time. */
 export const RECHECK_MS = MS_PER_MINUTE;
 
-export function placeOf(view: StateView, name: string): Pick<WorkItem, "nodeId" | "obstacle"> {
+export function backupSource(view: StateView, name: string): Pick<WorkItem, "nodeId" | "obstacle"> {
   if (name === CLUSTER_BACKUP) return { nodeId: "", obstacle: "" };
   const [home, other] = homesOf(view, name);
   if (home === undefined) return { nodeId: "", obstacle: "no node has the volume" };
@@ -62,13 +62,13 @@ export function dueWorkItems(
   const backUp = (first: BackupView): WorkItem => {
     const ofGroup = known.get(first.name);
     if (ofGroup !== undefined) return ofGroup;
-    const place = placeOf(view, first.name);
+    const place = backupSource(view, first.name);
     const isAlike = (name: string): boolean => {
       const other = byName.get(name);
       const isSame =
         other?.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs;
       // Each of thousands of replicas may lead to one shared volume, which is followed once.
-      return isSame && !known.has(name) && placeOf(view, name).nodeId === place.nodeId;
+      return isSame && !known.has(name) && backupSource(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], isAlike);
     const partAt = (at: number): WorkItem => {
@@ -100,7 +100,7 @@ export function dueWorkItems(
   return [
     ...items,
     ...checks.map(
-      ({ name }): WorkItem => ({ kind: "check", names: [name], ...placeOf(view, name) }),
+      ({ name }): WorkItem => ({ kind: "check", names: [name], ...backupSource(view, name) }),
     ),
     ...samples.map(
       ({ name }): WorkItem => ({ kind: "sample", names: [name], nodeId: "", obstacle: "" }),
@@ -119,7 +119,7 @@ export function neededShadowCopies(
     .filter(({ status, description }) => status.state === "ready" && description?.backsUp);
   const shadowCopies = new Map(nodes.map(({ id }): [string, string[]] => [id, []]));
   for (const { name, schedule } of backups) {
-    if (schedule !== OFF) shadowCopies.get(placeOf(view, name).nodeId)?.push(name);
+    if (schedule !== OFF) shadowCopies.get(backupSource(view, name).nodeId)?.push(name);
   }
   return shadowCopies;
 }

@@ -7,7 +7,7 @@ import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
-import { CHECK_EVERY_MS, DEFAULT_POLICY, keptNames, OFF, policyOf } from "./policy.ts";
+import { backupPolicyOf, CHECK_EVERY_MS, DEFAULT_POLICY, keptNames, OFF } from "./policy.ts";
 import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 
 /** The last backup, the next one and the problem of each volume, from the state alone. */
@@ -54,7 +54,7 @@ function backupView(
   const isCluster = name === CLUSTER_BACKUP;
   const { schedule, pauseLimitMs } = isCluster
     ? { ...DEFAULT_POLICY, pauseLimitMs: 0 }
-    : policyOf(view, name);
+    : backupPolicyOf(view, name);
   const stored = backupOf(view, name);
   const row = stored ?? newBackup(name, nowMs);
   const { last, failure, check } = row;

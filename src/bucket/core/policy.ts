@@ -41,7 +41,7 @@ function skips({ service, slot }: VolumeUser, name: string): boolean {
 }
 
 /** Where the users of a volume disagree, the safer value counts: a schedule, a pause, more backups. */
-export function policyOf(view: StateView, name: string): BackupPolicy {
+export function backupPolicyOf(view: StateView, name: string): BackupPolicy {
   const users = usersOf(view, name);
   const labels = users.map(({ service }) => readService(service.spec).backup);
   const schedules = labels.flatMap(({ schedule }) => schedule ?? []).sort();

@@ -19,7 +19,7 @@ import { runsOlder } from "../../model/state/abilities.ts";
 import { CLUSTER_PATH } from "../../recovery/repositories.ts";
 import { type Engine, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
-import { bytesOf, filesOf, lengthOf } from "../../volumes/host/measure.ts";
+import { bytesOf, countFiles, lengthOf } from "../../volumes/host/measure.ts";
 import { outputOf } from "../../volumes/host/programs.ts";
 import { hasRsync } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
@@ -117,7 +117,7 @@ export class BucketWork implements BucketWorker {
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
       // Users may remove a shadow copy. restic succeeds without the files that were gone before it came to them.
-      if ((await filesOf(dir, signal)) !== files) {
+      if ((await countFiles(dir, signal)) !== files) {
         const text = `the copy of volume ${name} has lost files during the upload`;
         throw new SwarmError("failed_precondition", text);
       }
@@ -182,7 +182,7 @@ async function measure(dir: string, signal: AbortSignal): Promise<Measured> {
   const [bytes, length, files] = await Promise.all([
     bytesOf(dir, signal),
     lengthOf(dir, signal),
-    filesOf(dir, signal),
+    countFiles(dir, signal),
   ]);
   return { dir, bytes, length, files };
 }

@@ -14,7 +14,7 @@ export function isShared({ spec }: Network): boolean {
 }
 
 /** Refuses networks of others like unknown ones. The service keeps those that it has. */
-export function checkNetworks(asked: Asked, sent: unknown, present: ServiceSpec = {}): void {
+export function checkNetworkAccess(asked: Asked, sent: unknown, present: ServiceSpec = {}): void {
   const { view, person } = asked;
   const had = new Map(readService(present).networks.map(one => [one.Target, one.Aliases]));
   const service = readService(normalizeServiceSpec(sent));

@@ -18,7 +18,7 @@ import { previousSpecAfter } from "../core/services/previous-spec.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import type { Ref } from "../views.ts";
 import { checkClaims } from "./claims.ts";
-import { checkNetworks } from "./networks.ts";
+import { checkNetworkAccess } from "./networks.ts";
 import { type Asked, powersIn, roleWith } from "./powers.ts";
 import { needsAdmin, needsRole, outside } from "./refusals.ts";
 
@@ -26,7 +26,7 @@ import { needsAdmin, needsRole, outside } from "./refusals.ts";
 
 /** Returns the spec to store. */
 export function checkNewService<Args extends SentSpec>(asked: Asked, args: Args): Args {
-  checkNetworks(asked, args.spec);
+  checkNetworkAccess(asked, args.spec);
   const spec = readSpec(asked.view, args);
   const { name } = readService(spec);
   const role = roleOn(asked.person, name);
@@ -82,7 +82,7 @@ export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args
   // Also for those who see the values now: they may have read the service with a lesser role.
   const known = withStoredValues(args.spec, service.spec);
   const told = withOwnCredentials({ ...args, spec: known }, service.spec);
-  checkNetworks(asked, known, service.spec);
+  checkNetworkAccess(asked, known, service.spec);
   const spec = withFullNamesOf(readSpec(view, told, args.ref), service.spec);
   const allowed = withOwnNames(asked, told, spec, service.spec);
   if (isOperated(service.spec, spec)) return allowed;
@@ -112,7 +112,7 @@ export function checkReturn(asked: Asked, present: ServiceSpec = {}, earlier?: S
 }
 
 /** Refuses an update that is meant for another version, because this one was checked. */
-export function checkVersion({ view }: Asked, args: { ref: string; version: number }): void {
+export function checkServiceVersion({ view }: Asked, args: { ref: string; version: number }): void {
   if (findService(view, args.ref).version !== args.version) throw outOfSequence();
 }
 

@@ -1,4 +1,4 @@
-import { type ErrorCode, SwarmError } from "../../base/errors.ts";
+import { type ErrorCode, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Refusal } from "../../model/api/answer-notes.ts";
 
 /** gRPC code names as Docker prints them. Codes that are missing here print as "Unknown". */
@@ -46,4 +46,25 @@ export function noLeader(cause?: unknown): SwarmError {
     { rpc: "Unknown", refusal: "no-leader" },
     cause,
   );
+}
+
+/** Refuses a request that the present state does not allow. */
+export function refuse(text: string): never {
+  throw rpcError("failed_precondition", text);
+}
+
+/** Like `refuse`, without Docker's prefix. */
+export function refusePlainly(text: string): never {
+  throw new SwarmError("failed_precondition", text);
+}
+
+/** Says which of the request's objects is refused. */
+export async function concerning<T>(what: string, work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!isSwarmError(error) || error.code === "out_of_sequence") throw error;
+    const code = error.code === "not_found" ? "failed_precondition" : error.code;
+    throw new SwarmError(code, `${what}: ${error.message}`, {}, error);
+  }
 }

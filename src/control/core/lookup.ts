@@ -1,6 +1,14 @@
 import { SwarmError } from "../../base/errors.ts";
 import { taskName } from "../../model/service/task-context.ts";
-import type { Config, Network, Node, Secret, Service, Task } from "../../model/state/rows.ts";
+import type {
+  Cluster,
+  Config,
+  Network,
+  Node,
+  Secret,
+  Service,
+  Task,
+} from "../../model/state/rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView, TableView } from "../../model/state/view.ts";
 
@@ -113,7 +121,12 @@ export function* visibleServices(view: StateView): Iterable<Service> {
 }
 
 /** The host name of a node, or its id if that is not known. */
-export function hostOf(view: StateView, nodeId: string): string {
+export function nodeHostname(view: StateView, nodeId: string): string {
   const node = view.table("nodes").get(nodeId);
   return (node === undefined ? "" : hostnameOf(node)) || nodeId;
+}
+
+export function clusterOf(view: StateView): Cluster {
+  for (const cluster of view.table("cluster").all()) return cluster;
+  throw new SwarmError("not_found", "This node is not part of a swarm");
 }

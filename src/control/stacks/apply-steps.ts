@@ -9,11 +9,11 @@ import type { StateView } from "../../model/state/view.ts";
 import { isKept, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { checkConflicts, locksOf } from "../core/conflicts/conflicts.ts";
+import { concerning, refusePlainly } from "../core/errors.ts";
 import type { Lock } from "../core/locks.ts";
 import { isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
 import { checkCompanions } from "../core/services/companions.ts";
-import { concerning, dryRunContext } from "../dry-run.ts";
-import { refuse } from "./data-places.ts";
+import { dryRunContext } from "../dry-run.ts";
 
 /** A service needs two changes, and the history a few. */
 const STEPS_MAX = MAX_CHANGES_PER_TRANSACTION / 2 - 10;
@@ -73,7 +73,7 @@ function checkHandover(
       old.servicesMounting(name).every(one => one.id !== id);
     const taker = view.servicesMounting(name).find(one => awaited.has(one) && isNew(one));
     if (taker === undefined) continue;
-    refuse(
+    refusePlainly(
       `it gives volume ${name} to ${taker.spec.Name} and starts after it, so each would wait for ` +
         "the other. Deploy once without that dependency, and then add it",
     );

@@ -1,4 +1,3 @@
-import { SwarmError } from "../../base/errors.ts";
 import { isLimited, roleOn } from "../../model/access/projects.ts";
 import type { NamedRequest } from "../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
@@ -7,15 +6,12 @@ import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
-import { hostOf } from "../core/lookup.ts";
+import { refusePlainly } from "../core/errors.ts";
+import { nodeHostname } from "../core/lookup.ts";
 import { answered, readyNodes, reportsOf } from "../ops/volumes/volume-reports.ts";
 
 export function keptVolumesOf(spec: NamedSpec): readonly string[] {
   return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
-}
-
-export function refuse(text: string): never {
-  throw new SwarmError("failed_precondition", text);
 }
 
 interface FoundVolumes {
@@ -29,7 +25,7 @@ interface FoundVolumes {
  * Finds the kept volumes of a project. The Engines are asked for those that no service has yet, because
  * docker compose may have made them. Throws if one cannot be taken over.
  */
-export async function findVolumes(
+export async function locateKeptVolumes(
   ctx: OperationContext,
   { Services, ExternalVolumes = [] }: NamedRequest,
 ): Promise<FoundVolumes> {
@@ -44,7 +40,9 @@ export async function findVolumes(
   const obstacles: string[] = [];
   const hostFor = (name: string): string => {
     const copies = [...reports].flatMap(([id, { volumes }]) =>
-      volumes.filter(one => one.name === name).map(one => ({ ...one, host: hostOf(view, id) })),
+      volumes
+        .filter(one => one.name === name)
+        .map(one => ({ ...one, host: nodeHostname(view, id) })),
     );
     for (const { host, containers } of copies) {
       if (containers.length === 0) continue;
@@ -55,14 +53,14 @@ export async function findVolumes(
     const unknown = view.volumesNamed(name).length === 0 ? copies : [];
     const local = unknown.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
     if (local.length > 1) {
-      refuse(
+      refusePlainly(
         `volume ${name} exists on ${local.join(" and ")}. Choose the one with the data: ` +
           `swarmd volume use ${local[0]}/${name}`,
       );
     }
     const isMissing = unused.includes(name) && copies.length === 0 && reports.size === nodes.length;
     if (isMissing && ExternalVolumes.includes(name)) {
-      refuse(
+      refusePlainly(
         `volume ${name} is declared as external, but no host has it: docker volume create ${name}`,
       );
     }

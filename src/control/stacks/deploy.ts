@@ -29,18 +29,20 @@ import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { checkOperation } from "../access/rules.ts";
-import type { OperationContext } from "../context.ts";
+import { againIfStale, type OperationContext } from "../context.ts";
 import { resolveNetworks } from "../core/conflicts/references.ts";
+import { concerning, refusePlainly } from "../core/errors.ts";
 import { appendRelease, releasesOf, servicesOfStack } from "../core/releases/history.ts";
 import { releaseProgressOf } from "../core/releases/progress.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
-import { isUpdate, linesOf, type Step, stepChanges } from "../core/releases/steps.ts";
-import { againIfStale, concerning, dryRunContext, idsFrom } from "../dry-run.ts";
+import { changeLines, isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
+import { idsFrom } from "../derived-ids.ts";
+import { dryRunContext } from "../dry-run.ts";
 import { probeRequirements } from "../ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
-import { backupNotes, findVolumes, refuse } from "./data-places.ts";
+import { backupNotes, locateKeptVolumes } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
@@ -70,7 +72,7 @@ export async function deployProject(
 ): Promise<DeployOutcome> {
   const { name: stack, id, isPlan } = args;
   const old = managerWithout(ctx.view, COMPOSE_FEATURE);
-  if (old !== null) refuse(runsOlder(`manager ${old}`));
+  if (old !== null) refusePlainly(runsOlder(`manager ${old}`));
   const sent = {
     ...args.request,
     Services: (args.request.Services ?? []).map(normalizeServiceSpec),
@@ -79,11 +81,11 @@ export async function deployProject(
   const takesOver = present.some(({ spec }) => !readService(spec).isCompose);
   const isRun = sent.Services.every(spec => readService(spec).oneOff !== null);
   if (takesOver && !isPlan && !args.takesOver && !isRun) {
-    refuse(`stack ${stack} was not made by swarmd compose: add --take-over`);
+    refusePlainly(`stack ${stack} was not made by swarmd compose: add --take-over`);
   }
-  const { volumes, obstacles } = await findVolumes(ctx, sent);
+  const { volumes, obstacles } = await locateKeptVolumes(ctx, sent);
   if (!isPlan && obstacles.length > 0) {
-    refuse(
+    refusePlainly(
       `${obstacles[0]}. Stop it first, for example with docker compose down, which keeps the volume`,
     );
   }
@@ -161,7 +163,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   if (steps.length === 0 && !wasRolledBack)
     return { outcome: { release: 0, changes: [] }, steps, writes: [] };
   const writes = await checkedChanges(ctx, steps, { ids });
-  const changes = linesOf(stack, steps);
+  const changes = changeLines(stack, steps);
   if (isRun) return { outcome: { release: 0, changes }, steps, writes };
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const history = appendRelease(live, stack, {
@@ -230,7 +232,7 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const name = sent.Name;
   const before = view.serviceByName(name);
   if ([sent, before?.spec ?? sent].some(({ Labels }) => stackOf(Labels) !== stack)) {
-    refuse(`a service of this name does not belong to stack ${stack}`);
+    refusePlainly(`a service of this name does not belong to stack ${stack}`);
   }
   const named = withFullNamesOf(withNewestObjects(view, sent), before?.spec);
   const wasExposed = readService(before?.spec).labels[EXPOSE_LABEL];

@@ -7,7 +7,8 @@ import { readService } from "../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import { takesTasks } from "../../scheduler/core/filters.ts";
 import { askerOf, type OperationContext } from "../context.ts";
-import { keptVolumesOf, refuse } from "./data-places.ts";
+import { refusePlainly } from "../core/errors.ts";
+import { keptVolumesOf } from "./data-places.ts";
 
 /*
  * A service with a path of its host, the host's network or its Engine means one certain host. It gets a
@@ -56,7 +57,7 @@ export async function chooseHost(
   const stays = earlier !== undefined && view.nodesByHostname(earlier).every(fits);
   const homes = new Set(specs.flatMap(keptVolumesOf).flatMap(name => volumes[name] || []));
   if (!stays && homes.size > 1) {
-    refuse(
+    refusePlainly(
       `${names} must run on one host, but their volumes are on ${[...homes].join(" and ")}. ` +
         "Bring them together first: swarmd volume move",
     );
@@ -65,7 +66,8 @@ export async function chooseHost(
   const choices = nodes.filter(node => known === undefined || hostnameOf(node) === known);
   const asked = stays ? paths.filter(path => !boundPaths(present).includes(path)) : paths;
   if (stays && asked.length === 0) return { host: earlier, newPaths: [] };
-  if (choices.length === 0) refuse(`${names} must run on one host, but none meets all their needs`);
+  if (choices.length === 0)
+    refusePlainly(`${names} must run on one host, but none meets all their needs`);
   return byPaths(ctx, choices, asked, boundPaths(specs, true));
 }
 
@@ -92,7 +94,8 @@ async function byPaths(
   const remedy = `Name the host in the file: deploy: {placement: {constraints: [${KEY}==HOST]}}`;
   for (const path of paths.filter(one => written.includes(one))) {
     const having = hosts.filter(({ filled }) => filled.includes(path)).map(({ name }) => name);
-    if (having.length > 1) refuse(`${path} has data on ${having.sort().join(" and ")}. ${remedy}`);
+    if (having.length > 1)
+      refusePlainly(`${path} has data on ${having.sort().join(" and ")}. ${remedy}`);
   }
   const [best] = hosts.toSorted(
     (a, b) =>
@@ -103,7 +106,7 @@ async function byPaths(
   );
   const unheard = hosts.find(({ id }) => silent.has(id));
   if (best === undefined || (unheard !== undefined && best.filled.length === 0)) {
-    refuse(`${unheard?.name} does not say whether it has ${paths.join(", ")}. ${remedy}`);
+    refusePlainly(`${unheard?.name} does not say whether it has ${paths.join(", ")}. ${remedy}`);
   }
   return { host: best.name, newPaths: paths.filter(path => !best.present.includes(path)) };
 }

@@ -11,7 +11,7 @@ import { managerWithout } from "../../model/validation/state-features.ts";
 import type { Asked } from "../access/powers.ts";
 import { sees, shownSpec, shownText } from "../access/sight.ts";
 import type { Subject } from "../access/subjects.ts";
-import type { OperationContext } from "../context.ts";
+import { againIfStale, type OperationContext } from "../context.ts";
 import {
   appendRelease,
   changesBetween,
@@ -22,7 +22,6 @@ import {
 } from "../core/releases/history.ts";
 import { releaseProgressOf } from "../core/releases/progress.ts";
 import { runningJobs } from "../core/releases/running-jobs.ts";
-import { againIfStale } from "../dry-run.ts";
 import { operation } from "../operation.ts";
 import { deployProject } from "./deploy.ts";
 import { pathVolumesOf } from "./path-volumes.ts";

@@ -4,7 +4,7 @@ import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import { checkReturn } from "../access/services.ts";
-import type { OperationContext } from "../context.ts";
+import { againIfStale, type OperationContext } from "../context.ts";
 import {
   appendRelease,
   currentOf,
@@ -13,8 +13,8 @@ import {
   servicesOfStack,
 } from "../core/releases/history.ts";
 import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
-import { linesOf, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
-import { againIfStale, idsFrom } from "../dry-run.ts";
+import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
+import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 
@@ -81,7 +81,7 @@ export async function rollBackStack(
       rollback: `the stack returns to release ${returnsTo}`,
     };
     const writes = await checkedChanges(ctx, steps, options);
-    const changes = linesOf(stack, steps);
+    const changes = changeLines(stack, steps);
     if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes };
     if (args.interruptsJobs !== true) checkNoJobRuns(view, stack);
     const changed = steps.flatMap(({ after }) => after ?? []);

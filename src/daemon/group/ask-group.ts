@@ -118,7 +118,7 @@ export function hearsWholeGroup(raft: RaftNode): boolean {
 }
 
 /** Asks all at the same time. Returns the answers that arrived. */
-export async function askAll(
+export async function askAllMembers(
   addrs: readonly string[],
   request: AskGroupRequest,
   deps: AskDeps,

@@ -21,7 +21,7 @@ import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
 import { signProbeNode, tryRoot } from "../../tls/root-probe.ts";
 import { newUnlockKey } from "../../tls/unlock-key.ts";
-import { hostOf } from "../node/addresses.ts";
+import { hostPart } from "../node/addresses.ts";
 import { nodeRow } from "../node/ca-backend.ts";
 import type { RunningNode } from "../node/running-node.ts";
 
@@ -134,7 +134,7 @@ export function foundingRows(
     role: "manager",
     availability: request.availability,
     advertiseAddr,
-    remoteIp: hostOf(advertiseAddr),
+    remoteIp: hostPart(advertiseAddr),
     hostname: hostname(),
     certificatePem,
     rootGeneration: 0,

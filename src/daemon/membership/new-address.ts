@@ -4,7 +4,7 @@ import { isSwarmError } from "../../base/errors.ts";
 import type { DaemonConfig } from "../config.ts";
 import type { NodeState } from "../disk/node-state.ts";
 import {
-  hostOf,
+  hostPart,
   type Interfaces,
   resolveAdvertiseAddr,
   resolveDataPathAddr,
@@ -35,7 +35,7 @@ function followListening(state: NodeState, setting: string, interfaces: Interfac
   // COMPAT(0.1): release 0.1 did not record where the address came from.
   if (listening === undefined) return { ...state, listening: { setting, asked: true } };
   const isNew = listening.setting !== setting;
-  if (!isNew && (listening.asked || isIP(hostOf(setting)) !== 0)) return state;
+  if (!isNew && (listening.asked || isIP(hostPart(setting)) !== 0)) return state;
   const resolve = (): string => resolveListenAddr(setting, interfaces);
   const listenAddr = isNew ? resolve() : successor(present, resolve, interfaces);
   const next = { ...state, listenAddr, listening: { setting, asked: false } };
@@ -72,7 +72,7 @@ function advertise(state: NodeState, addr: string): NodeState {
 
 /** Whether the setting is an interface, whose address may change while the node runs. */
 export function isInterface(setting: string): boolean {
-  return setting !== "" && isIP(hostOf(setting)) === 0;
+  return setting !== "" && isIP(hostPart(setting)) === 0;
 }
 
 /** `host:` of host:port. */
@@ -98,11 +98,11 @@ function addressNow(state: NodeState, setting: string, interfaces: Interfaces): 
  * `resolve` finds, if there is one.
  */
 function successor(present: string, resolve: () => string, interfaces: Interfaces): string {
-  if (isLocal(hostOf(present), interfaces)) return present;
+  if (isLocal(hostPart(present), interfaces)) return present;
   try {
     const addr = resolve();
     // An interface may get its IPv6 address first, but hosts reach each other by IPv4.
-    return isIPv4(hostOf(present)) && !isIPv4(hostOf(addr)) ? present : addr;
+    return isIPv4(hostPart(present)) && !isIPv4(hostPart(addr)) ? present : addr;
   } catch (error) {
     // The host has several addresses, or none at the moment: the present one may return.
     if (isSwarmError(error, "invalid_argument")) return present;

@@ -97,7 +97,7 @@ export async function readRestorable(
 }
 
 /** Returns the state of this manager's cluster as a file. */
-export function backupOf(
+export function stateBackupOf(
   manager: Manager,
   host: NodeControl,
   passphrase: string,

@@ -22,9 +22,9 @@ import { ExternalCa, type OwnCertificate } from "../../tls/external-ca.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import { prepareNewGroup, readOldGroup } from "../disk/new-group.ts";
 import type { NodeState } from "../disk/node-state.ts";
-import { askAll } from "../group/ask-group.ts";
-import { hostOf } from "../node/addresses.ts";
-import { clusterOf, nodeRow } from "../node/ca-backend.ts";
+import { askAllMembers } from "../group/ask-group.ts";
+import { hostPart } from "../node/addresses.ts";
+import { nodeRow, receivedCluster } from "../node/ca-backend.ts";
 import type { Manager } from "../node/manager.ts";
 import { newRaftId } from "../node/manager-side.ts";
 
@@ -60,7 +60,7 @@ export async function checkQuorumLost(
     .members()
     .filter(member => member.raftId !== raftId && conf.voters.includes(member.raftId));
   const addrs = others.map(member => member.addr);
-  const answers = await askAll(addrs, { raftId, commit }, deps, signal);
+  const answers = await askAllMembers(addrs, { raftId, commit }, deps, signal);
   const retiredBy = answers.find(answer => answer.verdict === "retired");
   if (retiredBy !== undefined) {
     throw new SwarmError(
@@ -93,7 +93,7 @@ export async function prepareForcedGroup(
   const { dataDir, raftId, state } = options;
   const { nodeId, clusterId } = deps.identity.current();
   const old = await readOldGroup(dataDir, { raftId, clusterId }, deps);
-  const cluster = clusterOf(old.view);
+  const cluster = receivedCluster(old.view);
   const credentials = await ownCredentials(cluster, nodeId, deps.identity.current(), deps);
   const known = old.view.table("nodes").get(nodeId) !== undefined;
   const row = known
@@ -120,7 +120,7 @@ export async function prepareRestoredGroup(
 ): Promise<PreparedGroup> {
   const { dataDir, state, availability, backup, access } = options;
   const { view, header } = backup;
-  const cluster = clusterOf(view);
+  const cluster = receivedCluster(view);
   const nodeId = deps.ids.newId();
   const credentials = await ownCredentials(cluster, nodeId, null, deps);
   const row = founderRow({ nodeId, availability, state, credentials }, deps);
@@ -138,12 +138,12 @@ export async function checkClusterGone(
   deps: RecoverDeps,
   signal: AbortSignal,
 ): Promise<void> {
-  const cluster = clusterOf(backup.view);
+  const cluster = receivedCluster(backup.view);
   const identity = { caPem: cluster.rootCa.certPem, clusterId: cluster.id };
   const ask = { identity: { current: () => identity }, clock: deps.clock };
   const members = [...backup.view.table("members").all()];
   const addrs = members.map(member => member.addr);
-  const answers = await askAll(addrs, { raftId: 0, commit: 0 }, ask, signal);
+  const answers = await askAllMembers(addrs, { raftId: 0, commit: 0 }, ask, signal);
   const alive = answers.filter(answer => answer.hasLeader);
   if (alive.length === 0) return;
   const where = alive.map(answer => answer.addr).join(", ");
@@ -223,7 +223,7 @@ function founderRow(
     role: "manager",
     availability,
     advertiseAddr: state.advertiseAddr,
-    remoteIp: hostOf(state.advertiseAddr),
+    remoteIp: hostPart(state.advertiseAddr),
     hostname: hostname(),
     certificatePem: credentials.certPem,
     // An outdated generation, so that the node renews if there was a rotation.

@@ -137,13 +137,13 @@ function soleAddress(interfaces: Interfaces): string {
 }
 
 /** The host part of host:port. */
-export function hostOf(addr: string): string {
+export function hostPart(addr: string): string {
   return split(addr, `'${addr}' is not a valid address`).host;
 }
 
 /** The IP address for overlay networks: the requested one, else the advertised one. */
 export function dataPathAddrOf(state: Pick<NodeState, "dataPathAddr" | "advertiseAddr">): string {
-  return state.dataPathAddr || hostOf(state.advertiseAddr);
+  return state.dataPathAddr || hostPart(state.advertiseAddr);
 }
 
 export type NodeAddresses = Pick<

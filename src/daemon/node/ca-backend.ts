@@ -15,7 +15,7 @@ export interface CaBackendDeps {
 }
 
 /** The cluster's row. Throws unavailable if this manager has not received it yet. */
-export function clusterOf(view: StateView): Cluster {
+export function receivedCluster(view: StateView): Cluster {
   const [cluster] = view.table("cluster").all();
   if (cluster === undefined) {
     throw new SwarmError("unavailable", "this manager has not caught up with the cluster yet");
@@ -104,7 +104,7 @@ export class StateCaBackend implements CaBackend {
   }
 
   get #cluster(): Cluster {
-    return clusterOf(this.#deps.store.view);
+    return receivedCluster(this.#deps.store.view);
   }
 }
 

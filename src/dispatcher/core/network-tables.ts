@@ -33,7 +33,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
-import { isEnding, isServing } from "../../model/state/serving.ts";
+import { isServing, isShuttingDown } from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -406,7 +406,7 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
       ...own,
       ...(mac !== undefined && { mac }),
       serving: isServing(view, task),
-      ...(isEnding(view, task) && { ending: true }),
+      ...(isShuttingDown(view, task) && { ending: true }),
       ...(isLastResort(view, task) && { lastResort: true }),
     };
   });

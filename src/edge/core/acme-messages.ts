@@ -1,4 +1,4 @@
-import { fieldsOf, itemsOf, textOf } from "../../model/api/untrusted.ts";
+import { boundedText, fieldsOf, itemsOf } from "../../model/api/untrusted.ts";
 
 /** The parts of an authority's answers that swarmd reads (RFC 8555 section 7.1). */
 
@@ -37,7 +37,7 @@ export interface Authorization {
 }
 
 function text(value: unknown): string {
-  return textOf(value, TEXT_MAX);
+  return boundedText(value, TEXT_MAX);
 }
 
 /** Null if the JSON is not a directory. */

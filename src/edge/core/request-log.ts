@@ -102,12 +102,12 @@ function readLine(line: string, wanted: string): EdgeRequest | null {
     status: Math.max(0, Number(status)),
     bytes: Number(bytes),
     durationMs: Math.max(0, Number(durationMs)),
-    problem: REASONS.get(own) ?? problemOf(end),
+    problem: REASONS.get(own) ?? terminationText(end),
   };
 }
 
 /** Explains HAProxy's code for the end of a session (chapter 8.5 of its manual). */
-function problemOf(end: string): string {
+function terminationText(end: string): string {
   const [by = "", during = ""] = end;
   if (end === "PR") return "the request was invalid, or its headers were above 15 KB or too many";
   if (by === "C" || by === "c") return "the client disconnected";

@@ -1,5 +1,5 @@
 import { compareText } from "../../base/text.ts";
-import { countOf, fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import { owns } from "./projects.ts";
 
 /**
@@ -85,7 +85,7 @@ const MAX_NAME_BYTES = 256;
 /** Reads a line of a log, or a part of a manager's answer. Null if it is none. */
 export function decodeRequest(value: unknown): LoggedRequest | null {
   const fields = fieldsOf(value);
-  const text = (name: string): string => textOf(fields[name], MAX_NAME_BYTES);
+  const text = (name: string): string => boundedText(fields[name], MAX_NAME_BYTES);
   const [time, person, address, method] = ["time", "person", "address", "method"].map(text);
   if (!time || !method) return null;
   return {

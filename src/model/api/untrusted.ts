@@ -25,7 +25,7 @@ export function fieldsOf(value: unknown): Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value) ? { ...value } : {};
 }
 
-export function textOf(value: unknown, maxBytes = TEXT_MAX_BYTES): string {
+export function boundedText(value: unknown, maxBytes = TEXT_MAX_BYTES): string {
   if (typeof value !== "string") return "";
   if (value.length * UTF8_BYTES_PER_CHAR <= maxBytes) return value;
   const { read } = new TextEncoder().encodeInto(value, new Uint8Array(maxBytes));
@@ -55,5 +55,5 @@ export function itemsOf<T>(
 /** A map of texts with at most `max` entries. */
 export function textMapOf(value: unknown, max: number): Readonly<Record<string, string>> {
   const entries = Object.entries(fieldsOf(value)).slice(0, max);
-  return Object.fromEntries(entries.map(([key, text]) => [textOf(key), textOf(text)]));
+  return Object.fromEntries(entries.map(([key, text]) => [boundedText(key), boundedText(text)]));
 }

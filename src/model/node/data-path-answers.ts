@@ -1,4 +1,4 @@
-import { countOf, type Fields, fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
+import { boundedText, countOf, type Fields, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 import type {
   HeardReport,
   NetworkReport,
@@ -18,7 +18,7 @@ function rowsOf(value: unknown): readonly Fields[] {
 }
 
 function text(value: unknown): string {
-  return textOf(value, MAX_TEXT_BYTES);
+  return boundedText(value, MAX_TEXT_BYTES);
 }
 
 function indexes(value: unknown): readonly number[] {

@@ -1,4 +1,4 @@
-import { countOf, fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
 /** Requests that the edge has answered. Nodes keep the newest ones; the state does not contain them. */
 
@@ -74,13 +74,13 @@ export function decodeEdgeRequests(
     const { atMs, client, method, path, status, bytes, durationMs, problem } = fieldsOf(item);
     return {
       atMs: timeOf(atMs),
-      client: textOf(client),
-      method: textOf(method),
-      path: textOf(path),
+      client: boundedText(client),
+      method: boundedText(method),
+      path: boundedText(path),
       status: countOf(status, STATUS_MAX),
       bytes: countOf(bytes),
       durationMs: countOf(durationMs),
-      problem: textOf(problem),
+      problem: boundedText(problem),
     };
   });
   // COMPAT(0.2): nodes of release 0.2 know no pages, and repeat their answer.

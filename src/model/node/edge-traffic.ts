@@ -1,4 +1,4 @@
-import { countOf, fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 
 /** How many requests the edge has answered. Each host counts its own; the state has no counts. */
 
@@ -36,6 +36,6 @@ export function errorShare({ requests, errors }: Traffic): string {
 export function decodeTraffic(value: unknown): readonly SiteTraffic[] {
   return itemsOf(fieldsOf(value)["sites"], TRAFFIC_SITES_MAX, item => {
     const { site, requests, errors } = fieldsOf(item);
-    return { site: textOf(site), requests: countOf(requests), errors: countOf(errors) };
+    return { site: boundedText(site), requests: countOf(requests), errors: countOf(errors) };
   });
 }

@@ -1,4 +1,4 @@
-import { countOf, fieldsOf, itemsOf, textOf, timeOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
 /** Logs that nodes keep after their tasks were removed (docs/disks.md). */
 
@@ -25,8 +25,8 @@ export type KeptLine = readonly [timestampNs: string, stream: "stdout" | "stderr
 export function decodeKeptLog(value: unknown): KeptLog | null {
   const { taskId, service, slot, fromMs, untilMs, bytes } = fieldsOf(value);
   const names = {
-    taskId: textOf(taskId, NAME_BYTES_MAX),
-    service: textOf(service, NAME_BYTES_MAX),
+    taskId: boundedText(taskId, NAME_BYTES_MAX),
+    service: boundedText(service, NAME_BYTES_MAX),
   };
   if (!/^\w+$/.test(names.taskId)) return null;
   const times = { fromMs: timeOf(fromMs), untilMs: timeOf(untilMs) };

@@ -2,12 +2,12 @@ import { PORT_MAX } from "../../base/units.ts";
 import { PORT_PROTOCOL } from "../api/api-shapes.ts";
 import type { GenericResourceSpec, PortConfig } from "../api/service-spec.ts";
 import {
+  boundedText,
   countOf,
   type Fields,
   fieldsOf,
   itemsOf,
   textMapOf,
-  textOf,
   timeOf,
 } from "../api/untrusted.ts";
 import { abilitiesWith } from "../state/abilities.ts";
@@ -53,9 +53,9 @@ export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
   return {
     state,
     timestampMs: timeOf(fields["timestampMs"]),
-    message: textOf(fields["message"]),
-    err: textOf(fields["err"]),
-    containerId: textOf(fields["containerId"], ID_MAX_BYTES),
+    message: boundedText(fields["message"]),
+    err: boundedText(fields["err"]),
+    containerId: boundedText(fields["containerId"], ID_MAX_BYTES),
     pid: countOf(fields["pid"], UINT32_MAX),
     exitCode: exitCodeOf(fields["exitCode"]),
     ports: itemsOf(fields["ports"], MAX_ITEMS, portOf),
@@ -85,29 +85,31 @@ export function readNodeDescription(value: unknown): NodeDescription {
   const fields = fieldsOf(value);
   const resources = fieldsOf(fields["resources"]);
   return {
-    hostname: textOf(fields["hostname"]),
-    architecture: textOf(fields["architecture"]),
-    os: textOf(fields["os"]),
+    hostname: boundedText(fields["hostname"]),
+    architecture: boundedText(fields["architecture"]),
+    os: boundedText(fields["os"]),
     resources: {
       nanoCpus: countOf(resources["nanoCpus"]),
       memoryBytes: countOf(resources["memoryBytes"]),
       generic: itemsOf(resources["generic"], MAX_ITEMS, genericResourceOf),
     },
-    engineVersion: textOf(fields["engineVersion"]),
+    engineVersion: boundedText(fields["engineVersion"]),
     engineLabels: textMapOf(fields["engineLabels"], MAX_ITEMS),
     plugins: itemsOf(fields["plugins"], MAX_ITEMS, pluginOf),
     ...networksOf(fields["networks"]),
     ...driversOf(fields["globalVolumeDrivers"]),
     ...abilitiesWith(flag => fields[flag] === true),
     ...(Array.isArray(fields["missing"]) && {
-      missing: itemsOf(fields["missing"], MAX_ITEMS, item => textOf(item) || null),
+      missing: itemsOf(fields["missing"], MAX_ITEMS, item => boundedText(item) || null),
     }),
-    ...(typeof fields["edge"] === "string" && { edge: textOf(fields["edge"]) }),
-    ...(typeof fields["apiAddr"] === "string" && { apiAddr: textOf(fields["apiAddr"]) }),
-    ...(typeof fields["listenAddr"] === "string" && { listenAddr: textOf(fields["listenAddr"]) }),
-    ...(typeof fields["httpAddr"] === "string" && { httpAddr: textOf(fields["httpAddr"]) }),
+    ...(typeof fields["edge"] === "string" && { edge: boundedText(fields["edge"]) }),
+    ...(typeof fields["apiAddr"] === "string" && { apiAddr: boundedText(fields["apiAddr"]) }),
+    ...(typeof fields["listenAddr"] === "string" && {
+      listenAddr: boundedText(fields["listenAddr"]),
+    }),
+    ...(typeof fields["httpAddr"] === "string" && { httpAddr: boundedText(fields["httpAddr"]) }),
     ...(typeof fields["certificatePem"] === "string" && {
-      certificatePem: textOf(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
+      certificatePem: boundedText(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
     }),
     ...(fields["isEngineLost"] === true && { isEngineLost: true }),
     ...siteFaultsOf(fields["siteFaults"]),
@@ -135,19 +137,19 @@ function siteFaultsOf(value: unknown): Pick<NodeDescription, "siteFaults"> {
 function networksOf(value: unknown): { readonly networks?: readonly string[] } {
   if (value === undefined) return {};
   const cidrs = itemsOf(value, MAX_HOST_NETWORKS, item =>
-    parseCidr(textOf(item)) === null ? null : textOf(item),
+    parseCidr(boundedText(item)) === null ? null : boundedText(item),
   );
   return { networks: cidrs };
 }
 
 function driversOf(value: unknown): Pick<NodeDescription, "globalVolumeDrivers"> {
-  const drivers = itemsOf(value, MAX_ITEMS, item => textOf(item) || null);
+  const drivers = itemsOf(value, MAX_ITEMS, item => boundedText(item) || null);
   return drivers.length === 0 ? {} : { globalVolumeDrivers: drivers };
 }
 
 function pluginOf(value: unknown): NodeDescription["plugins"][number] | null {
   const fields = fieldsOf(value);
-  const [type, name] = [textOf(fields["type"]), textOf(fields["name"])];
+  const [type, name] = [boundedText(fields["type"]), boundedText(fields["name"])];
   return type === "" || name === "" ? null : { type, name };
 }
 
@@ -155,37 +157,37 @@ function genericResourceOf(value: unknown): GenericResourceSpec | null {
   const { NamedResourceSpec, DiscreteResourceSpec } = fieldsOf(value);
   const named = fieldsOf(NamedResourceSpec);
   const discrete = fieldsOf(DiscreteResourceSpec);
-  const Kind = textOf(named["Kind"] ?? discrete["Kind"]);
+  const Kind = boundedText(named["Kind"] ?? discrete["Kind"]);
   if (Kind === "") return null;
   return NamedResourceSpec === undefined
     ? { DiscreteResourceSpec: { Kind, Value: countOf(discrete["Value"]) } }
-    : { NamedResourceSpec: { Kind, Value: textOf(named["Value"]) } };
+    : { NamedResourceSpec: { Kind, Value: boundedText(named["Value"]) } };
 }
 
 /** Other nodes use the address and the keys in commands, so malformed ones are dropped. */
 function overlayOf(value: unknown): { readonly overlay?: OverlayCapability } {
   if (typeof value !== "object" || value === null) return {};
   const fields = fieldsOf(value);
-  const addr = textOf(fields["addr"]);
-  const publicKey = textOf(fields["publicKey"]);
+  const addr = boundedText(fields["addr"]);
+  const publicKey = boundedText(fields["publicKey"]);
   return {
     overlay: {
       addr: parseIp(addr) === null ? "" : addr,
       publicKey: WIREGUARD_KEY.test(publicKey) ? publicKey : "",
       ...(fields["translated"] === true && { translated: true }),
       ...(Array.isArray(fields["ownAddrs"]) && {
-        ownAddrs: itemsOf(fields["ownAddrs"], MAX_OWN_ADDRS, one => canonicalIp(textOf(one))),
+        ownAddrs: itemsOf(fields["ownAddrs"], MAX_OWN_ADDRS, one => canonicalIp(boundedText(one))),
       }),
       ...(fields["ipv6"] === true && { ipv6: true }),
       ...meshOf(fields),
-      problem: textOf(fields["problem"]),
+      problem: boundedText(fields["problem"]),
     },
   };
 }
 
 function meshOf(fields: Fields): Partial<OverlayCapability> {
   const meshKeys = itemsOf(fields["meshKeys"], MAX_MESH_KEYS, meshKeyOf);
-  const lagging = itemsOf(fields["lagging"], MESH_LAGGING_MAX, id => textOf(id, ID_MAX_BYTES));
+  const lagging = itemsOf(fields["lagging"], MESH_LAGGING_MAX, id => boundedText(id, ID_MAX_BYTES));
   return {
     ...(fields["changesKeys"] === true && { changesKeys: true }),
     ...(meshKeys.length > 0 && { meshKeys }),
@@ -196,6 +198,6 @@ function meshOf(fields: Fields): Partial<OverlayCapability> {
 function meshKeyOf(value: unknown): MeshKey | null {
   const fields = fieldsOf(value);
   const generation = countOf(fields["generation"]);
-  const publicKey = textOf(fields["publicKey"]);
+  const publicKey = boundedText(fields["publicKey"]);
   return generation > 0 && WIREGUARD_KEY.test(publicKey) ? { generation, publicKey } : null;
 }

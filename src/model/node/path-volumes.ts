@@ -1,4 +1,4 @@
-import { countOf, fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import type { FileEntry } from "./file-entry.ts";
 
 /** What a node knows about the volume of a project's path (docs/design/project-files.md). */
@@ -43,18 +43,18 @@ function decodeEntry(value: unknown): FileEntry {
   const { kind, hash, bytes, mode, isTracked, access } = fieldsOf(value);
   return {
     kind: kind === "file" || kind === "directory" || kind === "link" ? kind : "other",
-    hash: textOf(hash),
+    hash: boundedText(hash),
     bytes: countOf(bytes),
     mode: countOf(mode),
     ...(isTracked === true && { isTracked }),
-    ...(access !== undefined && { access: textOf(access) }),
+    ...(access !== undefined && { access: boundedText(access) }),
   };
 }
 
 function decodeState(value: unknown): PathState {
   const { path, sent, now } = fieldsOf(value);
   return {
-    path: textOf(path),
+    path: boundedText(path),
     ...(sent !== undefined && { sent: decodeEntry(sent) }),
     ...(now !== undefined && { now: decodeEntry(now) }),
   };
@@ -63,9 +63,9 @@ function decodeState(value: unknown): PathState {
 function decodeFacts(value: unknown): PathVolumeFacts {
   const { path, holds, data } = fieldsOf(value);
   return {
-    path: textOf(path),
+    path: boundedText(path),
     holds: holds === "files" || holds === "file" || holds === "nothing" ? holds : "data",
-    data: itemsOf(data, DATA_PATHS_MAX, one => textOf(one)),
+    data: itemsOf(data, DATA_PATHS_MAX, one => boundedText(one)),
   };
 }
 

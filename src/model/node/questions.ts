@@ -1,5 +1,5 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
-import { fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import { boundedText, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import {
   type HeardReport,
@@ -66,7 +66,7 @@ type Nothing = Readonly<Record<never, never>>;
 const nothing = (): Nothing => ({});
 
 function names(value: unknown, max: number): readonly string[] {
-  return itemsOf(value, max, name => textOf(name) || null);
+  return itemsOf(value, max, name => boundedText(name) || null);
 }
 
 /** Names in one answer about images. */
@@ -181,7 +181,7 @@ const KINDS = {
     timeoutMs: 10_000,
     decode: value => {
       const { images, last } = fieldsOf(value);
-      return { images: names(images, IMAGES_MAX), last: textOf(last) };
+      return { images: names(images, IMAGES_MAX), last: boundedText(last) };
     },
     pages: {
       next: (first, { last }, { images }) =>
@@ -200,7 +200,7 @@ const KINDS = {
     { readonly lack: string }
   >({
     timeoutMs: 11_000,
-    decode: value => ({ lack: textOf(fieldsOf(value)["lack"]) }),
+    decode: value => ({ lack: boundedText(fieldsOf(value)["lack"]) }),
   }),
   /** The node removes as many of these as its disk needs, the longest unused first. */
   "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({
@@ -215,7 +215,7 @@ const KINDS = {
     timeoutMs: 3_000,
     decode: (value, { addrs }) => ({
       containers: itemsOf(fieldsOf(value)["containers"], addrs.length, one => ({
-        addr: textOf(fieldsOf(one)["addr"]),
+        addr: boundedText(fieldsOf(one)["addr"]),
         names: names(fieldsOf(one)["names"], CONTAINER_NAMES_MAX).filter(name =>
           SINGLE_LABEL.test(name),
         ),
@@ -233,7 +233,7 @@ const KINDS = {
     { readonly data: string }
   >({
     timeoutMs: 10_000,
-    decode: value => ({ data: textOf(fieldsOf(value)["data"], 2 * KEPT_PAGE_BYTES) }),
+    decode: value => ({ data: boundedText(fieldsOf(value)["data"], 2 * KEPT_PAGE_BYTES) }),
   }),
   "edge-requests": kind<
     Omit<EdgeRequestsQuestion, "kind">,

@@ -1,4 +1,4 @@
-import { fieldsOf, itemsOf, textOf } from "../api/untrusted.ts";
+import { boundedText, fieldsOf, itemsOf } from "../api/untrusted.ts";
 
 /** The load of hosts and tasks. Nodes measure it when somebody asks. The state does not contain it. */
 
@@ -53,7 +53,7 @@ export function decodeNodeUsage(value: unknown): NodeUsage | null {
   return {
     host: usageOf(host),
     tasks: itemsOf(tasks, MAX_TASKS, item => {
-      const taskId = textOf(fieldsOf(item)["taskId"]);
+      const taskId = boundedText(fieldsOf(item)["taskId"]);
       const start = fieldsOf(item)["isStarting"] === true && { isStarting: true as const };
       return taskId === "" ? null : { taskId, ...usageOf(item), ...start };
     }),
@@ -75,7 +75,7 @@ export interface TaskMetric {
 
 export function decodeTaskMetric(item: unknown): TaskMetric | null {
   const { taskId, value } = fieldsOf(item);
-  return amountOf(value) === value ? { taskId: textOf(taskId), value: amountOf(value) } : null;
+  return amountOf(value) === value ? { taskId: boundedText(taskId), value: amountOf(value) } : null;
 }
 
 function usageOf(value: unknown): Usage {

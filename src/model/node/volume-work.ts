@@ -1,4 +1,4 @@
-import { countOf, fieldsOf, itemsOf, textMapOf, textOf, timeOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf, textMapOf, timeOf } from "../api/untrusted.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import {
   type BackupPart,
@@ -31,7 +31,7 @@ export function decodeFoundVolume(value: unknown): FoundVolume {
   const { name, changedAtMs, isGlobal, isRemote } = fieldsOf(value);
   const mark = decodeMark(fieldsOf(value)["mark"]);
   return {
-    name: textOf(name),
+    name: boundedText(name),
     changedAtMs: timeOf(changedAtMs),
     ...(isGlobal === true && { isGlobal }),
     ...(isRemote === true && { isRemote }),
@@ -82,14 +82,14 @@ function decodeAmount(value: unknown): DiskAmount {
 function decodeMeasured(value: unknown): MeasuredVolume {
   const { name, obstacle, isEmpty, size, labels, containers } = fieldsOf(value);
   return {
-    name: textOf(name),
-    obstacle: textOf(obstacle),
+    name: boundedText(name),
+    obstacle: boundedText(obstacle),
     isEmpty: isEmpty === true,
     size: size
       ? { ...decodeAmount(size), changedAtMs: timeOf(fieldsOf(size)["changedAtMs"]) }
       : null,
     labels: textMapOf(labels, LABELS_MAX),
-    containers: itemsOf(containers, CONTAINERS_MAX, one => textOf(one) || null),
+    containers: itemsOf(containers, CONTAINERS_MAX, one => boundedText(one) || null),
   };
 }
 
@@ -171,7 +171,7 @@ export function decodeJobReport(value: unknown): JobReport | null {
   const { error, startedAtMs, bytes, result } = fields;
   return {
     state,
-    error: textOf(error),
+    error: boundedText(error),
     startedAtMs: timeOf(startedAtMs),
     bytes: countOf(bytes),
     ...(result !== undefined && { result: decodeBackupResult(result) }),

@@ -27,7 +27,7 @@ export function isServing(view: StateView, { nodeId, status, desiredState }: Tas
 }
 
 /** Whether the task shuts down, as far as its node tells. */
-export function isEnding(view: StateView, { nodeId, status, desiredState }: Task): boolean {
+export function isShuttingDown(view: StateView, { nodeId, status, desiredState }: Task): boolean {
   if (view.table("nodes").get(nodeId)?.status.state === "down") return false;
   return status.state === "running" && !isWanted(desiredState);
 }

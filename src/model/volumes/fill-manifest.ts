@@ -1,4 +1,4 @@
-import { fieldsOf, textOf } from "../api/untrusted.ts";
+import { boundedText, fieldsOf } from "../api/untrusted.ts";
 import type { FileEntry } from "../node/file-entry.ts";
 import { type FillManifest, NO_MANIFEST } from "./fill-plan.ts";
 
@@ -45,6 +45,6 @@ function entryOf(value: unknown): FileEntry {
     bytes: Number(bytes),
     mode: Number(mode),
     ...(isTracked === true && { isTracked }),
-    ...(access !== undefined && { access: textOf(access) }),
+    ...(access !== undefined && { access: boundedText(access) }),
   };
 }

@@ -15,7 +15,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { endEarlier } from "./jobs.ts";
-import { placeOf } from "./main-task.ts";
+import { mainTaskNode } from "./main-task.ts";
 import { isGone, nodeOf } from "./nodes.ts";
 import { MAX_NEW_TASKS_PER_PLAN } from "./replicated.ts";
 import { createInSlot, isAway, isExhausted, planRestarts } from "./restart.ts";
@@ -141,7 +141,7 @@ function isFilled(draft: ServiceDraft, slot: Slot | undefined): boolean {
 function placements(draft: ServiceDraft): readonly Change[] {
   const { view } = draft;
   return draft.slots().flatMap(slot => {
-    const nodeId = placeOf(view.table("tasks").get(slot.key));
+    const nodeId = mainTaskNode(view.table("tasks").get(slot.key));
     if (nodeId === "") return [];
     return wantedOf(slot)
       .filter(({ id }) => view.table("tasks").get(id)?.nodeId === "")
@@ -178,7 +178,7 @@ function concernsCompanion(before: Task | null, after: Task | null): boolean {
   if (before === null || after === null) return true;
   return (
     before.desiredState !== after.desiredState ||
-    placeOf(before) !== placeOf(after) ||
+    mainTaskNode(before) !== mainTaskNode(after) ||
     isTerminal(before.status.state) !== isTerminal(after.status.state)
   );
 }

@@ -23,7 +23,7 @@ import {
 import type { ScheduleState, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { failureOfRun } from "./jobs.ts";
-import { problemOf } from "./task-words.ts";
+import { taskProblemText } from "./task-words.ts";
 
 /**
  * Starts the runs of services on a schedule, one for each due time. One change records that the
@@ -70,7 +70,7 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
           {
             kind: "service",
             id: service.id,
-            text: `a scheduled run failed: ${problemOf(view, failure)}`,
+            text: `a scheduled run failed: ${taskProblemText(view, failure)}`,
           },
         ];
   return { changes: [patchOf("services", service, fields)], wakeAtMs, notes };

@@ -3,7 +3,7 @@ import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, wasInterrupted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { downSinceMs, nodeOf } from "./nodes.ts";
-import { policyOf } from "./restart-delay.ts";
+import { taskRestartPolicy } from "./restart-delay.ts";
 
 /**
  * A container can bring its host down, for example if it uses all memory. Its successor would do the
@@ -55,7 +55,7 @@ export function pauseAfterLoss(view: StateView, task: Task, nowMs: number): Loss
   const losses = hostLosses(view, task);
   const node = nodeOf(view, task.nodeId);
   const lostMs = lostAtMs(task, node);
-  const { delayMs, maxDelayMs } = policyOf(view, task);
+  const { delayMs, maxDelayMs } = taskRestartPolicy(view, task);
   if (lostMs === null || losses <= LOSSES_WITHOUT_DELAY || maxDelayMs <= delayMs) return null;
   const what = `${losses} hosts in a row went down soon after this replica had started there`;
   if (losses >= HOSTS_MAX && node?.status.state === "down") {

@@ -4,7 +4,7 @@ import { waitsText } from "../../model/state/wait-reasons.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 
 /** The node of a main task, when it is certain. Empty before. */
-export function placeOf(main: Task | undefined): string {
+export function mainTaskNode(main: Task | undefined): string {
   return main !== undefined && occupiesNode(main) ? main.nodeId : "";
 }
 
@@ -15,7 +15,7 @@ export function placeOf(main: Task | undefined): string {
 export function besideMain(view: StateView, task: Task): Task {
   const main = view.table("tasks").get(task.mainTaskId ?? "");
   if (main === undefined) return task;
-  const nodeId = placeOf(main);
+  const nodeId = mainTaskNode(main);
   const err = nodeId === "" ? waitsText(main) : "";
   const status = { ...task.status, state: "pending", message: "pending task scheduling" } as const;
   return { ...task, nodeId, status: { ...status, err } };

@@ -11,7 +11,7 @@ import { ServiceDraft, type Slot } from "./draft.ts";
 import { runsGlobal } from "./global.ts";
 import { isExhausted } from "./restart.ts";
 import { waitsInVain, waitText } from "./start-conditions.ts";
-import { problemOf } from "./task-words.ts";
+import { taskProblemText } from "./task-words.ts";
 
 /**
  * What to tell users of a service that will not get all its tasks without their help. Null if it
@@ -36,7 +36,7 @@ export function hopelessStatus(
   if (updateStatus !== null && updateStatus.completedAtMs === 0) return null;
   const task = lastOfEmptySlot(view, service, nowMs);
   if (task === null) return null;
-  const reason = `${problemOf(view, task)}; its restart policy allows no other attempt`;
+  const reason = `${taskProblemText(view, task)}; its restart policy allows no other attempt`;
   if (updateStatus === null) return paused(reason, task.endedAtMs);
   return { ...updateStatus, message: withLaterFailure(updateStatus.message, reason) };
 }

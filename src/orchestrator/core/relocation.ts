@@ -8,7 +8,7 @@ import { isUnplaced } from "./free-places.ts";
 import { isUp } from "./nodes.ts";
 import { createInSlot } from "./restart.ts";
 import { endedByItself } from "./restart-delay.ts";
-import { problemOf } from "./task-words.ts";
+import { taskProblemText } from "./task-words.ts";
 
 /**
  * Replaces tasks that are marked to leave their nodes (`Task.relocation`), at the pace of the service's
@@ -46,7 +46,9 @@ export function cancelFailedMoves(draft: ServiceDraft): void {
       return left === undefined ? [] : successorsOf(slot, left);
     })
     .find(task => hasFailed(draft, task));
-  const why = failed ? problemOf(draft.view, failed) : reasonToStay(draft.view, draft.service.spec);
+  const why = failed
+    ? taskProblemText(draft.view, failed)
+    : reasonToStay(draft.view, draft.service.spec);
   if (why === null) return;
   for (const task of moving) draft.cancelRelocation(task);
   draft.note("service", draft.service.id, `rebalancing stopped: ${why}`);

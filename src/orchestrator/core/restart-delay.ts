@@ -17,7 +17,7 @@ export function hasCrashed(view: StateView, task: Task): boolean {
   return ranMs(task) < FAST_MS && lifetimeOf(specOfTask(view, task)?.spec) === "always";
 }
 
-export function policyOf(view: StateView, task: Task): RestartPolicyMs {
+export function taskRestartPolicy(view: StateView, task: Task): RestartPolicyMs {
   return readService(specOfTask(view, task)?.spec).restart;
 }
 
@@ -41,7 +41,7 @@ const BACKOFF_STEP_MS = 1_000;
  * If its own delay was longer than the policy's, the delay has begun to grow.
  */
 export function restartDelayMs(view: StateView, task: Task): number {
-  const { delayMs, maxDelayMs } = policyOf(view, task);
+  const { delayMs, maxDelayMs } = taskRestartPolicy(view, task);
   if (maxDelayMs <= delayMs || !failedFast(task)) return delayMs;
   const waitedMs = task.startAfterMs === 0 ? 0 : task.startAfterMs - task.createdAtMs;
   if (waitedMs <= delayMs && failuresInARow(task) < steadyFailures(view, task)) return delayMs;

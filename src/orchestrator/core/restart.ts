@@ -12,7 +12,12 @@ import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { hostLosses, pauseAfterLoss } from "./host-loss.ts";
 import { isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
-import { endedByItself, failuresInARow, policyOf, restartDelayMs } from "./restart-delay.ts";
+import {
+  endedByItself,
+  failuresInARow,
+  restartDelayMs,
+  taskRestartPolicy,
+} from "./restart-delay.ts";
 import { homeOf, isStarted, keptHomeOf, volumesOfNext } from "./slot-home.ts";
 
 /**
@@ -40,7 +45,7 @@ function restartsBefore(task: Task, slot: Slot, windowMs: number): number {
  * or a lost node, does not use up an attempt: only the policy's condition counts.
  */
 function shouldRestart(view: StateView, task: Task, slot: Slot): boolean {
-  const policy = policyOf(view, task);
+  const policy = taskRestartPolicy(view, task);
   if (policy.condition === "none") return !endedByItself(task) && outlivesHosts(view, task);
   if (policy.condition === "on-failure" && task.status.state === "complete") return false;
   if (!endedByItself(task) || policy.maxAttempts === 0) return true;
@@ -71,7 +76,7 @@ export function isExhausted(draft: ServiceDraft, slot: Slot): boolean {
  * the leader's clock may have been set back after the plan. `tasks` are those of its slot.
  */
 function startsAtMs(view: StateView, task: Task, tasks: readonly Task[]): number {
-  const policy = policyOf(view, task);
+  const policy = taskRestartPolicy(view, task);
   const before = tasks.findLast(other => compareByAge(other, task) < 0);
   const last = before === undefined ? policy.delayMs : restartDelayMs(view, before);
   // The failed tasks by which the delay has grown may be deleted.

@@ -4,7 +4,10 @@ import type { StateView } from "../../model/state/view.ts";
 import { nodeOf } from "./nodes.ts";
 
 /** Describes a task and its problem for users: `web.2 on w1: task: non-zero exit (1)`. */
-export function problemOf(view: StateView, { serviceName, slot, nodeId, status }: Task): string {
+export function taskProblemText(
+  view: StateView,
+  { serviceName, slot, nodeId, status }: Task,
+): string {
   const name = slot > 0 ? `${serviceName}.${slot}` : serviceName;
   const node = nodeOf(view, nodeId);
   const place = node === undefined ? "" : ` on ${hostnameOf(node) || nodeId}`;

@@ -25,7 +25,7 @@ import { updatePolicyOf } from "./policy.ts";
 import { staysBesideSuccessor } from "./relocation.ts";
 import { createInSlot, isAway, isExhausted } from "./restart.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
-import { problemOf } from "./task-words.ts";
+import { taskProblemText } from "./task-words.ts";
 import { bySettling, measure, type Progress, type SlotResult } from "./update-progress.ts";
 
 /** A start-first task that finds no node for this long waits for the place of the old task. */
@@ -225,7 +225,7 @@ function reasonOf(view: StateView, { task, failure }: SlotResult, policy: Update
     failure === "ended"
       ? `failure or early termination of task ${task.id}`
       : `task ${task.id} not running after ${seconds}s`;
-  return `${what}: ${problemOf(view, task)}`;
+  return `${what}: ${taskProblemText(view, task)}`;
 }
 
 /** Returns to the previous spec. This happens once, because a rollback has no previous spec. */
@@ -294,7 +294,7 @@ function pauseForEmptySlot(draft: ServiceDraft): void {
   const last = empty?.tasks.at(-1);
   if (last === undefined) return;
   const isBack = draft.service.updateStatus?.state === "rollback_started";
-  const why = `failure or early termination of task ${last.id}: ${problemOf(draft.view, last)}`;
+  const why = `failure or early termination of task ${last.id}: ${taskProblemText(draft.view, last)}`;
   const reason = `${why}; its restart policy allows no other attempt`;
   if (isBack) setState(draft, "rollback_paused", pausedText("rollback", reason));
   else setState(draft, "paused", pausedText("update", reason));

@@ -107,7 +107,7 @@ export function hostMark(index: number): number {
 }
 
 /** Routing table and rule for answers to connections that entered through a host. */
-export function hostTable(index: number): number {
+export function hostRoutingTable(index: number): number {
   return HOST_TABLE_BASE + index;
 }
 

@@ -4,7 +4,7 @@ import {
   hostMac,
   hostMark,
   hostPrefix,
-  hostTable,
+  hostRoutingTable,
   NO_HOST,
   TUNNEL_DEVICE,
 } from "./names.ts";
@@ -170,15 +170,15 @@ function diffPeers(now: Programmed, plan: NetworkPlan, lines: Lines): void {
     }
     lines.bridgeDelete.push(`fdb del ${mac} dev ${TUNNEL_DEVICE} dst ${vtep} self`);
     if (plan.ingress) {
-      lines.ipForget.push(`rule del pref ${hostTable(index)}`);
-      lines.ipForget.push(`route del default table ${hostTable(index)}`);
+      lines.ipForget.push(`rule del pref ${hostRoutingTable(index)}`);
+      lines.ipForget.push(`route del default table ${hostRoutingTable(index)}`);
     }
   }
 }
 
 /** Answers to connections that entered through that host return to it. */
 function wayBack(index: number, families: readonly IpFamily[], lines: Lines): void {
-  const table = hostTable(index);
+  const table = hostRoutingTable(index);
   const mark = `0x${hostMark(index).toString(16)}`;
   lines.ipEnsure.push(`rule add pref ${table} fwmark ${mark} lookup ${table}`);
   lines.ipAdd.push(...families.map(family => `${defaultRoute(index, family)} table ${table}`));

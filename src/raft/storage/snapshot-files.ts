@@ -36,7 +36,7 @@ function fileName(meta: SnapshotMeta): string {
 }
 
 /** Identifies the snapshot and its chunk, so that a chunk can be opened nowhere else. */
-function placeOf(meta: SnapshotMeta, chunk: number): Uint8Array {
+function associatedData(meta: SnapshotMeta, chunk: number): Uint8Array {
   return Buffer.from(`snapshot ${meta.index} ${meta.term} ${chunk}`);
 }
 
@@ -157,7 +157,7 @@ class FileSnapshotWriter implements SnapshotWriter {
     assert(!this.#ended, "no chunk follows commit or abort");
     assert(chunk.length <= MAX_CHUNK_BYTES, "a snapshot chunk keeps to its limit");
     if (chunk.length === 0) return;
-    const sealed = this.#sealer.seal(chunk, placeOf(this.#options.meta, this.#chunks));
+    const sealed = this.#sealer.seal(chunk, associatedData(this.#options.meta, this.#chunks));
     this.#crc = crc32c(sealed, this.#crc);
     this.#chunks += 1;
     const frame = Buffer.allocUnsafe(FRAME_BYTES);
@@ -228,7 +228,7 @@ class SnapshotReader {
       if (this.#crc !== frame.readUInt32LE(4)) {
         throw this.#damaged(`the checksum of chunk ${chunk} is wrong`);
       }
-      yield this.#sealer.open(sealed, placeOf(this.#meta, chunk));
+      yield this.#sealer.open(sealed, associatedData(this.#meta, chunk));
     }
   }
 

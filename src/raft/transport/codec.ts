@@ -86,7 +86,7 @@ export function encodeMessage(message: Message, packer = new EntryPacker()): Wir
     commit: message.commit,
     reject: message.reject,
     rejectHint: message.rejectHint,
-    snapshot: snapshot === null ? undefined : encodeMeta(snapshot),
+    snapshot: snapshot === null ? undefined : metaToWire(snapshot),
     context: message.context,
     noAnswer: message.noAnswer,
   };
@@ -109,7 +109,7 @@ export function decodeMessage(wire: WireMessage): Message | null {
     commit: wire.commit,
     reject: wire.reject,
     rejectHint: wire.rejectHint,
-    snapshot: wire.snapshot === undefined ? null : decodeMeta(wire.snapshot),
+    snapshot: wire.snapshot === undefined ? null : metaFromWire(wire.snapshot),
     context: wire.context,
     noAnswer: wire.noAnswer,
   };
@@ -124,7 +124,7 @@ function withOwnMemory(bytes: Uint8Array): Uint8Array {
   return isShared ? new Uint8Array(bytes) : bytes;
 }
 
-export function encodeMeta({ index, term, conf }: SnapshotMeta): WireMeta {
+export function metaToWire({ index, term, conf }: SnapshotMeta): WireMeta {
   return {
     index,
     term,
@@ -136,10 +136,10 @@ export function encodeMeta({ index, term, conf }: SnapshotMeta): WireMeta {
   };
 }
 
-export function decodeMeta({ index, term, ...conf }: WireMeta): SnapshotMeta {
+export function metaFromWire({ index, term, ...conf }: WireMeta): SnapshotMeta {
   return { index, term, conf };
 }
 
-export function encodePeer({ raftId, nodeId, addr }: PeerInfo): WirePeer {
+export function peerToWire({ raftId, nodeId, addr }: PeerInfo): WirePeer {
   return { raftId, nodeId, addr };
 }

@@ -18,7 +18,7 @@ import type {
 } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Message, RaftId } from "../core/types.ts";
 import type { PeerInfo } from "../ports.ts";
-import { decodeMessage, decodeMeta } from "./codec.ts";
+import { decodeMessage, metaFromWire } from "./codec.ts";
 import type { TransportHandler } from "./raft-transport.ts";
 import { Refusal } from "./refusal.ts";
 import { SnapshotReceiver, SnapshotRemains } from "./snapshot-receiver.ts";
@@ -133,7 +133,7 @@ export class Inbound {
     const { clusterId } = this.#options;
     const { snapshot } = call.request;
     const { bytes, crc } =
-      snapshot === undefined ? { bytes: 0, crc: 0 } : this.#remains.of(decodeMeta(snapshot));
+      snapshot === undefined ? { bytes: 0, crc: 0 } : this.#remains.of(metaFromWire(snapshot));
     const lastIndex = handler.lastIndex();
     return { raftId, nodeId, clusterId, lastIndex, snapshotBytes: bytes, snapshotCrc32c: crc };
   }

@@ -7,7 +7,7 @@ import type { Rng } from "../../base/rng.ts";
 import type { RaftAck, RaftBatch, RaftClient } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Message } from "../core/types.ts";
 import type { PeerInfo } from "../ports.ts";
-import { type EntryPacker, encodeMessage, encodePeer } from "./codec.ts";
+import { type EntryPacker, encodeMessage, peerToWire } from "./codec.ts";
 import { SendQueue } from "./send-queue.ts";
 
 const RECONNECT_BASE_MS = 50;
@@ -182,7 +182,7 @@ export class PeerSender {
       this.#flush();
     });
     stream.write({
-      hello: { clusterId, to: peer.raftId, from: encodePeer(self) },
+      hello: { clusterId, to: peer.raftId, from: peerToWire(self) },
       messages: [],
     });
     this.#armPing(connection);

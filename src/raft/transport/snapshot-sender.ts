@@ -5,7 +5,7 @@ import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { RaftClient, SnapshotChunk } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Message } from "../core/types.ts";
 import { crc32c } from "../storage/crc32c.ts";
-import { encodeMessage, encodeMeta } from "./codec.ts";
+import { encodeMessage, metaToWire } from "./codec.ts";
 import type { SnapshotPart } from "./snapshot-receiver.ts";
 
 /** If the receiver accepts nothing for this long, the transfer has failed. */
@@ -77,7 +77,7 @@ function isFinal(error: unknown): boolean {
 
 function askForPart(client: RaftClient, job: SnapshotJob, clock: Clock): Promise<SnapshotPart> {
   const { clusterId, message } = job;
-  const snapshot = message.snapshot === null ? undefined : encodeMeta(message.snapshot);
+  const snapshot = message.snapshot === null ? undefined : metaToWire(message.snapshot);
   const deadline = clock.nowMs() + ASK_TIMEOUT_MS;
   return new Promise((resolve, reject) => {
     client.probe({ clusterId, snapshot }, new Metadata(), { deadline }, (error, reply) => {

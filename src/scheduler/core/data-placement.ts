@@ -88,7 +88,7 @@ export class DataPlacement {
     const info = cluster.get(nodeId);
     const volumes = need.homes.get(nodeId) ?? [];
     if (info === undefined) return { wait: homeWait(view, task, { nodeId, volumes }, "removed") };
-    const why = refusalOf(group, info);
+    const why = dataRefusal(group, info);
     if (why === null && (task.nodeId === "" || task.nodeId === nodeId)) return info;
     const refusal = why === null ? "not the node of this task" : nodeUnsuitable(why);
     const isTied = volumes.length > 0 || task.stateful === true;
@@ -103,10 +103,10 @@ export class DataPlacement {
       const info = cluster.get(nodeId);
       if (info === undefined || this.#isCrowded(info, task, need)) continue;
       if (wanted.lastResorts.has(nodeId) && rejectsTasks(view, task, nodeId)) continue;
-      const why = refusalOf(wanted, info);
+      const why = dataRefusal(wanted, info);
       if (why === null) return info;
       // Another service must not make it start without the data.
-      const isKeptOut = !need.isSpread && refusalOf({ ...wanted, affinity: null }, info) === null;
+      const isKeptOut = !need.isSpread && dataRefusal({ ...wanted, affinity: null }, info) === null;
       if (isKeptOut && this.#runsOn(info, task)) return info;
       const isBusy = isBusyForAMoment(view, info, task) && wanted.demand.meets(info.node);
       if (!isKeptOut && !isBusy) continue;
@@ -146,7 +146,7 @@ export class DataPlacement {
 type Wait = Extract<DataDecision, { wait: string }>;
 
 /** Why the node cannot run a task of the group; null if it can. */
-export function refusalOf(
+export function dataRefusal(
   group: Pick<TaskGroup, "demand" | "serviceId" | "affinity">,
   info: NodeInfo,
 ): Explanation | null {

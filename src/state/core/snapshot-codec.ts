@@ -29,7 +29,7 @@ export interface StateImage {
   readonly tables: readonly (readonly [TableName, readonly RowMeta[]])[];
 }
 
-export function imageOf(state: StateTables): StateImage {
+export function stateImageOf(state: StateTables): StateImage {
   const tables = TABLE_NAMES.map(name => [name, state.rows(name).unordered()] as const);
   return { index: state.index, nowMs: state.nowMs, tables };
 }

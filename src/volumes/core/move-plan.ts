@@ -17,7 +17,7 @@ import {
   type VolumeGroup,
 } from "../../model/volumes/users.ts";
 import { ClusterTracker } from "../../scheduler/core/cluster-info.ts";
-import { refusalOf } from "../../scheduler/core/data-placement.ts";
+import { dataRefusal } from "../../scheduler/core/data-placement.ts";
 import { type Demand, demandOf, NO_DEMAND } from "../../scheduler/core/demand.ts";
 import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
 import { demandOfGroup } from "../../scheduler/core/pair-demand.ts";
@@ -149,7 +149,7 @@ export class MoveTargets {
     const host = hostnameOf(node) || node.id;
     if (node.description?.isEngineLost) return `the Docker Engine of node ${host} does not answer`;
     const info = this.#cluster.get(node.id);
-    const why = info && refusalOf({ serviceId: "", demand }, info);
+    const why = info && dataRefusal({ serviceId: "", demand }, info);
     if (why) return `node ${host} cannot run the tasks (${nodeUnsuitable(why)})`;
     const report = this.#reports.get(node.id) ?? "it was not asked";
     if (typeof report === "string") return `no answer from node ${host}: ${report}`;

@@ -51,7 +51,7 @@ const STATEFUL: SearchPolicy = {
   choose: chooseNode,
   needsNote: ({ view, task, service }, homes) => {
     const found = new Set(homes.map(({ name }) => name));
-    return !keptNames(view, service, task.slot).some(name => {
+    return !keptNamesOfSlot(view, service, task.slot).some(name => {
       return awaitsRestore(view, name) && !found.has(name);
     });
   },
@@ -69,12 +69,16 @@ const SHARED: SearchPolicy = {
   needsNote: mayMissData,
 };
 
-export function policyOf({ stateful }: Task): SearchPolicy {
+export function searchPolicyOf({ stateful }: Task): SearchPolicy {
   return stateful === true ? STATEFUL : SHARED;
 }
 
 /** The kept volumes of the slot and its companions. */
-export function keptNames(view: StateView, service: Mounting, slot: number): readonly string[] {
+export function keptNamesOfSlot(
+  view: StateView,
+  service: Mounting,
+  slot: number,
+): readonly string[] {
   const names = withCompanions(view, service).flatMap(part => namesOfSlot(part, slot));
   return names.filter(name => isKept(view, name));
 }

@@ -13,7 +13,7 @@ import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isUnplaced } from "../../orchestrator/core/free-places.ts";
 import { findingsOf, type VolumeAnswers, type VolumeSearch } from "./search-answers.ts";
 import { noteOf } from "./search-note.ts";
-import { keptNames, policyOf } from "./search-policy.ts";
+import { keptNamesOfSlot, searchPolicyOf } from "./search-policy.ts";
 
 /*
  * Finds the node of a slot's volumes by what the Engines have. The leader asks the nodes for
@@ -41,7 +41,7 @@ function serviceOf(view: StateView, task: Task): Mounting {
 
 function searchOf(view: StateView, task: Task, answering: readonly Node[]): VolumeSearch {
   const service = serviceOf(view, task);
-  const parts = policyOf(task).partsOf(view, service);
+  const parts = searchPolicyOf(task).partsOf(view, service);
   const ties = [...new Set(parts.flatMap(part => tiesOf(view, part, task.slot)))];
   const isSame = parts.every(({ spec }) => hasSameVolumesOnAllNodes(spec));
   let names: ReadonlySet<string> | null = null;
@@ -92,7 +92,7 @@ export function volumeChanges(
     return [...search.namesOn(node)].every(name => answers.get(node.id)?.asked.has(name));
   });
   if (!isAnswered) return [];
-  const policy = policyOf(task);
+  const policy = searchPolicyOf(task);
   const findings = findingsOf(view, search, answers);
   const { changes: corrections, asksAgain } = policy.correct(findings);
   if (asksAgain) return corrections;
@@ -123,7 +123,9 @@ function searchEnd(
 
 /** Whether the task waits for nodes that are slow to answer. Without a label, volumes delay no task. */
 export function awaitsAllAnswers(view: StateView, task: Task): boolean {
-  return task.stateful === true || keptNames(view, serviceOf(view, task), task.slot).length > 0;
+  return (
+    task.stateful === true || keptNamesOfSlot(view, serviceOf(view, task), task.slot).length > 0
+  );
 }
 
 /** Clients create the services of a stack one after another, with less time between them. */
@@ -138,7 +140,7 @@ export function settlingMs(view: StateView, task: Task, nowMs: number): number {
   const stack = stackOf(labels);
   if (stack === "" || isCompose || task.stateful === true) return 0;
   if (
-    !keptNames(view, serviceOf(view, task), task.slot).some(
+    !keptNamesOfSlot(view, serviceOf(view, task), task.slot).some(
       name => homesOf(view, name).length === 0,
     )
   )

@@ -145,7 +145,7 @@ async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSi
     dir,
     signal,
   );
-  const files = await filesOf(dir, signal);
+  const files = await countFiles(dir, signal);
   return { bytes, files, changedAtMs: changedAtS * 1000 };
 }
 
@@ -162,7 +162,7 @@ export async function lengthOf(dir: string, signal: AbortSignal): Promise<number
 }
 
 /** With its directories. */
-export async function filesOf(dir: string, signal: AbortSignal): Promise<number> {
+export async function countFiles(dir: string, signal: AbortSignal): Promise<number> {
   const [files = 0] = await du(["--inodes"], dir, signal);
   return files;
 }

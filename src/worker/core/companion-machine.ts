@@ -1,7 +1,7 @@
 import {
   type Decision,
   decide,
-  isEnding,
+  isEndingGoal,
   laterGoal,
   type MachineInput,
   report,
@@ -40,7 +40,7 @@ export function decideCompanion(input: MachineInput, main: MainTask, isCutOff: b
       ? { ...decision, step: { kind: "wait" } }
       : report(input, { err: main.waitsText });
   }
-  if (kind !== "wait" || isEnding(goal)) return decision;
+  if (kind !== "wait" || isEndingGoal(goal)) return decision;
   if (isSaid && main.phase === "runs") return report(input, { err: "" });
   const { container, failure } = input;
   const isThere = container?.phase === "running" || container?.phase === "exited";

@@ -5,7 +5,7 @@ const LINK_LOCAL = "fe80";
  * The addresses in a network namespace, loopback first. The kernel lists IPv4 in
  * /proc/PID/net/fib_trie and IPv6 in /proc/PID/net/if_inet6.
  */
-export function localAddresses(fibTrie: string, ifInet6: string): readonly string[] {
+export function parseLocalAddresses(fibTrie: string, ifInet6: string): readonly string[] {
   const v4 = [...fibTrie.matchAll(LOCAL_ROUTE)].map(([, address = ""]) => address);
   const v6 = ifInet6
     .split("\n")

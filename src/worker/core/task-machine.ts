@@ -29,7 +29,7 @@ export function laterGoal(a: Goal, b: Goal): Goal {
 }
 
 /** Whether the task must end. */
-export function isEnding(goal: Goal): boolean {
+export function isEndingGoal(goal: Goal): boolean {
   return goal === "shutdown" || goal === "remove" || goal === "gone";
 }
 
@@ -141,7 +141,7 @@ export function decide(given: MachineInput): Decision {
   if (isKnown && isWaitReason("unknown", status.err)) {
     return report(input, { err: status.state === "running" ? input.note : "" });
   }
-  if (isEnding(input.goal)) return end(input);
+  if (isEndingGoal(input.goal)) return end(input);
   const handler = ADVANCE[input.status.state];
   return handler === undefined ? reportState(input, "accepted", "accepted") : handler(input);
 }
@@ -191,7 +191,7 @@ function outageChange(input: MachineInput): Partial<StatusChange> | null {
 
 /** The task never counts as rejected, because its successor would leave its data behind. */
 function giveUp(input: MachineInput): Decision {
-  return isEnding(input.goal)
+  return isEndingGoal(input.goal)
     ? report(input, SHUT_DOWN)
     : report(input, { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0 });
 }
@@ -210,7 +210,7 @@ function discard(input: MachineInput, { phase }: ContainerView): Decision {
   const err = damage === undefined ? DAMAGED_TEXT : `${DAMAGED_TEXT}: ${damage}`;
   return report(
     input,
-    isEnding(input.goal) ? { ...SHUT_DOWN, err } : { state: "failed", err, pid: 0 },
+    isEndingGoal(input.goal) ? { ...SHUT_DOWN, err } : { state: "failed", err, pid: 0 },
   );
 }
 

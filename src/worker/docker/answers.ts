@@ -195,7 +195,7 @@ export interface InfoAnswer {
 const CONTAINERD_ROOT = "/var/lib/containerd";
 
 /** Where the Engine keeps images, containers and volumes. */
-export function dataPathsOf({ DockerRootDir, DriverStatus }: InfoAnswer): readonly string[] {
+export function engineDataDirs({ DockerRootDir, DriverStatus }: InfoAnswer): readonly string[] {
   const usesContainerd = DriverStatus?.some(([, value]) => value?.startsWith("io.containerd."));
   return [...(DockerRootDir ? [DockerRootDir] : []), ...(usesContainerd ? [CONTAINERD_ROOT] : [])];
 }

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { connectTcp } from "../../sockets/network-namespace.ts";
-import { localAddresses } from "../core/local-addresses.ts";
+import { parseLocalAddresses } from "../core/local-addresses.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -44,6 +44,6 @@ async function tryToConnect(
 async function otherAddressesOf(pid: number): Promise<readonly string[]> {
   const read = (name: string): Promise<string> =>
     readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => "");
-  const found = localAddresses(await read("fib_trie"), await read("if_inet6"));
+  const found = parseLocalAddresses(await read("fib_trie"), await read("if_inet6"));
   return found.filter(address => address !== LOOPBACK);
 }

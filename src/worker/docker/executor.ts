@@ -47,9 +47,9 @@ import type { ProjectFiles } from "../project-files/project-files.ts";
 import {
   belongsTo,
   containerView,
-  dataPathsOf,
   type EventAnswer,
   endedTask,
+  engineDataDirs,
   epochMs,
   foundContainer,
   type InspectAnswer,
@@ -168,7 +168,7 @@ export class DockerExecutor implements Executor {
 
   async describe(signal: AbortSignal): Promise<NodeDescription> {
     const info = await this.#info.read(signal);
-    this.#dataPaths = dataPathsOf(info);
+    this.#dataPaths = engineDataDirs(info);
     this.#sharesFiles = !separatesFiles(info);
     this.#requirements.setRuntimes(Object.keys(info.Runtimes ?? {}));
     const drivers = await this.#volumeDrivers.read(info, () =>

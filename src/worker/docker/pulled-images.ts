@@ -5,7 +5,7 @@ import type { Logger } from "../../base/logger.ts";
 import { MS_PER_HOUR } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { replaceFile } from "../../files/durable.ts";
-import { fieldsOf, itemsOf, textOf, timeOf } from "../../model/api/untrusted.ts";
+import { boundedText, fieldsOf, itemsOf, timeOf } from "../../model/api/untrusted.ts";
 import { type Answerers, IMAGES_PAGE } from "../../model/node/questions.ts";
 import { type Disk, RELIEF_PERCENT, usedPercent } from "../../model/state/disk.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
@@ -144,8 +144,10 @@ export class PulledImages {
 
 function readPulled(value: unknown): Pulled | null {
   const { id, names, usedAtMs } = fieldsOf(value);
-  const texts = itemsOf(names, IMAGES_PAGE, name => textOf(name) || null);
-  return textOf(id) === "" ? null : { id: textOf(id), names: texts, usedAtMs: timeOf(usedAtMs) };
+  const texts = itemsOf(names, IMAGES_PAGE, name => boundedText(name) || null);
+  return boundedText(id) === ""
+    ? null
+    : { id: boundedText(id), names: texts, usedAtMs: timeOf(usedAtMs) };
 }
 
 function tagOf(name: string): string {

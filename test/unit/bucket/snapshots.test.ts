@@ -15,7 +15,7 @@ import { expired } from "../../../src/bucket/core/retention.ts";
 import { endpointOf, pageOf, regionIn } from "../../../src/bucket/core/s3.ts";
 import { completeIn, isPartial, snapshotsIn, tagsOf } from "../../../src/bucket/core/snapshots.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
-import { repositoryOf } from "../../../src/recovery/repositories.ts";
+import { resticRepository } from "../../../src/recovery/repositories.ts";
 
 const START_MS = Date.UTC(2026, 0, 5);
 
@@ -262,7 +262,7 @@ t.test("the recovery file", async t => {
   t.same(readVariables(`${dir}/env`), { A: "x", B: "y" });
   t.throws(() => readRecoveryFile(`${dir}/env`), /not a recovery file/);
   t.throws(() => readVariables(`${dir}/bad`), /line 1 is not NAME=VALUE$/);
-  t.not(repositoryOf(ACCESS, "a").password, repositoryOf(ACCESS, "b").password);
+  t.not(resticRepository(ACCESS, "a").password, resticRepository(ACCESS, "b").password);
 });
 
 t.test("--at", async t => {

@@ -2,14 +2,14 @@ import t from "tap";
 import { networkCopy, serviceCopy, withDataLabels } from "../../../cli/from-swarm/core/copies.ts";
 import {
   type Finding,
-  findingsOf,
   type SeenEngine,
+  surveyFindings,
 } from "../../../cli/from-swarm/core/findings.ts";
 import {
   holdFor,
-  holdOf,
   type Present,
   placesOf,
+  takeoverHoldOf,
   withHold,
 } from "../../../cli/from-swarm/core/holds.ts";
 import { pastTasks } from "../../../cli/from-swarm/core/slots.ts";
@@ -146,7 +146,7 @@ function obstacles(
   const engines = [
     { hostname: "a", containers: [], filledVolumes: [], autoRemoved: [], ...engine },
   ];
-  return blocking(findingsOf({ old: swarm(parts), engines, choices: { ...NONE, ...choices } }));
+  return blocking(surveyFindings({ old: swarm(parts), engines, choices: { ...NONE, ...choices } }));
 }
 
 t.test("each obstacle is named, and leaving its service out resolves it", async t => {
@@ -375,7 +375,7 @@ t.test("a hold leaves nothing behind", async t => {
     [],
   ).map(place => holdFor(place, old));
   const held = withHold(withHold(db.Spec, hold), hold);
-  t.same(holdOf(held), hold);
+  t.same(takeoverHoldOf(held), hold);
   t.same(held.Mode, { Replicated: { Replicas: 0 } });
   t.same(
     held.TaskTemplate?.Placement?.Constraints?.map(text => text.trim()),

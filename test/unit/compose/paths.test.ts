@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { volumeOfPath } from "../../../cli/compose/core/path-memory.ts";
-import { volumeChanges } from "../../../cli/compose/core/volume-changes.ts";
+import { fillChanges } from "../../../cli/compose/core/volume-changes.ts";
 import { inspectPath } from "../../../cli/compose/path-content.ts";
 import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
@@ -283,7 +283,7 @@ t.test("the plan names what happens in a volume", async t => {
     { path: "photo", sent: file("1"), now: file("1") },
   ];
   const tree = new Map(["code", "conf", "new"].map(path => [path, file("2")]));
-  t.same(volumeChanges(content, { image: "i", tree, data: [] }), [
+  t.same(fillChanges(content, { image: "i", tree, data: [] }), [
     "adds new",
     "replaces code",
     "removes old",

@@ -1,5 +1,5 @@
 import t from "tap";
-import { planNetwork } from "../../../src/control/core/networks/network-plan.ts";
+import { planNewNetwork } from "../../../src/control/core/networks/network-plan.ts";
 import type { Network } from "../../../src/model/state/rows.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refusal, refused } from "../../support/control-calls.ts";
@@ -397,7 +397,7 @@ t.test("a VXLAN id is used again only after all others", async t => {
   t.equal(given.size, 20);
   const pools = { id: "c", defaultAddrPool: ["10.0.0.0/8"], subnetSize: 24 };
   const next = (lastVni: number) =>
-    planNetwork(rig.store.view, { ...pools, lastVni }, { Name: "n" }).vni;
+    planNewNetwork(rig.store.view, { ...pools, lastVni }, { Name: "n" }).vni;
   t.same([4_100, 2 ** 24 - 2, 2 ** 24 - 1].map(next), [4_101, 2 ** 24 - 1, 4_096]);
 });
 
@@ -406,7 +406,7 @@ t.test("a network with IPv6 has a subnet of both families", async t => {
   const id = "0123456789abcdefghijklmno";
   const row = { ...aCluster(), id, defaultAddrPool: ["10.0.0.0/8"] };
   const subnets = (spec: Network["spec"]): readonly string[] => {
-    const found = planNetwork(rig.store.view, row, spec).subnets;
+    const found = planNewNetwork(rig.store.view, row, spec).subnets;
     return found.flatMap(({ subnet, gateway }) => [subnet, gateway]);
   };
   const own = (...Config: object[]): Network["spec"] => ({

@@ -1,9 +1,9 @@
 import t from "tap";
 import {
   contentDigest,
-  hasDigest,
   type ImageAnswer,
   literalDigest,
+  matchesDigest,
 } from "../../../src/images/content.ts";
 
 /** The same image as an Engine 20.10 and one with containerd's store describe it. */
@@ -84,6 +84,6 @@ t.test("the digest is the same if an Engine leaves out a field, or completes a p
 t.test("the digests that 0.2.0 has stored stay valid", async t => {
   t.match(contentDigest(NEW), /^sha384:fd014d9843a0a65c446309df/);
   t.match(literalDigest(ODD), /^sha384:e81bd0626f274d4a19b2f8e4/);
-  t.ok(hasDigest(ODD, "e81bd0626f274d4a19b2f8e4"));
-  t.notOk(hasDigest({ ...ODD, Architecture: "arm64" }, "e81bd0626f274d4a19b2f8e4"));
+  t.ok(matchesDigest(ODD, "e81bd0626f274d4a19b2f8e4"));
+  t.notOk(matchesDigest({ ...ODD, Architecture: "arm64" }, "e81bd0626f274d4a19b2f8e4"));
 });

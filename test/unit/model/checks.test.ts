@@ -18,7 +18,7 @@ import {
   type Tally,
   tally,
 } from "../../../src/worker/core/check-tally.ts";
-import { localAddresses } from "../../../src/worker/core/local-addresses.ts";
+import { parseLocalAddresses } from "../../../src/worker/core/local-addresses.ts";
 import { TaskChecks } from "../../../src/worker/task-checks.ts";
 import { refusalOf } from "../../support/refusal.ts";
 import { aNode } from "../../support/rows.ts";
@@ -155,7 +155,7 @@ Local:
 fe800000000000000042acfffe110002 02 40 20 80     eth0
 fd000000000000000000000000000005 02 40 00 80     eth0
 `;
-  t.same(localAddresses(trie, v6), [
+  t.same(parseLocalAddresses(trie, v6), [
     "127.0.0.1",
     "0000:0000:0000:0000:0000:0000:0000:0001",
     "10.9.9.9",

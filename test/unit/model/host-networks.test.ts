@@ -1,5 +1,5 @@
 import t from "tap";
-import { choosePools, planNetwork } from "../../../src/control/core/networks/network-plan.ts";
+import { choosePools, planNewNetwork } from "../../../src/control/core/networks/network-plan.ts";
 import { resolverSettings, withoutNdots } from "../../../src/model/node/name-resolution.ts";
 import {
   clashAdvice,
@@ -48,7 +48,7 @@ function subnetBeside(networks: readonly string[], defaultAddrPool = ["10.0.0.0/
   const row = aNode({ id: "n", description: { ...description, networks } });
   rig.store.put({ op: "create", table: "nodes", row });
   const pools = { id: "c", defaultAddrPool, subnetSize: 24 };
-  return planNetwork(rig.store.view, pools, { Name: "n" }).subnets[0]?.subnet ?? "";
+  return planNewNetwork(rig.store.view, pools, { Name: "n" }).subnets[0]?.subnet ?? "";
 }
 
 t.test("a network gets a subnet that no host uses", async t => {

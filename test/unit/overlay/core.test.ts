@@ -21,7 +21,7 @@ import {
   hostMac,
   hostMark,
   hostOfGateway,
-  hostTable,
+  hostRoutingTable,
   indexOfMac,
   meshAddr,
 } from "../../../src/overlay/core/names.ts";
@@ -112,7 +112,10 @@ t.test("names and numbers of hosts are unambiguous", async t => {
       t.equal(hostOfGateway(hostGateway(index)), index);
       t.equal(hostOfGateway(hostGateway(index, "ipv6")), index);
       t.ok(hostMark(index) > 0xffff, "a host's mark differs from the numbers of all slots");
-      t.ok(hostTable(index) < 32_766, "the rule comes before that of the main routing table");
+      t.ok(
+        hostRoutingTable(index) < 32_766,
+        "the rule comes before that of the main routing table",
+      );
     }),
     { numRuns: 50 },
   );

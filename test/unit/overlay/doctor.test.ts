@@ -12,7 +12,7 @@ import {
   planProbes,
   unreachableFrom,
 } from "../../../src/control/core/networks/doctor.ts";
-import { problemsOf } from "../../../src/control/core/networks/network-status.ts";
+import { dataPathProblems } from "../../../src/control/core/networks/network-status.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { NetworkStatus } from "../../../src/model/answers/data-path-status.ts";
 import {
@@ -235,15 +235,17 @@ const REPORT: NetworkReport = {
 
 t.test("the state of a node is compared with the wanted one", async t => {
   const even = { sent: 7, programmed: 7 };
-  t.same(problemsOf(even, TOLD, REPORT), []);
-  t.match(problemsOf(null, TOLD, "the node has no session"), [/no session/]);
-  t.match(problemsOf({ sent: 7, programmed: 5 }, TOLD, REPORT), [/up to 5 of 7/]);
+  t.same(dataPathProblems(even, TOLD, REPORT), []);
+  t.match(dataPathProblems(null, TOLD, "the node has no session"), [/no session/]);
+  t.match(dataPathProblems({ sent: 7, programmed: 5 }, TOLD, REPORT), [/up to 5 of 7/]);
   const other = { ...TOLD, digest: "0", endpoints: 4 };
-  t.match(problemsOf(even, other, REPORT), [/0 endpoints, 0 serving instead of 0 services, 4 /]);
+  t.match(dataPathProblems(even, other, REPORT), [
+    /0 endpoints, 0 serving instead of 0 services, 4 /,
+  ]);
   const behind = { ...REPORT, programmed: { ...PROGRAM, backends: 2 } };
-  t.match(problemsOf(even, TOLD, behind), ["2 backends are programmed instead of 3"]);
-  t.match(problemsOf(even, TOLD, { ...REPORT, programmed: null }), [/not programmed/]);
-  t.match(problemsOf(even, TOLD, { ...REPORT, told: null }), [/has not received/]);
+  t.match(dataPathProblems(even, TOLD, behind), ["2 backends are programmed instead of 3"]);
+  t.match(dataPathProblems(even, TOLD, { ...REPORT, programmed: null }), [/not programmed/]);
+  t.match(dataPathProblems(even, TOLD, { ...REPORT, told: null }), [/has not received/]);
 });
 
 t.test("summaries depend on the rows, not on their order", async t => {

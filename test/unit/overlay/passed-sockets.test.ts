@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { pathOf } from "../../../src/system/passed-sockets.ts";
+import { socketPathOf } from "../../../src/system/passed-sockets.ts";
 import { request } from "../../lab/http.ts";
 import { plainEnv } from "../../lab/run.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
@@ -130,8 +130,8 @@ t.test("the path of a socket is found in the kernel's table", t => {
     "0000000000000000: 00000003 00000000 00000000 0001 03 47112",
     "",
   ].join("\n");
-  t.equal(pathOf("4711", table), "/run/my app/api.sock");
-  t.equal(pathOf("47112", table), null, "a socket without a name has no path");
-  t.equal(pathOf("", table), null, "a file that is no Unix socket has no path");
+  t.equal(socketPathOf("4711", table), "/run/my app/api.sock");
+  t.equal(socketPathOf("47112", table), null, "a socket without a name has no path");
+  t.equal(socketPathOf("", table), null, "a file that is no Unix socket has no path");
   t.end();
 });

@@ -8,7 +8,7 @@ import { newMessage } from "../../../src/raft/core/message.ts";
 import type { Message } from "../../../src/raft/core/types.ts";
 import { MAX_ENTRY_BYTES } from "../../../src/raft/driver/options.ts";
 import { crc32c } from "../../../src/raft/storage/crc32c.ts";
-import { EntryPacker, encodeMessage, encodeMeta } from "../../../src/raft/transport/codec.ts";
+import { EntryPacker, encodeMessage, metaToWire } from "../../../src/raft/transport/codec.ts";
 import { PeerSender } from "../../../src/raft/transport/peer-sender.ts";
 import type { SnapshotChunk } from "../../../src/rpc/gen/swarmd/v1/raft.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -229,7 +229,7 @@ function install(node: GrpcNode, bodies: readonly SnapshotChunk["body"][]): Prom
 function partAt(node: GrpcNode, index: number): Promise<number> {
   const client = dialPlainly(node.self);
   const { conf } = node.driver.status();
-  const snapshot = encodeMeta({ index, term: 9, conf });
+  const snapshot = metaToWire({ index, term: 9, conf });
   return new Promise<number>((resolve, reject) => {
     client.probe({ clusterId: GRPC_CLUSTER_ID, snapshot }, (error, reply) => {
       if (error === null) resolve(reply.snapshotBytes);

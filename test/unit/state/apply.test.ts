@@ -10,8 +10,8 @@ import { Digester } from "../../../src/state/core/digest.ts";
 import {
   encodeImage,
   ImageDecoder,
-  imageOf,
   MAX_SNAPSHOT_CHUNK_BYTES,
+  stateImageOf,
 } from "../../../src/state/core/snapshot-codec.ts";
 import { StateTables } from "../../../src/state/core/tables.ts";
 import {
@@ -62,7 +62,7 @@ t.test("rows are frozen, except in the daemon", t => {
     const changes: Change[] = [{ op: "create", table: "nodes", row: aNode({ id: "n1" }) }];
     applyTransaction(state, { nowMs: 1, changes }, 1);
     const decoder = new ImageDecoder(options);
-    for (const chunk of encodeImage(imageOf(state))) decoder.push(chunk);
+    for (const chunk of encodeImage(stateImageOf(state))) decoder.push(chunk);
     for (const tables of [state, decoder.finish()]) {
       const node = tables.table("nodes").get("n1");
       t.same([Object.isFrozen(node), Object.isFrozen(node?.spec)], [frozen, frozen]);
@@ -327,7 +327,7 @@ function decode(value: object): Transaction {
 
 function reread(state: StateTables, seed: number): StateTables {
   const rng = new SeededRng(seed);
-  const bytes = Buffer.concat([...encodeImage(imageOf(state))]);
+  const bytes = Buffer.concat([...encodeImage(stateImageOf(state))]);
   const decoder = new ImageDecoder();
   for (let at = 0; at < bytes.length; ) {
     const end = at + 1 + (rng.uint32() % 97);
@@ -338,7 +338,7 @@ function reread(state: StateTables, seed: number): StateTables {
 }
 
 function contents(state: StateTables): string {
-  return Buffer.concat([...encodeImage({ ...imageOf(state), index: 0, nowMs: 0 })]).toString();
+  return Buffer.concat([...encodeImage({ ...stateImageOf(state), index: 0, nowMs: 0 })]).toString();
 }
 
 t.test("a snapshot is in order, and lets other work run", t => {
@@ -354,7 +354,7 @@ t.test("a snapshot is in order, and lets other work run", t => {
   const ids = contents(state).match(/(?<="configs",\{"id":")c\d+/g) ?? [];
   t.equal(ids.length, rows);
   t.same(ids, [...ids].sort());
-  const pauses = [...encodeImage(imageOf(state))].filter(chunk => chunk.length === 0);
+  const pauses = [...encodeImage(stateImageOf(state))].filter(chunk => chunk.length === 0);
   t.ok(pauses.length >= 4, "encoding a large table lets other work run in between");
   t.end();
 });
@@ -415,7 +415,7 @@ t.test("a damaged snapshot is refused", t => {
     const create: Change = { op: "create", table: "configs", row };
     applyTransaction(state, { nowMs: 1, changes: [create] }, i + 1);
   }
-  const chunks = [...encodeImage(imageOf(state))];
+  const chunks = [...encodeImage(stateImageOf(state))];
   t.ok(chunks.length > 1);
   t.ok(chunks.every(chunk => chunk.length <= MAX_SNAPSHOT_CHUNK_BYTES));
   const read = (parts: readonly Uint8Array[]) => {

@@ -72,7 +72,10 @@ export function isIngress(network: Network): boolean {
 }
 
 /** Names of the services that refer to a secret or config, in order of service id. */
-export function usersOf(view: StateView, uses: (spec: ServiceSpec) => boolean): readonly Service[] {
+export function servicesUsing(
+  view: StateView,
+  uses: (spec: ServiceSpec) => boolean,
+): readonly Service[] {
   return [...visibleServices(view)].filter(service => uses(service.spec));
 }
 
@@ -91,14 +94,16 @@ export function refuseInUse(noun: string, name: string, users: readonly Service[
 export function refuseNetworkInUse(view: StateView, network: Network): void {
   const { id } = network;
   if (isIngress(network)) {
-    const user = usersOf(view, spec => usesIngressIn(view, spec))[0];
+    const user = servicesUsing(view, spec => usesIngressIn(view, spec))[0];
     if (user === undefined) return;
     throw rpcError(
       "failed_precondition",
       `ingress network cannot be removed because service ${user.id} depends on it`,
     );
   }
-  const user = usersOf(view, spec => readService(spec).networks.some(ref => ref.Target === id))[0];
+  const user = servicesUsing(view, spec =>
+    readService(spec).networks.some(ref => ref.Target === id),
+  )[0];
   if (user !== undefined) {
     throw rpcError("failed_precondition", `network ${id} is in use by service ${user.id}`);
   }

@@ -28,7 +28,7 @@ function slotsOf(spec: NamedSpec): readonly number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
-function refuse(name: string, owner: string, { Name = "" }: NamedSpec): never {
+function refuseTaken(name: string, owner: string, { Name = "" }: NamedSpec): never {
   const text = `volume ${name} has the data of ${owner}: choose another name, such as ${Name}-${name}`;
   throw rpcError("invalid_argument", text);
 }
@@ -46,7 +46,7 @@ export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: strin
     if (id === selfId || !readService(other).stateful) continue;
     for (const slot of slotsOf(other)) {
       const shared = volumesOfSlot(other, slot).find(name => wanted.has(name));
-      if (shared !== undefined) refuse(shared, replicaName(other.Name, slot), spec);
+      if (shared !== undefined) refuseTaken(shared, replicaName(other.Name, slot), spec);
     }
   }
   // Volumes of slots that were scaled down.
@@ -54,7 +54,7 @@ export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: strin
     const { name, serviceName, slot } = volume;
     if (serviceName === spec.Name || readVolume(volume).owner !== "stateful") continue;
     if (view.serviceByName(serviceName) !== undefined) {
-      refuse(name, replicaName(serviceName, slot), spec);
+      refuseTaken(name, replicaName(serviceName, slot), spec);
     }
   }
   for (const slot of slots) checkOneNode(view, spec, selfId, slot);

@@ -21,7 +21,7 @@ import {
 import { isServing } from "../../../model/state/serving.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { problemOf } from "../../../orchestrator/core/task-words.ts";
+import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { visibleServices } from "../lookup.ts";
 import { serviceStatus } from "../services/status.ts";
 
@@ -197,7 +197,7 @@ export class Sites {
     const ready = tasks.filter(task => isServing(this.#view, task));
     if (ready.length === 0) {
       const task = tasks.find(one => taskError(one) !== "") ?? tasks[0];
-      return `no task is ready${task === undefined ? "" : `: ${problemOf(this.#view, task)}`}`;
+      return `no task is ready${task === undefined ? "" : `: ${taskProblemText(this.#view, task)}`}`;
     }
     const { host, path, target } = route;
     if (service.allocated && !service.endpoint.edge?.some(port => port.target === target)) {

@@ -62,7 +62,7 @@ export interface AddressPools
  * cluster's pools: always one for IPv4, and one for IPv6 with EnableIPv6. Subnets that no host uses
  * are preferred.
  */
-export function planNetwork(
+export function planNewNetwork(
   view: StateView,
   cluster: AddressPools,
   spec: Network["spec"],
@@ -88,7 +88,7 @@ export function createNetworkChanges(
   cluster: AddressPools,
   { id, spec }: Pick<Network, "id" | "spec">,
 ): readonly Change[] {
-  const plan = planNetwork(view, cluster, spec);
+  const plan = planNewNetwork(view, cluster, spec);
   const row = { id, spec, ...plan, ...(cluster.encryptsAll && { isEncryptedByCluster: true }) };
   const create: Change = { op: "create", table: "networks", row };
   if (askedVni([], spec) !== null) return [create];

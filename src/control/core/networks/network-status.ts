@@ -70,7 +70,7 @@ export function endpointsOn(
 }
 
 /** The faults on one node. `report` is the node's report, or the reason why there is none. */
-export function problemsOf(
+export function dataPathProblems(
   sequence: NodeOnNetwork["sequence"],
   expected: TableSummary | null,
   report: NetworkReport | string,

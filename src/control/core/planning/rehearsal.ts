@@ -32,7 +32,7 @@ import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { applyTransaction } from "../../../state/core/apply.ts";
 import type { StateTables } from "../../../state/core/tables.ts";
 import { rpcError } from "../errors.ts";
-import { hostOf } from "../lookup.ts";
+import { nodeHostname } from "../lookup.ts";
 import { copyOfState, type Pause } from "./state-copy.ts";
 
 const COPIED_TABLES = [
@@ -352,7 +352,7 @@ function plannedNodes(
   }
   for (const task of remaining) if (!old.has(task.id)) of(task).added += 1;
   return [...nodes]
-    .map(([nodeId, counts]) => ({ nodeId, hostname: hostOf(view, nodeId), ...counts }))
+    .map(([nodeId, counts]) => ({ nodeId, hostname: nodeHostname(view, nodeId), ...counts }))
     .sort((a, b) => compareText(a.hostname, b.hostname) || compareText(a.nodeId, b.nodeId));
 }
 
@@ -367,7 +367,7 @@ function plannedWaits(
   );
   return [...byReason].map(([reason, tasks]) => {
     const placed = tasks.filter(({ nodeId }) => nodeId !== "");
-    const nodes = placed.map(({ nodeId }) => hostOf(view, nodeId)).sort();
+    const nodes = placed.map(({ nodeId }) => nodeHostname(view, nodeId)).sort();
     return { tasks: tasks.length, reason, nodes };
   });
 }

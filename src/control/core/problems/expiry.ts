@@ -4,7 +4,7 @@ import { MS_PER_DAY } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
-import { hostOf } from "../lookup.ts";
+import { nodeHostname } from "../lookup.ts";
 
 /** The validity of the root certificate, or of a node's. */
 export interface CertificateSpan {
@@ -40,7 +40,9 @@ export function expiryProblems(
     expiresSoon(notBeforeMs, notAfterMs, CERTIFICATE_WARNING_MS, nowMs),
   );
   const root = expiring.find(({ nodeId }) => nodeId === "");
-  const hosts = expiring.filter(one => one !== root).map(({ nodeId }) => hostOf(view, nodeId));
+  const hosts = expiring
+    .filter(one => one !== root)
+    .map(({ nodeId }) => nodeHostname(view, nodeId));
   const problems = keyProblems(view, nowMs);
   if (root !== undefined) {
     problems.push({

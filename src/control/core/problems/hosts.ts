@@ -9,7 +9,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { waitReason } from "../../../model/state/wait-reasons.ts";
 import { bytes, plural } from "../../../model/text/amounts.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
-import { hostOf } from "../lookup.ts";
+import { nodeHostname } from "../lookup.ts";
 import { withRestore } from "./backups.ts";
 
 export interface ManagerHealth {
@@ -69,7 +69,9 @@ export function quorumProblem(view: StateView, managers: readonly ManagerHealth[
   const full = managers.find(({ isReadOnly }) => isReadOnly);
   if (full !== undefined) return readOnlyProblem(view, full);
   if (managers.some(({ leader }) => leader)) return null;
-  const away = managers.filter(({ reachable }) => !reachable).map(one => hostOf(view, one.nodeId));
+  const away = managers
+    .filter(({ reachable }) => !reachable)
+    .map(one => nodeHostname(view, one.nodeId));
   const reason = away.length > 0 ? `unreachable managers: ${listed(away)}. ` : "";
   return {
     key: "quorum",
@@ -84,7 +86,7 @@ export function quorumProblem(view: StateView, managers: readonly ManagerHealth[
 }
 
 function readOnlyProblem(view: StateView, { nodeId, leader }: ManagerHealth): Problem {
-  const name = hostOf(view, nodeId);
+  const name = nodeHostname(view, nodeId);
   const effect = leader ? "nothing is changed, replaced or backed up" : "it does not vote";
   return {
     key: `read-only/${nodeId}`,
@@ -104,7 +106,7 @@ function fewManagers(view: StateView, managers: number): Problem | null {
   const workers = [...nodes.all()]
     .filter(({ spec, status }) => spec.Role === "worker" && status.state === "ready")
     .slice(0, SAFE_MANAGERS - managers)
-    .map(({ id }) => hostOf(view, id));
+    .map(({ id }) => nodeHostname(view, id));
   const canPromote = managers + workers.length === SAFE_MANAGERS;
   return {
     key: "managers",
@@ -120,7 +122,7 @@ function fewManagers(view: StateView, managers: number): Problem | null {
 }
 
 function absence(view: StateView, { id, spec, status }: Node, effects: readonly string[]): Problem {
-  const name = hostOf(view, id);
+  const name = nodeHostname(view, id);
   const isDrained = spec.Availability === "drain";
   const state = status.state === "ready" ? "unreachable" : status.state;
   return {
@@ -138,7 +140,7 @@ function absence(view: StateView, { id, spec, status }: Node, effects: readonly 
 /** Only the command ends a reboot. If it was interrupted, the node stays drained. */
 function openReboot(view: StateView, node: Node): Problem | null {
   if (!isRebooting(node)) return null;
-  const name = hostOf(view, node.id);
+  const name = nodeHostname(view, node.id);
   return {
     key: `reboot/${node.id}`,
     kind: "drained-host",
@@ -159,7 +161,7 @@ function engineProblem(view: StateView, { id, spec, description }: Node): Proble
     .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));
   const isMissed = description?.isEngineLost === true && spec.Availability !== "drain";
   if (!hasStuckTasks && !isMissed) return null;
-  const name = hostOf(view, id);
+  const name = nodeHostname(view, id);
   return {
     key: `engine/${id}`,
     kind: "host",
@@ -175,7 +177,7 @@ function engineProblem(view: StateView, { id, spec, description }: Node): Proble
 function diskProblem(view: StateView, { id, description }: Node): Problem | null {
   const disk = description?.disk;
   if (disk === undefined || !isUnderPressure(disk)) return null;
-  const name = hostOf(view, id);
+  const name = nodeHostname(view, id);
   const [space, inodes] = [spacePercent(disk), inodePercent(disk)];
   return {
     key: `disk/${id}`,

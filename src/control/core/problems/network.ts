@@ -1,20 +1,20 @@
 import { listed } from "../../../base/text.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { hostOf } from "../lookup.ts";
+import { nodeHostname } from "../lookup.ts";
 
 /** What the last probe has found. A host that is down has a problem of its own. */
 export function networkProblems(view: StateView): readonly Problem[] {
   const nodes = view.table("nodes");
   const isReady = (id: string): boolean => nodes.get(id)?.status.state === "ready";
   return [...nodes.all()].flatMap(({ id, unreachableFrom = [] }) => {
-    const others = unreachableFrom.filter(isReady).map(one => hostOf(view, one));
+    const others = unreachableFrom.filter(isReady).map(one => nodeHostname(view, one));
     if (!isReady(id) || others.length === 0) return [];
     return {
       key: `network/${id}`,
       kind: "network",
       level: "urgent",
-      text: `Containers on ${hostOf(view, id)} cannot be reached from ${listed(others)}`,
+      text: `Containers on ${nodeHostname(view, id)} cannot be reached from ${listed(others)}`,
       detail: "packets of overlay networks do not arrive. A firewall may drop them",
       command: "swarmd network doctor",
       link: `#/hosts/${id}`,

@@ -34,7 +34,7 @@ function hasFailed(task: Task): boolean {
   return task.status.state !== "complete" && endedByItself(task);
 }
 
-function placeOf({ slot, nodeId }: Task): number | string {
+function slotOrNode({ slot, nodeId }: Task): number | string {
   return slot || nodeId;
 }
 
@@ -84,10 +84,10 @@ function causeOf(
 ): Required<Problem>["cause"] | null {
   const before = groupBy(
     tasks.filter(task => !isWanted(task.desiredState)),
-    placeOf,
+    slotOrNode,
   );
   const causes = lacking.map(task => {
-    const nodeId = task.nodeId || (newest(before.get(placeOf(task)) ?? [])?.nodeId ?? "");
+    const nodeId = task.nodeId || (newest(before.get(slotOrNode(task)) ?? [])?.nodeId ?? "");
     const node = view.table("nodes").get(nodeId);
     if (node?.spec.Availability === "drain") return "drain";
     return isSilent(node?.status.state) ? "down" : null;

@@ -25,7 +25,7 @@ export interface Step {
   readonly after?: NamedSpec;
 }
 
-export function linesOf(stack: string, steps: readonly Step[]): readonly string[] {
+export function changeLines(stack: string, steps: readonly Step[]): readonly string[] {
   return steps.map(({ before, after }) => changeLine(stack, before?.spec, after)).sort();
 }
 

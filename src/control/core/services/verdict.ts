@@ -17,7 +17,7 @@ import { nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { hopelessStatus, needsTask } from "../../../orchestrator/core/outlook.ts";
 import { hasCrashed, ranMs } from "../../../orchestrator/core/restart-delay.ts";
 import { waitText } from "../../../orchestrator/core/start-conditions.ts";
-import { problemOf } from "../../../orchestrator/core/task-words.ts";
+import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { serviceStatus } from "./status.ts";
 
@@ -150,13 +150,13 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   if (crash !== undefined)
     return {
       state: "looping",
-      reason: `${problemOf(view, crash)}, ${LOOP_CRASHES} times in a row`,
+      reason: `${taskProblemText(view, crash)}, ${LOOP_CRASHES} times in a row`,
     };
   if (replicas.some(own => own.slice(-1).some(last => isStoppedServer(view, last))))
     return { state: "failed", reason: "exited with 0; its restart policy does not start it again" };
   const live = tasks.filter(isLive);
   const unfit = live.find(({ status }) => status.health !== undefined);
-  if (unfit) return { state: "short", reason: problemOf(view, unfit), isOverdue: true };
+  if (unfit) return { state: "short", reason: taskProblemText(view, unfit), isOverdue: true };
   const { isJob, isGlobal, update } = readService(service.spec);
   const wanted = isGlobal ? replicas.length : evidence.wanted;
   // The tasks of a new global service may not exist yet.
@@ -195,14 +195,14 @@ function waiting(draft: ServiceDraft, tasks: readonly Task[], outcome: Outcome):
   const troubled = tasks.findLast(
     task => task.status.err !== "" && (isLive(task) || hasCrashed(view, task)),
   );
-  const reason = `${outcome.reason}${troubled ? ` (${problemOf(view, troubled)})` : ""}`;
+  const reason = `${outcome.reason}${troubled ? ` (${taskProblemText(view, troubled)})` : ""}`;
   const sinceMs = Math.max(late.createdAtMs, late.assignedAtMs ?? 0, service.updatedAtMs);
   const wakeAtMs = sinceMs + readService(service.spec).updateDeadlineMs;
   if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...outcome, reason };
   if (nowMs < wakeAtMs) return { ...outcome, reason, wakeAtMs };
   return {
     state: "short",
-    reason: `not running in time: ${problemOf(view, late)}`,
+    reason: `not running in time: ${taskProblemText(view, late)}`,
     isOverdue: true,
   };
 }

@@ -4,7 +4,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { leavesForReboot } from "../../../orchestrator/core/reboot.ts";
 import { hasOpenUpdate } from "../../../orchestrator/core/relocation.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
-import { problemOf } from "../../../orchestrator/core/task-words.ts";
+import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isStuck } from "../services/status.ts";
 
 /** How far the tasks of a node are replaced before its reboot. */
@@ -32,7 +32,7 @@ export function handOverOf(view: StateView, nodeId: string): HandOver {
     if (isTerminal(task.status.state) && (heir === undefined || hadMoved)) continue;
     const failed = successors.find(endedByItself);
     if (failed !== undefined)
-      return { waiting, fault: `a replacement failed: ${problemOf(view, failed)}` };
+      return { waiting, fault: `a replacement failed: ${taskProblemText(view, failed)}` };
     if (isLeaving && hasOpenUpdate(service)) {
       return { waiting, fault: `the update of ${task.serviceName} is in progress or paused` };
     }

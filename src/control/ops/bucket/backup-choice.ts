@@ -6,15 +6,14 @@ import {
   type History,
   preferred,
 } from "../../../bucket/core/moments.ts";
-import { policyOf } from "../../../bucket/core/policy.ts";
+import { backupPolicyOf } from "../../../bucket/core/policy.ts";
 import { hasShrunk } from "../../../bucket/core/snapshots.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import { formatBytes } from "../../../model/service/resources.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import type { OperationContext } from "../../context.ts";
-import { rpcError } from "../../core/errors.ts";
+import { refuse, rpcError } from "../../core/errors.ts";
 import { checkName } from "../volumes/volume-data.ts";
-import { refuse } from "../volumes/volume-moves.ts";
 import { theBucket } from "./bucket.ts";
 
 /** Reads the bucket, and chooses the backups for a restore or an export. */
@@ -37,7 +36,7 @@ async function historyOf(
   atMs: number | null,
 ): Promise<History> {
   const all = await listBackups(ctx, { name });
-  const { schedule, pauseLimitMs } = policyOf(ctx.view, name);
+  const { schedule, pauseLimitMs } = backupPolicyOf(ctx.view, name);
   return { name, policy: `${schedule} ${pauseLimitMs}`, all, candidates: preferred(all, atMs) };
 }
 

@@ -25,11 +25,10 @@ import { sees, shownText } from "../../access/sight.ts";
 import { ADMINS, ofAnyProject, ofCluster } from "../../access/subjects.ts";
 import { ofVolumeGroup } from "../../access/volumes.ts";
 import { askerOf, type OperationContext, submitInParts } from "../../context.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { refuse } from "../../core/errors.ts";
+import { clusterOf, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None } from "../../views.ts";
-import { clusterOf } from "../cluster/swarm.ts";
-import { refuse } from "../volumes/volume-moves.ts";
 import { readyNodes } from "../volumes/volume-reports.ts";
 
 /** Sets the bucket, and requests backups. The leader's `Backups` makes them. */
@@ -83,7 +82,7 @@ async function setBucket(
   const isRecorded = isSame(bucketOf(view)) && Boolean(backupOf(view, CLUSTER_BACKUP)?.last);
   const last = await ctx.catalog.open(access, isRecorded, signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    const text = `node ${hostOf(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`;
+    const text = `node ${nodeHostname(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`;
     if (bucketOf(view)?.address !== access.address || isSame(bucketOf(view))) return refuse(text);
     return refuse(
       `${text}. The cluster uses it with another recovery file. If that is lost, write it again: ` +
@@ -115,7 +114,7 @@ async function setBucket(
   const own = Object.keys(access.credentials).length === 0 && { address: access.address };
   const { silent } = await askAll(askerOf(ctx), ids, { kind: "can-back-up", ...own }, signal);
   for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
-    ctx.warn(`node ${hostOf(view, id)} cannot make backups: ${why}`);
+    ctx.warn(`node ${nodeHostname(view, id)} cannot make backups: ${why}`);
   }
   return { unableNodes: silent.size };
 }

@@ -1,5 +1,5 @@
 import type { Chosen } from "../../../bucket/core/moments.ts";
-import { keptNames, OFF, policyOf } from "../../../bucket/core/policy.ts";
+import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
 import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-work.ts";
 import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
@@ -11,17 +11,18 @@ import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
-import { repositoryOf } from "../../../recovery/repositories.ts";
+import { resticRepository } from "../../../recovery/repositories.ts";
 import { lackOfRoom, MoveTargets, obstacleNow } from "../../../volumes/core/move-plan.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import type { OperationContext } from "../../context.ts";
 import { submitInParts } from "../../context.ts";
-import { findNode, hostOf } from "../../core/lookup.ts";
+import { refuse } from "../../core/errors.ts";
+import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import { nodeRemoval } from "../nodes/nodes.ts";
 import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "../volumes/volume-data.ts";
-import { offerOf, refuse } from "../volumes/volume-moves.ts";
+import { offerOf } from "../volumes/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
 import { chooseBackups, listBackups } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
@@ -64,7 +65,9 @@ async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<read
   if (stranger !== undefined) {
     refuse(`no service keeps both ${args.name} and ${stranger}: restore one after the other`);
   }
-  const rest = group.filter(name => !names.includes(name) && policyOf(view, name).schedule !== OFF);
+  const rest = group.filter(
+    name => !names.includes(name) && backupPolicyOf(view, name).schedule !== OFF,
+  );
   const isLost = (name: string): boolean => liveHomes(view, [name]).length === 0;
   const lost = rest.filter(isLost).slice(0, BACKED_UP_AT_ONCE - names.length);
   const chosen = await chooseBackups(ctx, names, lost, args.atMs);
@@ -100,7 +103,7 @@ function keptName(name: string, nowMs: number): string {
 }
 
 function checkTarget(view: StateView, node: Node, report: VolumeReport, size: DiskAmount): void {
-  const host = hostOf(view, node.id);
+  const host = nodeHostname(view, node.id);
   if (!node.description?.backsUp) refuse(runsOlder(`node ${host}`));
   report.volumes.forEach(checkCopyable);
   const lack = lackOfRoom(host, size, report.room);
@@ -119,7 +122,9 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     const obstacle = obstacleNow(view, names, report);
     if (obstacle !== "") refuse(obstacle);
     checkSwitch(view, node, names, args.force || args.isPlan);
-    const silentHosts = silentTasks(view, names, node).map(({ nodeId }) => hostOf(view, nodeId));
+    const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
+      nodeHostname(view, nodeId),
+    );
     const backups = chosen.map(({ id, name, length }) => {
       return { snapshot: id, ...(length && { length }), keptAs: keptName(name, nowMs) };
     });
@@ -170,7 +175,7 @@ async function prepareExport(
   const { id: snapshot = "", bytes = 0, length } = backup ?? {};
   // The volume's node and the leader have the keys anyway.
   const home = liveHomes(view, [name]).find(({ description }) => description?.exportsBackups);
-  const repository = repositoryOf(theBucket(view), name);
+  const repository = resticRepository(theBucket(view), name);
   const part = { repository, snapshot, paths, bytes, length };
   return { nodeId: home?.id ?? ctx.status().nodeId, part, atMs: backup?.atMs ?? 0 };
 }
@@ -191,7 +196,7 @@ async function recover(
   const old = [...view.table("nodes").all()].filter(({ id, status }) => {
     return status.state !== "ready" && !managers.includes(id);
   });
-  const removed = old.map(({ id }) => hostOf(view, id)).sort();
+  const removed = old.map(({ id }) => nodeHostname(view, id)).sort();
   const isOld = (nodeId: string): boolean =>
     !nodeOf(view, nodeId) || old.some(({ id }) => id === nodeId);
   const missing = keptNames(view).filter(name => {
@@ -206,7 +211,7 @@ async function recover(
   const ready = readyNodes(ctx);
   const copies = [...answered(await reportsOf(ctx, ready, missing, 0))].flatMap(([id, report]) => {
     return report.volumes.flatMap(({ name, isEmpty }) =>
-      isEmpty ? [] : { name, host: hostOf(view, id) },
+      isEmpty ? [] : { name, host: nodeHostname(view, id) },
     );
   });
   const unmet = [...view.table("services").all()].flatMap(({ spec, pendingDelete }) => {
@@ -216,7 +221,7 @@ async function recover(
   });
   const lost = missing.map(name => ({
     name,
-    isBackedUp: policyOf(view, name).schedule !== OFF,
+    isBackedUp: backupPolicyOf(view, name).schedule !== OFF,
     foundOn: copies.flatMap(copy => (copy.name === name ? copy.host : [])),
   }));
   return { removed, lost, unmet };

@@ -9,9 +9,9 @@ import type { AccessEntry } from "../../../model/state/rows.ts";
 import { formatHostPort, parseHostPort } from "../../../rpc/address.ts";
 import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
+import { clusterOf } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None } from "../../views.ts";
-import { clusterOf } from "./swarm.ts";
 
 const LOCK = "access";
 const LIFE_MS = 90 * MS_PER_DAY;

@@ -6,7 +6,7 @@ import {
 import { askAll } from "../../../model/node/ask.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import { askerOf, type OperationContext } from "../../context.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
 /** Managers read their files. */
@@ -23,12 +23,12 @@ async function listRequests(ctx: OperationContext, filter: RequestFilter): Promi
     signal,
   );
   const pages = [...answers].map(([id, { requests, until }]) => {
-    const host = hostOf(view, id);
+    const host = nodeHostname(view, id);
     return { requests: requests.map(request => ({ host, ...request })), until };
   });
   return {
     ...joinPages(pages),
-    silent: [...silent].map(([id, problem]) => ({ host: hostOf(view, id), problem })),
+    silent: [...silent].map(([id, problem]) => ({ host: nodeHostname(view, id), problem })),
   };
 }
 

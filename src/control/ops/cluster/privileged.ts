@@ -2,8 +2,8 @@ import type { PrivilegedSetting } from "../../../model/service/privileged.ts";
 import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { allowsPrivileged, privilegedServices } from "../../core/conflicts/host-access.ts";
+import { clusterOf } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
-import { clusterOf } from "./swarm.ts";
 
 function getPrivileged({ view }: OperationContext): PrivilegedSetting {
   return { allowed: allowsPrivileged(view), services: privilegedServices(view) };

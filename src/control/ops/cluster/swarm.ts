@@ -1,21 +1,15 @@
-import { SwarmError } from "../../../base/errors.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../model/service/defaults.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { Cluster, SwarmSpec } from "../../../model/state/rows.ts";
-import type { StateView } from "../../../model/state/view.ts";
 import { normalizeSwarmSpec, validateSwarmSpec } from "../../../model/validation/cluster.ts";
 import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { outOfSequence } from "../../core/errors.ts";
+import { clusterOf } from "../../core/lookup.ts";
 import { mergeSwarmSpec } from "../../core/swarm-spec.ts";
 import { operation } from "../../operation.ts";
 import type { None, PublicCluster, RaftView, Roots } from "../../views.ts";
 import { rootChange } from "./root-change.ts";
-
-export function clusterOf(view: StateView): Cluster {
-  for (const cluster of view.table("cluster").all()) return cluster;
-  throw new SwarmError("not_found", "This node is not part of a swarm");
-}
 
 /** The cluster row without keys, for clients. */
 function withoutKey(cluster: Cluster): PublicCluster {

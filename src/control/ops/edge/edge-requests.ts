@@ -8,7 +8,7 @@ import { ofAnyProject } from "../../access/subjects.ts";
 import { askNodes, type OperationContext } from "../../context.ts";
 import { noHostName, routesOfName, servicesAt } from "../../core/conflicts/host-names.ts";
 import { rpcError } from "../../core/errors.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
 interface ReadEdgeRequestsArgs {
@@ -37,7 +37,7 @@ async function readEdgeRequests(
   const asked = serviceIds === undefined ? count : EDGE_REQUESTS_MAX;
   const question = { kind: "edge-requests", host, afterMs, count: asked } as const;
   const requests = [...(await askNodes(ctx, nodes, question))].flatMap(([id, answer]) => {
-    const hostname = hostOf(ctx.view, id);
+    const hostname = nodeHostname(ctx.view, id);
     return answer.requests.map((request): SeenRequest => ({ ...request, hostname }));
   });
   const shown =

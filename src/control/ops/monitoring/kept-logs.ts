@@ -2,7 +2,7 @@ import { askNode } from "../../../model/node/ask.ts";
 import type { KeptLog } from "../../../model/node/kept-logs.ts";
 import type { Asked } from "../../access/powers.ts";
 import { askerOf, askNodes, type OperationContext, warnOfSilence } from "../../context.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
 /** The service may have been removed, so its name decides who may read its logs. */
@@ -23,7 +23,7 @@ async function listLogs(ctx: OperationContext, { service }: OfService): Promise<
   const answers = await askNodes(ctx, nodes, { kind: "kept-logs", service });
   return [...answers]
     .flatMap(([nodeId, { logs }]) =>
-      logs.map(log => ({ ...log, nodeId, hostname: hostOf(ctx.view, nodeId) })),
+      logs.map(log => ({ ...log, nodeId, hostname: nodeHostname(ctx.view, nodeId) })),
     )
     .sort((a, b) => a.fromMs - b.fromMs);
 }

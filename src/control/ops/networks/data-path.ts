@@ -17,7 +17,7 @@ import { shownNetworkStatus } from "../../access/sight.ts";
 import { ADMINS, checkSeen, ofAnyProject } from "../../access/subjects.ts";
 import { askerOf, type OperationContext, submitInParts } from "../../context.ts";
 import { isIngress } from "../../core/conflicts/references.ts";
-import { findNetwork } from "../../core/lookup.ts";
+import { clusterOf, findNetwork } from "../../core/lookup.ts";
 import {
   diagnose,
   type HostAnswers,
@@ -28,14 +28,13 @@ import {
 } from "../../core/networks/doctor.ts";
 import { meshLaggards } from "../../core/networks/mesh-rotation.ts";
 import {
+  dataPathProblems,
   endpointsOn,
   nodesOn,
-  problemsOf,
   servicesOn,
 } from "../../core/networks/network-status.ts";
 import { operation } from "../../operation.ts";
 import type { Ref } from "../../views.ts";
-import { clusterOf } from "../cluster/swarm.ts";
 
 /** Three phases on all hosts, with time for a node that does not answer. */
 const DOCTOR_TIMEOUT_MS = 4 * PROBE_PHASE_MS;
@@ -82,7 +81,7 @@ function nodeOnNetwork(
     endpoints: endpointsOn(ctx.view, network, node.id),
     sequence: sequence === null ? null : { sent: sequence.sent, programmed: sequence.programmed },
     report: typeof report === "string" ? null : report,
-    problems: problemsOf(sequence, asker.expected(network.id), report),
+    problems: dataPathProblems(sequence, asker.expected(network.id), report),
   };
 }
 

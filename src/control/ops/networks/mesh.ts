@@ -8,6 +8,7 @@ import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { checkEncryptionPorts } from "../../core/conflicts/cluster-ports.ts";
 import { rpcError } from "../../core/errors.ts";
+import { clusterOf } from "../../core/lookup.ts";
 import {
   hasEncryptedNetwork,
   meshLaggards,
@@ -15,7 +16,6 @@ import {
   nodesOfOneKey,
 } from "../../core/networks/mesh-rotation.ts";
 import { operation } from "../../operation.ts";
-import { clusterOf } from "../cluster/swarm.ts";
 
 function getMesh(ctx: OperationContext): MeshStatus {
   return statusOf(ctx.view, meshOf(clusterOf(ctx.view)));

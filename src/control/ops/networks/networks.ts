@@ -14,12 +14,11 @@ import type { OperationContext } from "../../context.ts";
 import { checkEncryptionPorts } from "../../core/conflicts/cluster-ports.ts";
 import { isIngress, refuseNetworkInUse } from "../../core/conflicts/references.ts";
 import { rpcError } from "../../core/errors.ts";
-import { findNetwork } from "../../core/lookup.ts";
+import { clusterOf, findNetwork } from "../../core/lookup.ts";
 import { createNetworkChanges } from "../../core/networks/network-plan.ts";
 import { nodesOn } from "../../core/networks/network-status.ts";
 import { operation } from "../../operation.ts";
 import type { Create, NetworkService, NetworkView, None, Ref } from "../../views.ts";
-import { clusterOf } from "../cluster/swarm.ts";
 import { createOnce } from "../creation.ts";
 
 function listNetworks(ctx: OperationContext): readonly NetworkView[] {

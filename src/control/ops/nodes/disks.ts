@@ -3,9 +3,9 @@ import { MB } from "../../../base/units.ts";
 import { DEFAULT_LOG_LIMIT_BYTES, type Disk } from "../../../model/state/disk.ts";
 import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
+import { clusterOf } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None } from "../../views.ts";
-import { clusterOf } from "../cluster/swarm.ts";
 
 interface Disks {
   /** 0: none. */

@@ -18,11 +18,11 @@ import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
 import { askerOf, type OperationContext, submitInParts } from "../../context.ts";
 import { outOfSequence, rpcError } from "../../core/errors.ts";
 import { nodeTest } from "../../core/filters.ts";
-import { findNode } from "../../core/lookup.ts";
+import { clusterOf, findNode } from "../../core/lookup.ts";
 import { rehearseNode } from "../../core/planning/rehearsal.ts";
 import { operation } from "../../operation.ts";
 import type { Filters, ManagerInfo, NodeView, None, Ref, Versioned } from "../../views.ts";
-import { clusterOf, rootsOf } from "../cluster/swarm.ts";
+import { rootsOf } from "../cluster/swarm.ts";
 import { warnOfBackups } from "../volumes/volume-reports.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */

@@ -15,7 +15,7 @@ import {
   only,
 } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
-import { refuseInUse, usersOf } from "../../core/conflicts/references.ts";
+import { refuseInUse, servicesUsing } from "../../core/conflicts/references.ts";
 import { outOfSequence, rpcError } from "../../core/errors.ts";
 import { configTest, secretTest } from "../../core/filters.ts";
 import { findConfig, findSecret } from "../../core/lookup.ts";
@@ -135,7 +135,7 @@ function removal(table: ObjectTable) {
     run: async (ctx, { ref }) => {
       const { id, spec } = find(ctx.view, ref);
       await ctx.exclusive([`${noun}/${id}`], async () => {
-        const users = usersOf(ctx.view, of => objectIdsOf(of).includes(id));
+        const users = servicesUsing(ctx.view, of => objectIdsOf(of).includes(id));
         refuseInUse(noun, spec.Name, users);
         await ctx.submit([
           { op: "delete", table, id },

@@ -3,9 +3,9 @@ import { readService } from "../../../model/service/read-service.ts";
 import { powersIn } from "../../access/powers.ts";
 import { checkOperation } from "../../access/rules.ts";
 import { created, ofService } from "../../access/subjects.ts";
-import type { OperationContext } from "../../context.ts";
+import { againIfStale, type OperationContext } from "../../context.ts";
 import { checkPayloads } from "../../core/conflicts/payloads.ts";
-import { usersOf } from "../../core/conflicts/references.ts";
+import { servicesUsing } from "../../core/conflicts/references.ts";
 import { updateServiceChanges } from "../../core/services/service-rows.ts";
 import {
   type ObjectTable,
@@ -13,7 +13,7 @@ import {
   objectNamed,
   revise,
 } from "../../core/services/versions.ts";
-import { againIfStale, dryRunContext } from "../../dry-run.ts";
+import { dryRunContext } from "../../dry-run.ts";
 import { operation } from "../../operation.ts";
 import type { Create } from "../../views.ts";
 import { OBJECT_KINDS, readObject } from "./secrets.ts";
@@ -46,7 +46,9 @@ async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Re
     const { id, changes } = revise(view, table, spec, args.id);
     const isNew = objectNamed(view, table, spec.Name)?.id !== id;
     const earlier = new Set(versions().filter(one => one !== id));
-    const users = rolls ? usersOf(view, of => objectIdsOf(of).some(one => earlier.has(one))) : [];
+    const users = rolls
+      ? servicesUsing(view, of => objectIdsOf(of).some(one => earlier.has(one)))
+      : [];
     const next = users.map(service => {
       checkOperation(ctx, { role: "deploy", on: ofService }, { ref: service.id });
       const newest = withObjectIds(service.spec, (_, ref) => (earlier.has(ref.id) ? id : ref.id));
@@ -81,7 +83,7 @@ export const VERSION_OPERATIONS = {
         const spec = readObject(args.table, args.spec);
         const { noun } = OBJECT_KINDS[args.table];
         // A service with host privileges would get this content with its next deployment.
-        const users = usersOf(view, of => {
+        const users = servicesUsing(view, of => {
           const { secrets, configs } = readService(of);
           return args.table === "secrets"
             ? secrets.some(ref => ref.SecretName === spec.Name)

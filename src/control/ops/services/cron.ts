@@ -15,14 +15,13 @@ import { patchOf } from "../../../model/state/change.ts";
 import type { ScheduledRun, ScheduleState, Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { failureOfRun } from "../../../orchestrator/core/jobs.ts";
-import { problemOf } from "../../../orchestrator/core/task-words.ts";
+import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import { sees, shownText } from "../../access/sight.ts";
 import { ofService } from "../../access/subjects.ts";
-import type { OperationContext } from "../../context.ts";
+import { againIfStale, type OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
 import { findService, visibleServices } from "../../core/lookup.ts";
-import { againIfStale } from "../../dry-run.ts";
 import { operation } from "../../operation.ts";
 import type { None, Ref } from "../../views.ts";
 
@@ -42,7 +41,7 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
     return { ...runOf(run), ...(i === 0 && failure !== null && { failing: true }) };
   });
   const fails =
-    failure === null ? [] : [`failed and is being retried: ${problemOf(view, failure)}`];
+    failure === null ? [] : [`failed and is being retried: ${taskProblemText(view, failure)}`];
   const waits = state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
   return {
     id: service.id,

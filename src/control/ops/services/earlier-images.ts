@@ -9,7 +9,7 @@ import { isServing } from "../../../model/state/serving.ts";
 import { ServiceDraft } from "../../../orchestrator/core/draft.ts";
 import { FreePlaces } from "../../../orchestrator/core/free-places.ts";
 import type { OperationContext } from "../../context.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { nodeHostname } from "../../core/lookup.ts";
 
 /**
  * A successor that needs the address, host port or room of its task cannot be prepared beside it. So the
@@ -31,7 +31,7 @@ export async function fetchEarlierImage(ctx: OperationContext, spec: NamedSpec):
     if (lack === "") continue;
     throw new SwarmError(
       "failed_precondition",
-      `nothing is rolled back, because ${hostOf(view, nodeId)} lacks the image ${image} of ` +
+      `nothing is rolled back, because ${nodeHostname(view, nodeId)} lacks the image ${image} of ` +
         `${spec.Name}: ${lack}. Try again when the host has it`,
     );
   }

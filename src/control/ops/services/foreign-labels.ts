@@ -12,9 +12,8 @@ import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
-import { visibleServices } from "../../core/lookup.ts";
+import { clusterOf, visibleServices } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
-import { clusterOf } from "../cluster/swarm.ts";
 import { whyNotScheduled } from "./cron.ts";
 
 /**

@@ -6,7 +6,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { sees } from "../../access/sight.ts";
 import { CLUSTER } from "../../access/subjects.ts";
 import { askNodes, type OperationContext } from "../../context.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
 /** Nodes read the configuration of their images. */
@@ -25,7 +25,7 @@ async function listImages(
     prune ? [] : [...services.keys()].map(name => [name, []]),
   );
   for (const [id, { images }] of answers) {
-    for (const name of images) addTo(found, name, hostOf(view, id));
+    for (const name of images) addTo(found, name, nodeHostname(view, id));
   }
   const viewOf = ([name, at]: readonly [string, readonly string[]]): ClusterImageView => {
     return { name, nodes: [...at].sort(), services: services.get(name) ?? [] };

@@ -13,7 +13,7 @@ import {
 import { type Asked, powersIn } from "../../access/powers.ts";
 import { ofService } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
-import { findService, hostOf, visibleServices } from "../../core/lookup.ts";
+import { findService, nodeHostname, visibleServices } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
 /** A cluster with many thousand tasks takes seconds. */
@@ -40,7 +40,13 @@ function servicesOf(
 
 function moveView(view: StateView, { task, toNodeId }: TaskMove): MoveView {
   const { id: taskId, serviceName: service, slot, nodeId } = task;
-  return { taskId, service, slot, from: hostOf(view, nodeId), to: hostOf(view, toNodeId) };
+  return {
+    taskId,
+    service,
+    slot,
+    from: nodeHostname(view, nodeId),
+    to: nodeHostname(view, toNodeId),
+  };
 }
 
 function underway(view: StateView, { id }: Service): readonly TaskMove[] {

@@ -4,7 +4,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { normalizeServiceSpec, validateServiceSpec } from "../../../model/validation/service.ts";
-import { checkServiceUpdate, checkVersion } from "../../access/services.ts";
+import { checkServiceUpdate, checkServiceVersion } from "../../access/services.ts";
 import { ofService } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { checkNewPorts } from "../../core/conflicts/cluster-ports.ts";
@@ -76,7 +76,7 @@ export const SERVICE_PORT_OPERATIONS = {
       on: (asked, { services }) => services.flatMap(one => ofService(asked, one)),
       check: (asked, args) => {
         for (const one of args.services) {
-          checkVersion(asked, one);
+          checkServiceVersion(asked, one);
           checkServiceUpdate(asked, { ...one, fallbackName: "" });
         }
         return args;

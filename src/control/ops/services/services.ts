@@ -18,7 +18,7 @@ import {
   checkNewService,
   checkRollback,
   checkServiceUpdate,
-  checkVersion,
+  checkServiceVersion,
 } from "../../access/services.ts";
 import { sees, shownPlan, shownService, shownText } from "../../access/sight.ts";
 import { ofAnyProject, ofService } from "../../access/subjects.ts";
@@ -289,7 +289,7 @@ export const SERVICE_OPERATIONS = {
       role: "operate",
       on: ofService,
       check: (asked, args) => {
-        checkVersion(asked, args);
+        checkServiceVersion(asked, args);
         if (args.rollback === "previous") checkRollback(asked, args);
         return checkServiceUpdate(asked, args);
       },

@@ -16,10 +16,10 @@ import { obstacleNow } from "../../../volumes/core/move-plan.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import { askerOf, type OperationContext } from "../../context.ts";
-import { rpcError } from "../../core/errors.ts";
-import { findNode, hostOf } from "../../core/lookup.ts";
+import { refuse, rpcError } from "../../core/errors.ts";
+import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
-import { checkManagers, offerOf, refuse } from "./volume-moves.ts";
+import { checkManagers, offerOf } from "./volume-moves.ts";
 import { reportOf } from "./volume-reports.ts";
 
 /** Choosing one of several copies of a volume, exports and imports. */
@@ -69,7 +69,7 @@ export function checkSwitch(
   names: readonly string[],
   force: boolean,
 ): void {
-  const host = hostOf(view, node.id);
+  const host = nodeHostname(view, node.id);
   if (node.spec.Availability !== "active") {
     refuse(`node ${host} takes no tasks: swarmd node update --availability active ${host}`);
   }
@@ -81,7 +81,7 @@ export function checkSwitch(
   const [silent] = silentTasks(view, names, node);
   if (silent === undefined || force) return;
   refuse(
-    `node ${hostOf(view, silent.nodeId)} is down and may still run ${silent.serviceName}: ` +
+    `node ${nodeHostname(view, silent.nodeId)} is down and may still run ${silent.serviceName}: ` +
       "make sure that it does not, then add --force",
   );
 }
@@ -111,7 +111,7 @@ function existing(
 ): MeasuredVolume {
   const volume = volumes.find(one => one.name === name);
   if (volume !== undefined) return volume;
-  throw rpcError("not_found", `node ${hostOf(view, node.id)} has no volume ${name}`);
+  throw rpcError("not_found", `node ${nodeHostname(view, node.id)} has no volume ${name}`);
 }
 
 /** The other volumes of its users come along if the node has them, because they belong together. */

@@ -21,10 +21,9 @@ import {
 } from "../../../volumes/core/move-plan.ts";
 import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
 import { ofVolumeGroup, shownMoves } from "../../access/volumes.ts";
-import type { OperationContext } from "../../context.ts";
-import { rpcError } from "../../core/errors.ts";
-import { findNode, hostOf } from "../../core/lookup.ts";
-import { againIfStale } from "../../dry-run.ts";
+import { againIfStale, type OperationContext } from "../../context.ts";
+import { refuse, rpcError } from "../../core/errors.ts";
+import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None, Ref } from "../../views.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
@@ -34,10 +33,6 @@ const MEASURE_WAIT_MS = 10_000;
 const TIMEOUT_MS = 30_000;
 /** The moves of one drain begin in one transaction. */
 const MOVES_AT_ONCE_MAX = 200;
-
-export function refuse(text: string): never {
-  throw rpcError("failed_precondition", text);
-}
 
 export function checkManagers(view: StateView): void {
   const manager = managerWithout(view, HOMES_FEATURE);
@@ -53,8 +48,8 @@ export function offerOf(
   return {
     kind,
     volumes: names,
-    from: hostOf(view, fromId),
-    to: hostOf(view, toId),
+    from: nodeHostname(view, fromId),
+    to: nodeHostname(view, toId),
     bytes,
     services,
   };
@@ -96,7 +91,7 @@ interface Moving extends MoveOptions {
 async function startMoves(ctx: OperationContext, moving: Moving): Promise<readonly PlannedMove[]> {
   const { view } = ctx;
   const { from, groups, candidates, drains } = moving;
-  const host = hostOf(view, from.id);
+  const host = nodeHostname(view, from.id);
   const names = groups.flatMap(group => group.names);
   const source = await reportOf(ctx, from, names, MEASURE_WAIT_MS);
   if (!source.hasRsync) refuse(rsyncAdvice(host));
@@ -158,7 +153,7 @@ async function moveVolume(
   checkManagers(view);
   const { name } = args;
   const from = findNode(view, args.node);
-  const host = hostOf(view, from.id);
+  const host = nodeHostname(view, from.id);
   const volume = recordOn(view, from.id, name);
   if (volume === undefined || !isHome(volume)) {
     refuse(

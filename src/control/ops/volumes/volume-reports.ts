@@ -11,7 +11,7 @@ import { allVolumes } from "../../../volumes/core/listing.ts";
 import { copiesWarning, volumeWarnings } from "../../../volumes/core/warnings.ts";
 import { askerOf, type OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
-import { hostOf } from "../../core/lookup.ts";
+import { nodeHostname } from "../../core/lookup.ts";
 import type { Written } from "../../views.ts";
 
 /** Asks nodes about their volumes, for operations. */
@@ -66,7 +66,7 @@ export async function reportOf(
   if (typeof report === "object") return report;
   throw rpcError(
     "failed_precondition",
-    `no answer from node ${hostOf(ctx.view, node.id)}: ${report}`,
+    `no answer from node ${nodeHostname(ctx.view, node.id)}: ${report}`,
   );
 }
 

@@ -28,7 +28,7 @@ import { ofAnyProject, ofReplica, only } from "../../access/subjects.ts";
 import { ofVolume, shownVolumes } from "../../access/volumes.ts";
 import { askerOf, type OperationContext, submitInParts, warnOfSilence } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
-import { findNode, findService, hostOf } from "../../core/lookup.ts";
+import { findNode, findService, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None, Ref } from "../../views.ts";
 import { answered, readyNodes, reportsOf, warnOfBackups } from "./volume-reports.ts";
@@ -88,13 +88,14 @@ function tieOfReplica(view: StateView, ref: string): SlotTie {
   const { service, slot } = findReplica(view, ref);
   const { nodeId, volumes, awaited, silent, running } = holdOf(view, service, slot);
   const replica = replicaName(service.spec.Name, slot);
-  const hostname = volumes[0] === undefined ? hostOf(view, nodeId) : hostOfVolume(view, volumes[0]);
+  const hostname =
+    volumes[0] === undefined ? nodeHostname(view, nodeId) : hostOfVolume(view, volumes[0]);
   if (nodeId === "" && awaited.length === 0)
     throw rpcError("failed_precondition", `${replica} is tied to no node`);
   if (running !== null) {
     const text =
       `${replicaName(running.serviceName, running.slot)} runs on node ` +
-      `${hostOf(view, running.nodeId)}: drain the node first`;
+      `${nodeHostname(view, running.nodeId)}: drain the node first`;
     throw rpcError("failed_precondition", text);
   }
   const names = volumes.map(({ name }) => name);
@@ -152,7 +153,7 @@ async function removeVolume(
   // The record of a kept volume outlives its node.
   const nodeId = recordOn(view, node, name)?.nodeId ?? findNode(view, node).id;
   const volume = recordOn(view, nodeId, name);
-  const host = volume === undefined ? hostOf(view, nodeId) : hostOfVolume(view, volume);
+  const host = volume === undefined ? nodeHostname(view, nodeId) : hostOfVolume(view, volume);
   if (!namesInCluster(view).includes(name)) {
     throw rpcError("not_found", `no service has or had volume ${name} on node ${host}`);
   }
