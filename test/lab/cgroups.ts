@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, rmdirSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 
@@ -28,6 +28,14 @@ export async function removeCgroups(name: string): Promise<void> {
     },
     { what: `cgroups ${name} are removed`, timeoutMs: REMOVE_TIMEOUT_MS },
   );
+}
+
+/** With cgroups of version 1, even SIGKILL does not end a paused container. */
+export function thawCgroups(name: string): void {
+  for (const dir of findCgroups(name).flatMap(subfolders)) {
+    const state = join(dir, "freezer.state");
+    if (existsSync(state)) writeFileSync(state, "THAWED");
+  }
 }
 
 function removeTree(dir: string): void {

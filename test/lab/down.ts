@@ -63,7 +63,7 @@ function recordedHosts(dir: string): string[] {
 
 async function killRecorded(dir: string, host: string): Promise<void> {
   const record = runningInit(dir, host);
-  if (record !== null) await killInit(record, host);
+  if (record !== null) await killInit(record, dir, host);
 }
 
 function networksOf(prefix: string): string[] {

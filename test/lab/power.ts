@@ -1,13 +1,14 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { removeCgroups } from "./cgroups.ts";
+import { eventually } from "../support/eventually.ts";
+import { removeCgroups, thawCgroups } from "./cgroups.ts";
 import { engineOf, type LabContext, readIfThere } from "./context.ts";
 import { preparedUsr } from "./engines.ts";
 import { LabError } from "./errors.ts";
 import { attachHost, detachHost, hostsFile, setLink } from "./network.ts";
 import { mountOwnDisk } from "./own-disk.ts";
 import { type HostPlan, hostPaths, hostScope, planHosts } from "./plan.ts";
-import { bootId, isRunning, namespaceOf, readStat, signal, untilEnded } from "./proc.ts";
+import { bootId, isRunning, namespaceOf, readStat, signal } from "./proc.ts";
 import { describeFailure, run } from "./run.ts";
 
 /**
@@ -119,7 +120,7 @@ export async function cutPower(lab: LabContext, host: string): Promise<void> {
   const record = runningInit(lab.dir, host);
   if (record === null) throw new LabError(`${host} is powered off already`);
   await setLink(lab.dir, host, "down");
-  await killInit(record, host);
+  await killInit(record, lab.dir, host);
   await detachHost(lab.dir, host);
   await removeCgroups(hostScope(lab.dir, host));
   // These lie in /run of a real host, which does not outlive its power.
@@ -127,9 +128,13 @@ export async function cutPower(lab: LabContext, host: string): Promise<void> {
   await Promise.all(gone.map(path => rm(path, { force: true, recursive: true })));
 }
 
-export async function killInit(record: InitRecord, host: string): Promise<void> {
+export async function killInit(record: InitRecord, dir: string, host: string): Promise<void> {
   signal(record.pid, "SIGKILL");
-  await untilEnded(record.pid, `pid 1 of ${host}`, DEATH_TIMEOUT_MS);
+  const hasEnded = (): boolean => {
+    thawCgroups(hostScope(dir, host));
+    return !isRunning(record.pid);
+  };
+  await eventually(hasEnded, { what: `pid 1 of ${host} has ended`, timeoutMs: DEATH_TIMEOUT_MS });
 }
 
 /** The host's pid 1, or null when the host is off. A reused pid is told by its start time. */
