@@ -169,6 +169,23 @@ t.test("node rm lets a stateful replica start empty, and names its backup", asyn
   t.equal(rig.isAwaited(), false);
 });
 
+t.test("a restored cluster waits for its first node before it judges the services", async t => {
+  const rig = await world();
+  const setState = (id: string, state: "unknown" | "ready") =>
+    rig.store.put({
+      op: "patch",
+      table: "nodes",
+      id,
+      fields: { status: { state, message: "", addr: "" } },
+    });
+  rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { isPaused: true } });
+  for (const { id } of [...rig.store.view.table("nodes").all()]) setState(id, "unknown");
+  const answer = rig.client.call("bucket.recover", { isPlan: true }, never);
+  await new Promise(setImmediate);
+  setState("w2", "ready");
+  t.same((await answer).unmet, []);
+});
+
 t.test("a restored cluster removes its old nodes without giving up their data", async t => {
   const rig = await world({ data: "stateful", host: "==w1" });
   rig.loseHost();

@@ -30,6 +30,7 @@ import { patchBackups, theBucket } from "./bucket.ts";
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
 
 const TIMEOUT_MS = 120_000;
+const CONNECT_MS = 60_000;
 /** Docker's limit for names, less the suffix of `keptName`. */
 const KEPT_NAME_CHARS = 230;
 
@@ -193,6 +194,10 @@ async function recover(
     refuse("this cluster was not restored, or was resumed since: use swarmd volume restore");
   }
   const managers = ctx.members.managers().map(({ nodeId }) => nodeId);
+  // Right after `swarmd restore`, the only node has not connected yet.
+  const isConnected = (): boolean => readyNodes(ctx).length > 0;
+  await ctx.waitFor(["nodes"], isConnected, CONNECT_MS);
+  if (!isConnected()) refuse("no node is ready yet: see swarmd node ls, and try again");
   const old = [...view.table("nodes").all()].filter(({ id, status }) => {
     return status.state !== "ready" && !managers.includes(id);
   });
