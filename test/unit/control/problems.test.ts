@@ -14,6 +14,7 @@ import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { aSpec } from "../../support/control-calls.ts";
+import { DataCluster } from "../../support/data-cluster.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -234,6 +235,18 @@ t.test("a host that is away is the cause of what its services lack", async t => 
   const spec = { Role: "worker", Availability: "drain" } as const;
   t.match(stranded().setNode("w1", { spec }).problems(), [{ kind: "tasks", cause: "drain" }]);
   t.equal(stranded().problems()[0]?.cause, undefined);
+});
+
+t.test("also while the task on that host stays, because no other host has its data", async t => {
+  const sim = new DataCluster().deploy("db", { data: "keep" });
+  sim.setNode(sim.where("db"), "down", "active");
+  sim.rest();
+  const lists = { managers: managers(), sites: [], backups: [], certificates: [] };
+  const problems = problemsOf(sim.store.view, { ...lists, nowMs: sim.clock.nowMs() });
+  t.match(
+    problems.find(({ kind }) => kind === "tasks"),
+    { cause: "down" },
+  );
 });
 
 t.test("managers", async t => {

@@ -2,7 +2,6 @@ import { groupBy } from "../../../base/group-by.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isSilent } from "../../../model/state/serving.ts";
-import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
@@ -82,12 +81,13 @@ function causeOf(
   tasks: readonly Task[],
   lacking: readonly Task[],
 ): Required<Problem>["cause"] | null {
-  const before = groupBy(
-    tasks.filter(task => !isWanted(task.desiredState)),
+  // A task of a host that is down stays wanted until its replacement has a host.
+  const placed = groupBy(
+    tasks.filter(task => task.nodeId !== ""),
     slotOrNode,
   );
   const causes = lacking.map(task => {
-    const nodeId = task.nodeId || (newest(before.get(slotOrNode(task)) ?? [])?.nodeId ?? "");
+    const nodeId = task.nodeId || (newest(placed.get(slotOrNode(task)) ?? [])?.nodeId ?? "");
     const node = view.table("nodes").get(nodeId);
     if (node?.spec.Availability === "drain") return "drain";
     return isSilent(node?.status.state) ? "down" : null;
