@@ -60,8 +60,9 @@ function endText(
   const lines = failed.map(({ name, text: why }) => `${name} has failed: ${why}`);
   const service = release?.failure?.service ?? failed[0]?.name;
   if (release?.state === "rolled back") {
+    const place = failed.length === 0 ? "is back at" : "has not fully returned to";
     lines.push(
-      `Release ${release.number} has failed. ${stack} is back at release ${release.returnsTo}.`,
+      `Release ${release.number} has failed. ${stack} ${place} release ${release.returnsTo}.`,
     );
   } else if (release?.state === "failed") {
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);

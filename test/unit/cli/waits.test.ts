@@ -37,8 +37,8 @@ function tasks(State: string, DesiredState = State): object {
   return { "GET /tasks": [{ ...task, DesiredState, Status: { State } }] };
 }
 
-function stack(state: string, runningJobs: readonly string[] = []): object {
-  const web = { name: "shop_web", state: state === "deploying" ? "waiting" : "ready", text: "" };
+function stack(state: string, runningJobs: readonly string[] = [], end = "ready"): object {
+  const web = { name: "shop_web", state: state === "deploying" ? "waiting" : end, text: "" };
   const failure = state === "rolled back" ? { service: web.name, reason: "exit 1" } : undefined;
   const release = { number: 3, state, returnsTo: 1, failure };
   return { [`GET ${OWN}/stacks/shop`]: { release, services: [web], specs: [], runningJobs } };
@@ -302,6 +302,8 @@ t.test("a command that finds a release open fails with it", async t => {
   t.match(failure(await run(t, up, work, "killLeader", "restart", "finish")), back);
   t.match(failure(await run(t, up, [{ ...open, ...stack("rolled back") }, {}, afterwards])), back);
   t.match(await run(t, `${up} -d`, work), { error: null, sleeps: 0 }, "-d does not wait");
+  const stuck: Work = [open, stack("rolled back", [], "failed"), afterwards];
+  t.match(failure(await run(t, up, stuck, "finish")), /shop has not fully returned to release 1/);
 });
 
 t.test("a repeated rollback does not undo the one that is open", async t => {
