@@ -204,8 +204,9 @@ export class Life {
     const complaints = await untilEmpty(() => this.#visitors.complaintsSince(sinceMs));
     const problems = await eventually(() => problemsOf(world), { what: "status answers" });
     for (const complaint of complaints) world.say(`visitor of ${complaint}`);
-    for (const { text, detail, command } of problems)
-      world.say(`status: ${text}: ${detail}. Next: ${command}`);
+    for (const { key, text, detail, command } of problems)
+      if (!this.#rest.problems.includes(key))
+        world.say(`status: ${text}: ${detail}. Next: ${command}`);
     const facts = await factsOf(world);
     this.#rest = {
       facts,

@@ -53,7 +53,15 @@ export async function swarmd(
   const output = result.stdout + result.stderr;
   if (result.code === TIMED_OUT_CODE) throw new Error(`\`${line}\` does not end:\n${output}`);
   const code = child?.exitCode ?? null;
-  const lastWords = code === 0 ? "" : `: ${output.trim().split("\n").slice(-3).join(" / ")}`;
+  const lastWords =
+    code === 0
+      ? ""
+      : `: ${output
+          .trim()
+          .split("\n")
+          .filter(one => !one.startsWith("web |"))
+          .slice(-3)
+          .join(" / ")}`;
   world.say(`${action}: ${code === null ? "killed" : `exit code ${code}`}${lastWords}`);
   const seen = code === 0 ? await factsOf(world, ask()) : {};
   const command = { action, line, code, output, effect, seen, startMs, endMs: Date.now() };
