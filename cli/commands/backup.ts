@@ -65,7 +65,8 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
     flags.passphraseFile === undefined
       ? "It is not encrypted and contains the cluster's root key and every secret: store it securely."
       : "It is encrypted and cannot be restored without the passphrase.";
-  const rest = "The data in volumes is not in it: see swarmd bucket set --help.";
+  const rest =
+    "The data in volumes is not in it: see swarmd bucket set --help, and swarmd volume backup.";
   context.out(`Backup written to ${file} (${size}). ${secrecy}\n${rest}\n`);
   context.out(await imagesNote(context));
 }
@@ -116,23 +117,37 @@ async function restore(context: CliContext, file: string, flags: RestoreFlags): 
   context.out(
     `Cluster restored: current node (${nodeId}) is its only manager. \`swarmd node ls\` shows the ` +
       "other nodes of the backup as Unknown, and soon as Down, until they come back or join again " +
-      "with `swarmd join`. Remove those that will not with `swarmd node rm`.\n",
+      "with `swarmd join`. Remove those that will not with `swarmd node rm`.\n" +
+      "No data of volumes was restored: see swarmd restore --help.\n",
   );
 }
+
+const WHICH_BACKUP = `
+The state has services, networks, secrets, configs and keys, but no data of volumes.
+  everything, on a schedule    swarmd bucket set
+  everything, now              swarmd bucket backup
+  one volume, now              swarmd volume backup VOLUME
+  one volume, as a tar file    swarmd volume export VOLUME`;
+
+const WHICH_RESTORE = `
+This command restores no data of volumes. From a bucket:
+  one volume                   swarmd volume restore VOLUME
+  volumes, after this command  swarmd bucket restore
+  everything, on new hosts     swarmd up --restore RECOVERY_FILE HOST…`;
 
 /** `backup` and `restore`. Docker has no such commands. */
 export function addBackupCommands(program: Command, context: CliContext): void {
   program
     .command("backup")
-    .description(
-      "Write the cluster's state to a file, from any manager; volumes and images are not in it",
-    )
+    .description("Write the cluster's state to a file, without volumes and images (see bucket)")
+    .addHelpText("after", WHICH_BACKUP)
     .argument("<file>", "the file to write")
     .option("--passphrase-file <path>", "encrypt with the passphrase in this file's first line")
     .action((file: string, flags: PassphraseFlags) => backup(context, file, flags));
   program
     .command("restore")
-    .description("Restore a backup on this host, as a cluster with one manager")
+    .description("Restore the cluster's state, without volumes; this host becomes its only manager")
+    .addHelpText("after", WHICH_RESTORE)
     .argument("<file>", "a file that `swarmd backup` wrote, or the recovery file of a bucket")
     .option("--passphrase-file <path>", "the passphrase it was encrypted with")
     .option("--advertise-addr <addr>", "advertised address (ip|interface)[:port]")

@@ -9,7 +9,10 @@ import type { ProjectExecFlags, ProjectLogFlags, PsFlags } from "../compose/serv
 import type { UpFlags } from "../compose/up.ts";
 import type { CliContext } from "../context.ts";
 import { timeoutFlag } from "../follow.ts";
+import type { ListFlags } from "../format/list.ts";
+import { addRollbackFlags } from "../releases/flags.ts";
 import { interruptJobsFlag } from "../releases/job-wait.ts";
+import type { RollbackFlags } from "../releases/releases.ts";
 import { addFormatFlags } from "./shared.ts";
 
 /** Other commands need not wait until the reader of compose files is loaded. */
@@ -127,6 +130,19 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .action(async (service: string, command: string[], flags: RunFlags) =>
       (await load()).run(context, project(), { service, command }, flags),
     );
+  addFormatFlags(group.command("history"))
+    .description("List the last releases of the project: who deployed which commit")
+    .action(async (flags: ListFlags) => {
+      const { printHistory, projectName } = await load();
+      await printHistory(context, await projectName(context, project()), flags);
+    });
+  addRollbackFlags(group.command("rollback"))
+    .description("Return all services of the project to the previous release, or to another one")
+    .argument("[release]")
+    .action(async (release: string | undefined, flags: RollbackFlags) => {
+      const { projectName, rollBack } = await load();
+      await rollBack(context, await projectName(context, project()), release, flags);
+    });
   group
     .command("config")
     .description("Show the project's file, after merging and interpolation")

@@ -10,7 +10,7 @@ interface CommandModule {
   readonly load: () => Promise<Add>;
 }
 
-/** In the order of the help. */
+/** In the order of the reference. */
 const MODULES: readonly CommandModule[] = [
   {
     names: ["ps", "logs", "scale"],
@@ -39,6 +39,7 @@ const MODULES: readonly CommandModule[] = [
   { names: ["network"], load: async () => (await import("./network.ts")).addNetworkCommands },
   { names: ["host"], load: async () => (await import("./host.ts")).addHostCommands },
   { names: ["up"], load: async () => (await import("./up.ts")).addUpCommand },
+  { names: ["upgrade"], load: async () => (await import("./upgrade.ts")).addUpgradeCommand },
   {
     names: ["init", "join", "join-token", "leave", "update", "unlock", "unlock-key", "ca", "swarm"],
     load: async () => (await import("./swarm.ts")).addSwarmCommands,

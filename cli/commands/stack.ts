@@ -9,7 +9,7 @@ import { CliError } from "../errors.ts";
 import { timeoutFlag } from "../follow.ts";
 import { SERVICE_COLUMNS } from "../format/columns.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { interruptJobsFlag } from "../releases/job-wait.ts";
+import { addRollbackFlags } from "../releases/flags.ts";
 import { printHistory, type RollbackFlags, rollBack } from "../releases/releases.ts";
 import { ofStack, removeAll, untilGone } from "../stack/removal.ts";
 import { printTasks } from "../tasks.ts";
@@ -103,16 +103,10 @@ export function addStackCommands(program: Command, context: CliContext): void {
   addFormatFlags(group.command("history").description("List the last releases of a stack"))
     .argument("<stack>")
     .action((stack: string, flags: ListFlags) => printHistory(context, stack, flags));
-  group
-    .command("rollback")
+  addRollbackFlags(group.command("rollback"))
     .description("Return all services of a stack to the previous release, or to another one")
     .argument("<stack>")
     .argument("[release]")
-    .option("-d, --detach", "do not wait until the services are ready")
-    .option("--dry-run", "only show what would change")
-    .addOption(interruptJobsFlag())
-    .option("-q, --quiet", "suppress progress output")
-    .addOption(timeoutFlag())
     .action((stack: string, release: string | undefined, flags: RollbackFlags) =>
       rollBack(context, stack, release, flags),
     );

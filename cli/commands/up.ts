@@ -72,14 +72,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
   const takeOver = readFromSwarm(context, flags, packages);
   const list = await readList(context, flags.file);
   const targets = parseTargets(hosts, list, flags.user ?? "");
-  const fleet = await Fleet.connect(context, targets);
-  try {
-    await (takeOver === null ? up(context, fleet, options) : takeOver(fleet));
-    if (fleet.failures === 0) return;
-    throw new CliError(`${fleet.failures} of ${targets.length} hosts were skipped`);
-  } finally {
-    fleet.close();
-  }
+  await Fleet.use(context, targets, takeOver ?? (fleet => up(context, fleet, options)));
 }
 
 export function addUpCommand(program: Command, context: CliContext): void {
@@ -109,7 +102,7 @@ export function addUpCommand(program: Command, context: CliContext): void {
       "--restore <file>",
       "restore the cluster and its data on new hosts, from this recovery file",
     )
-    .option("--upgrade", "install this machine's swarmd on all hosts, one after the other")
+    .option("--upgrade", "also upgrade swarmd on these hosts, as swarmd upgrade does")
     .option("--user <name>", "user for hosts that are listed without one")
     .option("-y, --yes", "do not prompt for confirmation")
     .action((hosts: readonly string[], flags: UpFlags) => run(context, hosts, flags));

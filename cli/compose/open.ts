@@ -40,9 +40,7 @@ export async function statusOf(context: CliContext, name: string): Promise<Stack
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 404) throw error;
     // COMPAT(0.2): its managers do not have this route.
-    throw new CliError(
-      "swarmd compose needs a cluster with swarmd 0.3 or newer: swarmd up --upgrade",
-    );
+    throw new CliError("swarmd compose needs a cluster with swarmd 0.3 or newer: swarmd upgrade");
   }
 }
 

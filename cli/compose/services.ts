@@ -1,6 +1,6 @@
 import { allOf } from "../../src/base/async.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
-import { isProjectImage } from "../../src/model/service/options/project-files.ts";
+import { isProjectImage, listedImage } from "../../src/model/service/options/project-files.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
 import { filtersQuery } from "../client.ts";
@@ -34,7 +34,12 @@ function shownImage({ Labels, TaskTemplate = {} }: ServiceSpec): string {
 const COLUMNS: readonly Column<Row>[] = [
   { name: "Service", title: "SERVICE", of: row => row.name },
   { name: "Name", of: row => row.service.Spec.Name },
-  { name: "Image", title: "IMAGE", of: row => shownImage(row.service.Spec) },
+  {
+    name: "Image",
+    title: "IMAGE",
+    of: row => shownImage(row.service.Spec),
+    inTable: ({ service: { Spec } }) => listedImage(shownImage(Spec), Spec.Name),
+  },
   { name: "Hosts", title: "HOSTS", of: row => row.hosts.join(",") },
   {
     name: "Ports",

@@ -1,10 +1,12 @@
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import type { Provenance } from "../../src/model/state/release-rows.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { formatPorts } from "../format/columns.ts";
 import { afterJobs, type JobWaitFlags } from "../releases/job-wait.ts";
+import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
 import { ofStack } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
@@ -57,6 +59,8 @@ export async function up(
       `${services.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
     );
   }
+  // Before the builds, during which the user may go on working.
+  const provenance = provenanceOf(project.directory);
   const { planned, lines, send } = await prepare(context, project, specs, flags);
   const inFile = new Set([...planned.serviceNames.values(), ...planned.inactive]);
   const orphans = specs.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
@@ -95,7 +99,11 @@ export async function up(
   if (outcome.takesOver && flags.takeOver !== true) await askToTakeOver(context, name);
   const sent = await send();
   context.interrupt.throwIfAborted();
-  const query = { takeOver: outcome.takesOver, interruptJobs: flags.interruptJobs === true };
+  const query = {
+    takeOver: outcome.takesOver,
+    interruptJobs: flags.interruptJobs === true,
+    ...provenance,
+  };
   const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.detach === true && flags.wait !== true) return;
@@ -103,7 +111,7 @@ export async function up(
   await printAddresses(context, name);
 }
 
-interface DeployQuery {
+interface DeployQuery extends Provenance {
   readonly plan?: boolean;
   readonly takeOver?: boolean;
   readonly interruptJobs?: boolean;

@@ -1,4 +1,5 @@
 import type { Labels, PortConfig } from "../../src/model/api/service-spec.ts";
+import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
@@ -61,7 +62,12 @@ export const SERVICE_COLUMNS: readonly Column<ApiService>[] = [
   { name: "Name", title: "NAME", of: service => service.Spec.Name },
   { name: "Mode", title: "MODE", of: modeName },
   { name: "Replicas", title: "REPLICAS", of: formatReplicas },
-  { name: "Image", title: "IMAGE", of: ({ Spec }) => withoutDigest(readService(Spec).image) },
+  {
+    name: "Image",
+    title: "IMAGE",
+    of: ({ Spec }) => withoutDigest(readService(Spec).image),
+    inTable: ({ Spec }) => listedImage(readService(Spec).image, Spec.Name),
+  },
   { name: "Ports", title: "PORTS", of: portsOf },
 ];
 
@@ -144,6 +150,10 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
       title: "IMAGE",
       of: ({ task }) =>
         options.noTrunc ? (task.Spec.ContainerSpec?.Image ?? "") : imageOf(task.Spec),
+      inTable: ({ task, name }) => {
+        const image = task.Spec.ContainerSpec?.Image ?? "";
+        return options.noTrunc ? image : listedImage(image, name.split(".")[0] ?? "");
+      },
     },
     { name: "Node", title: "NODE", of: ({ nodeName }) => nodeName },
     {

@@ -2,6 +2,7 @@
 export const EXAMPLES: Readonly<Record<string, string>> = {
   daemon: "swarmd daemon --data-dir /var/lib/swarmd",
   up: "swarmd up root@203.0.113.7 root@203.0.113.8 root@203.0.113.9",
+  upgrade: "swarmd upgrade --dry-run",
   "host ssh": "swarmd host ssh w1 uptime",
   "host reboot": "swarmd host reboot --all --if-needed",
   "host rm": "swarmd host rm w1",
@@ -91,6 +92,8 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "compose logs": "swarmd compose logs -f web worker",
   "compose exec": "swarmd compose exec db psql -U shop",
   "compose run": "swarmd compose run web rails console",
+  "compose history": "swarmd compose history",
+  "compose rollback": "swarmd compose rollback 4",
   "compose version": "swarmd compose version --short",
   "compose config": "swarmd compose -f compose.yaml -f compose.prod.yaml config",
   "stack history": "swarmd stack history shop",

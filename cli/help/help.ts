@@ -1,62 +1,7 @@
 import { type Command, Help, type HelpConfiguration } from "commander";
 import { isNamed } from "../argv.ts";
 import { EXAMPLES } from "./examples.ts";
-
-/** The groups of `swarmd --help`, in their order. */
-const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])[] = [
-  [
-    "What runs:",
-    [
-      "status",
-      "ps",
-      "logs",
-      "scale",
-      "run",
-      "exec",
-      "cp",
-      "forward",
-      "stats",
-      "top",
-      "events",
-      "ui",
-    ],
-  ],
-  [
-    "What should run:",
-    [
-      "compose",
-      "stack",
-      "service",
-      "plan",
-      "cron",
-      "edge",
-      "secret",
-      "config",
-      "network",
-      "volume",
-      "image",
-    ],
-  ],
-  [
-    "The cluster:",
-    [
-      ...[
-        "up",
-        "init",
-        "join",
-        "join-token",
-        "leave",
-        "node",
-        "update",
-        "ca",
-        "unlock",
-        "unlock-key",
-      ],
-      ...["access", "notify", "bucket", "backup", "restore", "swarm"],
-    ],
-  ],
-  ["This host:", ["info", "version", "daemon", "debug", "dial-stdio", "completion", "help"]],
-];
+import { overview } from "./overview.ts";
 
 /** Lists without a value have no default that is worth a word. */
 export const HELP_FORMAT: HelpConfiguration = {
@@ -72,7 +17,9 @@ export function addHelpCommand(program: Command): void {
     .command("help")
     .description("Show the help of a command")
     .argument("[command...]")
-    .action((words: readonly string[]) => {
+    .option("-a, --all", "list all commands")
+    .action((words: readonly string[], { all = false }: { readonly all?: boolean }) => {
+      setOverview(program, all);
       let command: Command = program;
       for (const word of words) {
         const next = command.commands.find(one => isNamed(one, word));
@@ -98,13 +45,16 @@ export function exampleOf(command: Command): string | undefined {
   return EXAMPLES[pathOf(command).replace(/^swarm /, "")];
 }
 
-/** Groups the commands, and adds the examples. */
+function setOverview(program: Command, showsAll: boolean): void {
+  program.configureHelp({
+    ...HELP_FORMAT,
+    formatHelp: (command, help) => overview(command, help, showsAll),
+  });
+}
+
+/** Call it after all commands are added, or they inherit the overview. */
 export function arrangeHelp(program: Command): void {
-  for (const [heading, names] of GROUPS) {
-    for (const command of program.commands) {
-      if (names.includes(command.name())) command.helpGroup(heading);
-    }
-  }
+  setOverview(program, false);
   addExamples(program);
 }
 

@@ -31,7 +31,7 @@ export class Fleet {
   }
 
   /** Connects to all hosts at once, then asks for passwords where ssh needs them. */
-  static async connect(context: CliContext, targets: readonly Target[]): Promise<Fleet> {
+  static async #connect(context: CliContext, targets: readonly Target[]): Promise<Fleet> {
     const fleet = new Fleet(context, targets);
     const results = await Promise.all(targets.map(({ ssh }) => connectQuietly(ssh)));
     for (const [index, target] of targets.entries()) {
@@ -41,6 +41,22 @@ export class Fleet {
     const connected = [...fleet.#hosts.keys()];
     await fleet.each(connected, host => becomeRoot(host.connection, fleet.#askPassword));
     return fleet;
+  }
+
+  /** Connects for as long as `work` takes. Fails afterwards if a host was left out. */
+  static async use(
+    context: CliContext,
+    targets: readonly Target[],
+    work: (fleet: Fleet) => Promise<void>,
+  ): Promise<void> {
+    const fleet = await Fleet.#connect(context, targets);
+    try {
+      await work(fleet);
+      if (fleet.failures === 0) return;
+      throw new CliError(`${fleet.failures} of ${targets.length} hosts were skipped`);
+    } finally {
+      fleet.close();
+    }
   }
 
   get names(): readonly string[] {

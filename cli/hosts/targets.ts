@@ -10,7 +10,7 @@ export function parseTargets(words: readonly string[], list: string, user: strin
   });
   if (named.length === 0) {
     const text = "no hosts: name some, as in swarmd up root@203.0.113.7, or add --file";
-    throw new CliError(`${text}. For a compose file: swarmd stack deploy NAME`, EXIT_USAGE);
+    throw new CliError(`${text}. For a compose file: swarmd compose up`, EXIT_USAGE);
   }
   return [...new Set(named)].map(name => ({ name, ssh: parseSshHost(`ssh://${name}`) }));
 }

@@ -8,7 +8,7 @@ import { offerRebalance } from "../service/rebalance.ts";
 import type { ApiNode } from "../types.ts";
 import { chooseAddresses } from "./address-probes.ts";
 import { openApiPort } from "./api-port.ts";
-import { checkNetwork, untilActive, untilHealthy } from "./check.ts";
+import { checkNetwork } from "./check.ts";
 import { type Cluster, findCluster } from "./cluster.ts";
 import { privateAlternatives } from "./core/addresses.ts";
 import type { SeenCluster, SeenHost } from "./core/facts.ts";
@@ -28,11 +28,12 @@ import { lockHosts } from "./lock.ts";
 import { allHostsContext } from "./managers-context.ts";
 import type { PackageSource } from "./packages.ts";
 import { listedPeers, portsOf, unlistedPeers } from "./peers.ts";
-import { installPrograms, installSwarmd } from "./programs.ts";
+import { installPrograms } from "./programs.ts";
 import { recordRoutes } from "./record.ts";
 import type { RemoteHost } from "./remote-host.ts";
 import { findRestored, foundFromBucket } from "./restore.ts";
 import { withHost } from "./routes.ts";
+import { upgradeAll } from "./upgrade.ts";
 
 export interface UpOptions extends FirewallOptions {
   readonly wish: Wish;
@@ -154,22 +155,4 @@ async function openApiPorts(
     if (isListed) await open(fleet.host(name));
     else await withHost(context, await manager.get<ApiNode>(`/nodes/${nodeId}`), open);
   }
-}
-
-/** Upgrades one host after the other. The first fault ends it, so that it cannot reach a second host. */
-async function upgradeAll(
-  context: CliContext,
-  fleet: Fleet,
-  { manager }: Cluster,
-  names: readonly string[],
-  packages: PackageSource,
-): Promise<void> {
-  for (const name of names) {
-    await untilHealthy(context, manager);
-    fleet.tell(name, "upgrade swarmd");
-    const host = fleet.host(name);
-    await installSwarmd(fleet, host, packages);
-    await untilActive(context, host);
-  }
-  if (names.length > 0) await untilHealthy(context, manager);
 }

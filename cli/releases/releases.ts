@@ -8,6 +8,7 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ago } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { afterJobs, type JobWaitFlags } from "./job-wait.ts";
+import { localUser } from "./provenance.ts";
 import { waitForRelease } from "./release-wait.ts";
 
 /** Changes of other clients have no number until the next release records them. */
@@ -27,6 +28,7 @@ function columns(nowMs: number): readonly Column<Row>[] {
       of: row => ago(nowMs, new Date(row.atMs).toISOString()),
     },
     { name: "By", title: "BY", of: row => row.by },
+    { name: "Commit", title: "COMMIT", of: row => row.commit ?? "" },
     { name: "Origin", title: "ORIGIN", of: originText },
     { name: "State", title: "STATE", of: stateText },
     { name: "Changes", title: "CHANGES", of: row => row.changes.join("; ") },
@@ -34,7 +36,7 @@ function columns(nowMs: number): readonly Column<Row>[] {
   ];
 }
 
-/** `swarmd stack history`. */
+/** `swarmd stack history` and `compose history`. */
 export async function printHistory(
   context: CliContext,
   name: string,
@@ -62,7 +64,7 @@ export interface RollbackFlags extends JobWaitFlags {
   readonly dryRun?: boolean;
 }
 
-/** `swarmd stack rollback`. */
+/** `swarmd stack rollback` and `compose rollback`. */
 export async function rollBack(
   context: CliContext,
   name: string,
@@ -75,10 +77,11 @@ export async function rollBack(
       EXIT_USAGE,
     );
   }
+  const user = localUser();
   const send = (to: number, plan: boolean): Promise<RollbackOutcome> =>
     context.client().own("POST /swarmd/v1/stacks/{name}/rollback", {
       params: { name },
-      query: { to, plan, interruptJobs: flags.interruptJobs },
+      query: { to, plan, interruptJobs: flags.interruptJobs, user },
     });
   const isPlan = flags.dryRun === true;
   const { release: last } = await context

@@ -1,3 +1,4 @@
+import { dirname, resolve } from "node:path";
 import { checkStackName } from "../compose-file/core/names.ts";
 import { printFile, withEscapedDollars } from "../compose-file/core/print.ts";
 import { loadStackFiles, type StackFileDeps } from "../compose-file/files.ts";
@@ -6,6 +7,7 @@ import { writeYaml } from "../compose-file/yaml-write.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
+import { provenanceOf } from "../releases/provenance.ts";
 import { waitForServices } from "../service/progress.ts";
 import { stackApi } from "./api.ts";
 import { composeFiles } from "./find-file.ts";
@@ -72,9 +74,17 @@ export async function deploy(
   );
   const resolveImage = resolveImageOf(flags.resolveImage);
   const sendsAuth = flags.withRegistryAuth === true;
+  const [first = "-"] = files;
+  const provenance = provenanceOf(first === "-" ? null : dirname(resolve(surroundings.cwd, first)));
   const ids = await deployStack(
     file,
-    { stack, prune: flags.prune === true, takesOver: flags.takeOver === true, resolveImage },
+    {
+      stack,
+      prune: flags.prune === true,
+      takesOver: flags.takeOver === true,
+      resolveImage,
+      provenance,
+    },
     {
       api: stackApi(context.client()),
       out: text => context.out(text),

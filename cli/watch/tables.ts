@@ -4,6 +4,7 @@ import { nodeLabel, type Picture, taskLabel } from "../../src/feed/core/picture.
 import { counted, serviceCounts } from "../../src/feed/core/service-counts.ts";
 import type { Problem } from "../../src/model/answers/problem.ts";
 import { UNKNOWN_USAGE, type Usage, type UsageById } from "../../src/model/node/usage.ts";
+import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { isNotReady } from "../../src/model/service/task-counts.ts";
 import {
   type DesiredState,
@@ -129,7 +130,10 @@ export function serviceTable(
     const cells = [
       ...[service.name, service.mode, replicasText(running, wanted, notReady)],
       ...usedCells(sums.isMeasured ? sums : undefined),
-      ...[service.image.split("@")[0] ?? "", [...rollout(service, nowMs), ...why].join("; ")],
+      ...[
+        listedImage(service.image, service.name),
+        [...rollout(service, nowMs), ...why].join("; "),
+      ],
     ];
     return row(service.name, running < wanted, cells, service.name);
   });
@@ -188,7 +192,7 @@ export function taskDetails(
     ["Why", task.err],
     ["Host", nodeLabel(picture, task.nodeId)],
     ["Service", service === undefined ? task.serviceId : `${service.name} (${service.mode})`],
-    ["Image", service?.image.split("@")[0] ?? ""],
+    ["Image", service ? listedImage(service.image, service.name) : ""],
     ["Created", ago(task.createdAtMs)],
     ["Container", task.containerId],
     ["Exit code", isTerminal(task.state as TaskState) ? String(task.exitCode) : ""],

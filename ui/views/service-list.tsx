@@ -1,7 +1,7 @@
+import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { type ClusterView, countText, nameInStack, type ServiceView } from "../core/cluster.ts";
 import { matches } from "../core/filter.ts";
 import { stacksOf } from "../core/stacks.ts";
-import { imageName } from "../core/text.ts";
 import { emphasise } from "../emphasis.ts";
 
 interface Props {
@@ -67,7 +67,7 @@ function Entry({ view, isChosen }: EntryProps) {
         onClick={() => emphasise("")}
       >
         <i class={`swatch c${colour}`} />
-        <span class="name" title={`${service.name}\n${imageName(service.image)}`}>
+        <span class="name" title={`${service.name}\n${listedImage(service.image, service.name)}`}>
           {nameInStack(service)}
         </span>
         <span class="count">

@@ -1,6 +1,7 @@
 import type { ApiService } from "../../cli/types.ts";
 import type { FeedService, FeedTask } from "../../src/feed/core/objects.ts";
 import type { SiteView } from "../../src/model/answers/edge-view.ts";
+import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { activeScale } from "../../src/model/service/replicas.ts";
 import { specChanges } from "../../src/model/service/spec-changes.ts";
@@ -15,7 +16,7 @@ import {
 } from "../core/cluster.ts";
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
 import { siteText } from "../core/site-text.ts";
-import { bytes, duration, imageName, portText, rounded, time } from "../core/text.ts";
+import { bytes, duration, portText, rounded, time } from "../core/text.ts";
 import { useAnswer, useOwnAnswer } from "../use-answer.ts";
 import { ChangeTable } from "./change-table.tsx";
 import { LogPane } from "./log-pane.tsx";
@@ -70,7 +71,7 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
         {full !== null && activeScale(full.Spec) !== null && (
           <Scaling id={service.id} nowMs={nowMs} />
         )}
-        <Fact name="Image">{imageName(service.image)}</Fact>
+        <Fact name="Image">{listedImage(service.image, service.name)}</Fact>
         <Fact name="Mode">{service.mode}</Fact>
         {service.sites === undefined ? null : (
           <Fact name="Sites">

@@ -1,7 +1,8 @@
+import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { mayWrite } from "../access.ts";
 import { countText, nameInStack, type ServiceView } from "../core/cluster.ts";
 import type { StackView } from "../core/stacks.ts";
-import { imageName, portText } from "../core/text.ts";
+import { portText } from "../core/text.ts";
 import { Commands, Missing } from "./parts.tsx";
 import { stackLink } from "./service-list.tsx";
 import { SiteLinks } from "./site-links.tsx";
@@ -79,7 +80,7 @@ function ServiceTable({ services }: { readonly services: readonly ServiceView[] 
                 </a>
               </td>
               <td class={isShort ? "number bad" : "number"}>{countText(view)}</td>
-              <td class="long">{imageName(service.image)}</td>
+              <td class="long">{listedImage(service.image, service.name)}</td>
               <td>
                 <SiteLinks sites={service.sites ?? []} /> {service.ports.map(portText).join(", ")}
               </td>

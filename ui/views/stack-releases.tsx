@@ -70,6 +70,7 @@ export function StackReleases({ stack, version }: Props) {
             <th>Release</th>
             <th>Created</th>
             <th>By</th>
+            <th>Commit</th>
             <th>Changes</th>
             <th>State</th>
           </tr>
@@ -82,6 +83,7 @@ export function StackReleases({ stack, version }: Props) {
               </td>
               <td>{new Date(release.atMs).toLocaleString()}</td>
               <td>{release.by}</td>
+              <td>{release.commit}</td>
               <td>{release.changes.join("; ")}</td>
               <td class={release.failure ? "bad" : ""}>
                 {release.state === "deployed" && isCurrent(release) ? "current" : release.state}

@@ -1,9 +1,10 @@
 import { useContext } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
+import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { mayWrite } from "../access.ts";
 import { type ClusterView, failureText, taskLabel, taskPhase } from "../core/cluster.ts";
 import type { LifeEvent } from "../core/life.ts";
-import { bytes, dateTime, duration, imageName, shortId } from "../core/text.ts";
+import { bytes, dateTime, duration, shortId } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 import { useAnswer } from "../use-answer.ts";
 import { LogPane } from "./log-pane.tsx";
@@ -52,7 +53,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
             <a href={`#/services/${task.serviceId}`}>{found.service.name}</a>
           </Fact>
         )}
-        <Fact name="Image">{imageName(full?.Spec.ContainerSpec?.Image ?? "")}</Fact>
+        <Fact name="Image">{listedImage(full?.Spec.ContainerSpec?.Image ?? "", service)}</Fact>
         {task.containerId !== "" && <Fact name="Container">{shortId(task.containerId)}</Fact>}
         {used !== undefined && <Fact name="CPU">{used.cpus.toFixed(2)}</Fact>}
         {used !== undefined && <Fact name="Memory">{bytes(used.memoryBytes)}</Fact>}

@@ -138,6 +138,30 @@ function missingPrograms({ engine, swarmd }: HostFacts): ProgramStep[] {
   return steps;
 }
 
+/** Replaces swarmd on the hosts that are nodes of the cluster, and changes nothing else. */
+export function planUpgrade(
+  seen: readonly SeenHost[],
+  cluster: SeenCluster,
+  build: string,
+): { readonly plan: ClusterPlan; readonly faults: readonly Fault[] } {
+  const faults: Fault[] = [];
+  const hosts: HostPlan[] = [];
+  for (const { host, facts } of seen) {
+    const { nodeId } = facts.swarmd;
+    const isNode = cluster.nodes.some(({ id }) => id === nodeId);
+    const fault = hostFault(facts, seen, cluster, null) ?? (isNode ? null : NO_NODE);
+    const isUpgraded = facts.swarmd.build !== build;
+    if (fault !== null) faults.push({ host, ...fault });
+    else hosts.push({ host, nodeId, programs: [], membership: null, isUpgraded, apiAddr: null });
+  }
+  return { plan: { hosts, others: [] }, faults };
+}
+
+const NO_NODE = {
+  cause: "no node of this cluster runs there",
+  cure: "start or add it with `swarmd up --upgrade HOST`",
+};
+
 /** The order of upgrades: workers, then managers, and the leader last, so that it hands over once. */
 export function upgradeOrder(
   plan: ClusterPlan,

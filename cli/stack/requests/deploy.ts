@@ -9,6 +9,7 @@ import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { addressesAt, portsByReach } from "../../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import type { Provenance } from "../../../src/model/state/release-rows.ts";
 import { STACK_LABEL, scoped, unscoped } from "../../../src/model/state/stack-names.ts";
 import type { ApiObject } from "../../compose-file/core/api-object.ts";
 import { withoutHostAccess } from "../../compose-file/core/container-options.ts";
@@ -40,6 +41,7 @@ export interface DeployOptions {
   readonly prune: boolean;
   /** Also if `swarmd compose` has made the stack. */
   readonly takesOver?: boolean;
+  readonly provenance?: Required<Provenance>;
   /** When to ask the registry for the digest of an image. */
   readonly resolveImage: "always" | "changed" | "never";
 }
@@ -171,8 +173,9 @@ class Deployment {
   /** The stack is deployed, whether or not its history knows. */
   async #record(): Promise<void> {
     const { api, warn } = this.#deps;
+    const { stack, provenance } = this.#options;
     try {
-      await api.post(`/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}/releases`, {});
+      await api.post(`/swarmd/v1/stacks/${encodeURIComponent(stack)}/releases`, {}, provenance);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       if (!isUnknownRequest(error)) warn(`The release was not recorded: ${error.message}`);

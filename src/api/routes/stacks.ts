@@ -4,6 +4,9 @@ import { boolParam, countParam, textParam } from "../http/query.ts";
 import { checkDigests, checkImages } from "../images/rights.ts";
 import { type ApiRoute, operationRoute, ownRoute } from "../route.ts";
 
+const PROVENANCE = { user: textParam(), commit: textParam() };
+const PROVENANCE_HELP = "`?commit=` and, on the socket, `?user=` are recorded in the history.";
+
 /** Routes of swarmd for whole stacks and their releases. */
 export const STACK_ROUTES = [
   operationRoute({
@@ -29,13 +32,20 @@ export const STACK_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/deploy",
     access: "operations",
-    query: { plan: boolParam, specs: boolParam, takeOver: boolParam, interruptJobs: boolParam },
+    query: {
+      plan: boolParam,
+      specs: boolParam,
+      takeOver: boolParam,
+      interruptJobs: boolParam,
+      ...PROVENANCE,
+    },
     body: STACK_REQUEST_SHAPE,
     help:
       "Takes the networks, secrets, configs and services of a compose project, checks all, and deploys " +
       "them as one release. `?plan=true`: changes nothing, and with `?specs=true` returns the specs " +
       "that would change. `?takeOver=true`: also if another command " +
-      "has made the stack. `?interruptJobs=true`: also while a job of the stack runs.",
+      "has made the stack. `?interruptJobs=true`: also while a job of the stack runs. " +
+      PROVENANCE_HELP,
     answer: async ({ params, query, body: request }, exchange) => {
       if (exchange.limited !== null) {
         const { specs } = await exchange.run("stack.status", {
@@ -54,6 +64,8 @@ export const STACK_ROUTES = [
       const options = {
         isPlan: query.plan,
         withSpecs: query.specs,
+        user: query.user,
+        commit: query.commit,
         takesOver: query.takeOver,
         interruptsJobs: query.interruptJobs,
       };
@@ -71,23 +83,27 @@ export const STACK_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/releases",
     operation: "stack.record",
-    help: "Records the current specs of the stack as a release, unless it has one with these specs.",
+    query: PROVENANCE,
+    help:
+      "Records the current specs of the stack as a release, unless it has one " +
+      `with these specs. ${PROVENANCE_HELP}`,
   }),
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/rollback",
     page: "write",
     operation: "stack.rollback",
-    query: { to: countParam(0), plan: boolParam, interruptJobs: boolParam },
+    query: { to: countParam(0), plan: boolParam, interruptJobs: boolParam, user: textParam() },
     args: ({ params, query }, { deps }) => ({
       ...params,
       id: deps.ids.newId(),
       to: query.to,
+      user: query.user,
       isPlan: query.plan,
       interruptsJobs: query.interruptJobs,
     }),
     help:
       "Returns the stack to its previous release, or to `?to=N`. `?plan=true`: changes nothing. " +
-      "`?interruptJobs=true`: also while a job of the stack runs.",
+      "`?interruptJobs=true`: also while a job of the stack runs. `?user=`: as for a deployment.",
   }),
 ] as const satisfies readonly ApiRoute[];

@@ -22,6 +22,7 @@ import { usersWarnings } from "../../model/service/site-users.ts";
 import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
+import type { Provenance } from "../../model/state/release-rows.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -46,8 +47,9 @@ import { backupNotes, locateKeptVolumes } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
+import { provenanceFields } from "./provenance.ts";
 
-export interface DeployArgs {
+export interface DeployArgs extends Provenance {
   readonly name: string;
   /** Random. New objects get their ids from it. */
   readonly id: string;
@@ -95,7 +97,7 @@ export async function deployProject(
   );
   const request = { ...sent, Services };
   const ids = idsFrom(id);
-  const deployment = { stack, request, ids, isRun, live: ctx };
+  const deployment = { stack, request, ids, isRun, provenance: args, live: ctx };
   const dryRun = await dryRunContext(ctx);
   const { objects, warnings } = await putObjects(dryRun, request, ids);
   const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
@@ -145,6 +147,7 @@ interface Deployment {
   readonly ids: IdSource;
   /** The request has only a one-off job. */
   readonly isRun: boolean;
+  readonly provenance: Provenance;
   /** A dry run lacks the tasks that have failed. */
   readonly live: OperationContext;
 }
@@ -168,7 +171,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const history = appendRelease(live, stack, {
     origin: "compose up",
-    by: ctx.by,
+    ...provenanceFields(ctx, deployment.provenance),
     services,
     watched,
     changes,

@@ -6,7 +6,7 @@ import type {
 } from "../../model/answers/stack-views.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
-import { RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
+import { type Provenance, RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import type { Asked } from "../access/powers.ts";
 import { sees, shownSpec, shownText } from "../access/sight.ts";
@@ -25,6 +25,7 @@ import { runningJobs } from "../core/releases/running-jobs.ts";
 import { operation } from "../operation.ts";
 import { deployProject } from "./deploy.ts";
 import { pathVolumesOf } from "./path-volumes.ts";
+import { provenanceFields } from "./provenance.ts";
 import { rollBackStack } from "./rollback.ts";
 
 /** Nodes are asked for volumes, paths and devices. */
@@ -47,6 +48,7 @@ function viewOf(release: Release): ReleaseView {
     changes,
     state,
     atMs,
+    ...(release.commit && { commit: release.commit }),
     ...(returnsTo && { returnsTo }),
     ...(failure && { failure }),
   };
@@ -84,8 +86,11 @@ function statusOf(
 }
 
 /** For `stack deploy`, which changes the services one by one. */
-function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<StackOutcome> {
-  const { view, by } = ctx;
+function recordRelease(
+  ctx: OperationContext,
+  { name: stack, ...provenance }: Named & Provenance,
+): Promise<StackOutcome> {
+  const { view } = ctx;
   const attempt = async (): Promise<StackOutcome> => {
     const services = servicesOfStack(view, stack).map(({ spec }) => spec);
     const before = currentOf(releasesOf(view, stack))?.services ?? [];
@@ -97,7 +102,7 @@ function recordRelease(ctx: OperationContext, { name: stack }: Named): Promise<S
       .map(spec => spec.Name);
     const history = appendRelease(ctx, stack, {
       origin: "stack deploy",
-      by,
+      ...provenanceFields(ctx, provenance),
       services,
       watched,
       changes,

@@ -2,7 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
-import type { Release } from "../../model/state/release-rows.ts";
+import type { Provenance, Release } from "../../model/state/release-rows.ts";
 import { checkReturn } from "../access/services.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
 import {
@@ -17,8 +17,9 @@ import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps
 import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
+import { provenanceFields } from "./provenance.ts";
 
-export interface RollbackArgs {
+export interface RollbackArgs extends Pick<Provenance, "user"> {
   readonly name: string;
   /** Random. Services that return get their ids from it. */
   readonly id: string;
@@ -67,7 +68,7 @@ export async function rollBackStack(
   ctx: OperationContext,
   args: RollbackArgs,
 ): Promise<RollbackOutcome> {
-  const { view, nowMs, person, by } = ctx;
+  const { view, nowMs, person } = ctx;
   const { name: stack, isPlan } = args;
   const target = targetOf(ctx, args);
   const returnsTo = target.number;
@@ -92,7 +93,7 @@ export async function rollBackStack(
     const watched = changed.map(spec => spec.Name);
     const history = appendRelease(ctx, stack, {
       origin: "rollback",
-      by,
+      ...provenanceFields(ctx, { user: args.user ?? "", commit: target.commit ?? "" }),
       services,
       watched,
       changes,

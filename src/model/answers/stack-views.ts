@@ -6,7 +6,7 @@ import type { Release } from "../state/release-rows.ts";
 export interface ReleaseView
   extends Pick<
     Release,
-    "number" | "origin" | "by" | "changes" | "state" | "returnsTo" | "failure"
+    "number" | "origin" | "by" | "commit" | "changes" | "state" | "returnsTo" | "failure"
   > {
   readonly atMs: number;
 }

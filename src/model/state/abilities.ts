@@ -41,5 +41,5 @@ export const OWN_ABILITIES = abilitiesWith(() => true);
 
 /** Why something is refused during an upgrade. `who` is such as `manager m1`. */
 export function runsOlder(who: string): string {
-  return `${who} runs an older swarmd: upgrade it first (swarmd up --upgrade)`;
+  return `${who} runs an older swarmd: upgrade it first (swarmd upgrade)`;
 }

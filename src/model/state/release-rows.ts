@@ -19,8 +19,10 @@ export interface Release extends RowMeta {
   readonly number: number;
   /** `outside`: other clients had made these specs, and a deployment has found them. */
   readonly origin: "compose up" | "stack deploy" | "rollback" | "outside";
-  /** As in `Transaction`. */
+  /** As in `Transaction`, after the name that a user of the socket gave. */
   readonly by: string;
+  /** The git commit of its files, as the client said: `3f2a9c1` or `3f2a9c1-dirty`. */
+  readonly commit?: string;
   readonly services: readonly NamedSpec[];
   /** The names of the services whose result decides its state. From outside: those that did not work. */
   readonly watched: readonly string[];
@@ -31,6 +33,12 @@ export interface Release extends RowMeta {
   readonly returnsTo?: number;
   readonly failure?: ReleaseFailure;
 }
+
+/** What a client says about a release. Managers of 0.3 neither pass it on nor record it. */
+export type Provenance = {
+  readonly user?: string;
+  readonly commit?: string;
+};
 
 export interface ReleaseFailure {
   readonly service: string;

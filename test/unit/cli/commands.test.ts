@@ -141,4 +141,35 @@ t.test("help knows commands below others", async t => {
   );
   t.notMatch(out, /default: \[\]/);
   await t.rejects(help("service", "sclae"), { message: /unknown command 'sclae': use create, / });
+  const listed = async (...words: string[]): Promise<string[]> => {
+    out = "";
+    await t.rejects(help(...words), { message: /outputHelp/ });
+    return [...(out.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? [])];
+  };
+  t.equal((await listed()).length, 19);
+  t.match(out, "swarmd help --all");
+  t.same((await listed("--all")).sort(), program.commands.map(one => one.name()).sort());
+  await t.rejects(program.parseAsync(["netwrok"], { from: "user" }), /Did you mean network/);
+});
+
+t.test("tables show a shared build under the name of each service", async t => {
+  for (const [name, shown = name] of [
+    ["shop_migrate:swarmd-build", "shop_web:swarmd-build"],
+    ["blog_web:swarmd-build"],
+    ["shop_mine-1-df0ecf:swarmd-build"],
+    ["shop_migrate:1"],
+  ]) {
+    const Spec = { ContainerSpec: { Image: `${name}@sha256:abc` } };
+    const service = { ...SERVICE, Spec: { Name: "shop_web", TaskTemplate: Spec } };
+    const { socket } = await fakeDaemon(t, {
+      "GET /tasks": [{ ...TASK, Spec }],
+      "GET /nodes": [NODE],
+      "GET /services": [service],
+      "GET /services/s1": service,
+    });
+    for (const list of [["ps"], ["service", "ls"]]) {
+      t.match((await run(socket, ...list)).out, ` ${shown}`);
+      t.equal((await run(socket, ...list, "--format", "{{.Image}}")).out, `${name}\n`);
+    }
+  }
 });

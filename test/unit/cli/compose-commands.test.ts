@@ -1,3 +1,5 @@
+import { execFileSync } from "node:child_process";
+import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { addCommands } from "../../../cli/program.ts";
@@ -115,4 +117,52 @@ t.test("ps filters by status, and down removes single services", async t => {
   const removed = seen.filter(({ method }) => method === "DELETE").map(({ url }) => url);
   t.same([removed, error], [["/services/shop_web"], null]);
   t.match((await compose(t, "down -v web", answers)).error?.message, /for the whole project/);
+});
+
+t.test("history and rollback find the stack of the project", async t => {
+  const old = {
+    number: 1,
+    origin: "compose up",
+    by: "ci",
+    changes: [],
+    state: "deployed",
+    atMs: 0,
+  };
+  const releases = [old, { ...old, number: 2, commit: "3f2a9c1" }];
+  const answers = {
+    [`${STACK}/releases`]: { releases, current: 2, outside: null },
+    "POST /swarmd/v1/stacks/shop/rollback": { release: 3, returnsTo: 1, changes: ["web: image"] },
+  };
+  t.match((await compose(t, "history", answers)).out, /ci +compose up.*\n.*ci +3f2a9c1 /);
+  const { out, seen } = await compose(t, "rollback -d 1", answers);
+  t.match(out, "shop returns to release 1");
+  t.match(seen.at(-1)?.url, "/rollback?to=1");
+});
+
+t.test("up names the commit of the project's directory", async t => {
+  const cwd = t.testdir({
+    tracked: { "compose.yaml": FILE },
+    untracked: { "compose.yaml": FILE },
+    other: "",
+  });
+  const git = (line: string) => execFileSync("git", line.split(" "), { cwd, encoding: "utf8" });
+  for (const line of ["init -q", "config user.name Ann", "add tracked other"]) git(line);
+  git("-c user.email=ann@example.com -c commit.gpgsign=false commit -qm first");
+  const commit = git("rev-parse --short HEAD").trim();
+  const { socket, seen } = await fakeDaemon(t, {
+    [STACK]: STATUS,
+    [DEPLOY]: PLAN,
+    "GET /nodes": [],
+  });
+  const sentFrom = async (dir: string) => {
+    const file = join(cwd, dir, "compose.yaml");
+    await runProgram(socket, ["compose", "-f", file, "up", "-d"], addCommands);
+    const query = new URLSearchParams(seen.at(-1)?.url.split("?")[1]);
+    return [query.get("user"), query.get("commit") ?? ""];
+  };
+  appendFileSync(join(cwd, "other"), "changed");
+  t.same(await sentFrom("tracked"), ["Ann", commit]);
+  t.same(await sentFrom("untracked"), ["Ann", ""]);
+  appendFileSync(join(cwd, "tracked/compose.yaml"), "# changed");
+  t.same(await sentFrom("tracked"), ["Ann", `${commit}-dirty`]);
 });

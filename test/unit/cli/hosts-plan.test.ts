@@ -10,6 +10,7 @@ import {
 import {
   type ClusterPlan,
   planHosts,
+  planUpgrade,
   sortOut,
   upgradeOrder,
   type Wish,
@@ -312,4 +313,17 @@ t.test("the plan knows who joins at a public address", async t => {
 t.test("an Engine that is a snap gets a warning", async t => {
   const { engine } = parseFacts('engineInfo={"DockerRootDir":"/var/snap/docker/common/x"}', 0);
   t.match(snapWarnings([member(1, true), fresh(2, { engine })]), [/root@h2 is a snap/]);
+});
+
+t.test("an upgrade adds no host, and promotes none", async t => {
+  const members = [member(1, true), member(2, false), member(3, false)];
+  const [seen, cluster] = [[...members, fresh(4)], clusterOf(...members)];
+  const { plan, faults } = planUpgrade(seen, cluster, "next");
+  t.match(faults, [{ host: "root@h4", cause: /no node of this cluster/ }]);
+  t.same(
+    planRows(plan, seen).map(row => row.at(-1)),
+    ["upgrade swarmd", "upgrade swarmd", "upgrade swarmd", "skipped"],
+  );
+  t.same(upgradeOrder(plan, seen, cluster), ["root@h2", "root@h3", "root@h1"]);
+  t.same(upgradeOrder(planUpgrade(seen, cluster, "").plan, seen, cluster), [], "the same build");
 });

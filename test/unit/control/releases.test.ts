@@ -450,3 +450,32 @@ t.test("a deployment starts a server that was stopped, but no long step again", 
   t.same(cluster.pass(15).runs(), ["db app:1"]);
   t.match(await cluster.history(), [/deployed/, /deployed/]);
 });
+
+t.test("the history has who deployed which commit", async t => {
+  const cluster = new ProjectCluster(1);
+  const deploy = (image: string, user: string, commit: string) => {
+    const request = { Services: [projectSpec("web", { image })] };
+    const args = { name: "shop", id: cluster.newId(), isPlan: false, takesOver: false };
+    return cluster.pass().call("stack.deploy", { ...args, request, user, commit });
+  };
+  await deploy("web:1", "Ann\n", "aaaaaaa");
+  t.match(
+    await deploy("web:1", "Bob", "bbbbbbb"),
+    { release: 0 },
+    "a commit alone changes nothing",
+  );
+  await deploy("web:2", "", "c".repeat(999));
+  await cluster.pass().rollBack();
+  cluster.person = { name: "ci", rights: [{ role: "admin", project: "" }] };
+  await deploy("web:3", "Ann", "");
+  const { releases } = await cluster.call("stack.history", { name: "shop" });
+  t.same(
+    releases.map(({ by, commit }) => [by, commit]),
+    [
+      ["Ann (admin)", "aaaaaaa"],
+      ["admin", "c".repeat(80)],
+      ["admin", "aaaaaaa"],
+      ["ci", undefined],
+    ],
+  );
+});

@@ -25,6 +25,19 @@ export function isProjectImage(image: string): boolean {
   return [BUILD_TAG, FILES_TAG].some(tag => givenName(image).endsWith(`:${tag}`));
 }
 
+/**
+ * An image in lists, without its digest. Services with the same build share the image of the first one.
+ * That would look like a mistake, so each shows it under its own name.
+ */
+export function listedImage(image: string, service: string): string {
+  const [name = ""] = image.split("@");
+  const [repository = "", tag] = name.split(":");
+  const isOfProject = repository.split("_")[0] === service.split("_")[0];
+  // An image from the user's Docker is named after its source, with a hash.
+  const isBuild = tag === BUILD_TAG && !/-[0-9a-f]{6}$/.test(repository);
+  return isBuild && isOfProject ? `${service}:${BUILD_TAG}` : name;
+}
+
 /** The image with the mount's files; null if it has no files of a project. */
 export function filesOf({ Type, Source = "", VolumeOptions }: Mount): string | null {
   const image = Type === "image" ? Source : (VolumeOptions?.Labels?.[FILES_LABEL] ?? "");

@@ -1,0 +1,50 @@
+import type { Command } from "commander";
+import type { CliContext } from "../context.ts";
+import { Fleet, type Target } from "../hosts/fleet.ts";
+import { nameOf } from "../hosts/membership.ts";
+import { PackageSource } from "../hosts/packages.ts";
+import { hostOf } from "../hosts/routes.ts";
+import { upgrade } from "../hosts/upgrade.ts";
+import type { ApiNode } from "../types.ts";
+
+interface UpgradeFlags {
+  readonly dryRun?: boolean;
+  readonly package?: string;
+  readonly yes?: boolean;
+}
+
+/** The hosts of these nodes, or of all. */
+async function targetsOf(context: CliContext, refs: readonly string[]): Promise<Target[]> {
+  const client = context.client();
+  const named = await Promise.all(
+    refs.map(ref => client.get<ApiNode>(`/nodes/${encodeURIComponent(ref)}`)),
+  );
+  const all = await client.get<ApiNode[]>("/nodes");
+  const nodes = all.filter(({ ID }) => refs.length === 0 || named.some(one => one.ID === ID));
+  return Promise.all(
+    nodes.map(async node => {
+      // Hosts from one image may have the same name.
+      const isAmbiguous = nodes.some(one => one !== node && nameOf(one) === nameOf(node));
+      return { name: isAmbiguous ? node.ID : nameOf(node), ssh: await hostOf(node) };
+    }),
+  );
+}
+
+export function addUpgradeCommand(program: Command, context: CliContext): void {
+  program
+    .command("upgrade")
+    .description("Install this version of swarmd on the hosts, one at a time")
+    .argument("[node...]", "only the hosts of these nodes")
+    .option("--dry-run", "show the plan only")
+    .option("--package <path>", "swarmd package to install, or a directory with packages")
+    .option("-y, --yes", "do not prompt for confirmation")
+    .action(async (refs: readonly string[], flags: UpgradeFlags) => {
+      const options = {
+        packages: new PackageSource(flags.package ?? null),
+        isDryRun: flags.dryRun === true,
+        isSure: flags.yes === true,
+      };
+      const targets = await targetsOf(context, refs);
+      await Fleet.use(context, targets, fleet => upgrade(context, fleet, options));
+    });
+}
