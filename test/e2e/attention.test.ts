@@ -171,6 +171,8 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     t.notMatch(await must(manager, "service", "inspect", "chatty"), "max-size");
     await must(manager, "service", "rm", "chatty", "app");
     await until("w1 runs nothing", async () => (await w1.docker(["ps", "-aq"])) === "");
+    // Otherwise swarmd may remove enough images to end the problem before it is sent.
+    await w1.docker(["image", "prune", "--all", "--force"]);
     await w1.exec(["sh", "-c", `cat /dev/zero >${w1.paths.docker}/more-data || :`]);
   });
 
@@ -203,7 +205,7 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
       "loop keeps failing",
       "over: loop keeps failing",
     ];
-    await until("all messages", () => heard().length >= expected.length, MESSAGE_TIMEOUT_MS);
+    for (const text of expected) await untilHeard(text);
     t.same([...heard()].sort(), expected);
     t.match(await must(manager, "node", "ls"), /w1 .* 0\.0G \(\d+%\) +\d+%$/m);
   });
