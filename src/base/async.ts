@@ -78,10 +78,6 @@ export class BoundedQueue<T> implements AsyncIterable<T> {
     this.#bytesOf = options.bytesOf ?? (() => 0);
   }
 
-  get size(): number {
-    return this.#items.length;
-  }
-
   get closed(): boolean {
     return this.#closed;
   }

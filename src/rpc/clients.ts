@@ -171,10 +171,6 @@ export class RpcClients {
     return channel;
   }
 
-  get size(): number {
-    return this.#channels.size;
-  }
-
   /** Refuses new calls. Running ones continue until they end or their signal aborts. */
   close(): void {
     this.#closed = true;

@@ -52,10 +52,6 @@ export class DaemonProgram {
     return daemon;
   }
 
-  get pid(): number {
-    return this.#child.pid ?? 0;
-  }
-
   /** All that the daemon has written to standard error. */
   get log(): string {
     return this.#log;

@@ -8,20 +8,23 @@ import { DRIVER_DEFAULTS, type DriverOptions, RaftDriver } from "../../src/raft/
 import type { PeerInfo, StateMachine } from "../../src/raft/ports.ts";
 import { LevelRaftStorage } from "../../src/raft/storage/level-storage.ts";
 import { AesGcmSealer } from "../../src/raft/storage/sealer.ts";
-import {
-  GrpcRaftTransport,
-  RAFT_CHANNEL_OPTIONS,
-  raftServiceHandlers,
-} from "../../src/raft/transport/grpc-transport.ts";
+import { GrpcRaftTransport, raftServiceHandlers } from "../../src/raft/transport/grpc-transport.ts";
 import { RaftClient, RaftService } from "../../src/rpc/gen/swarmd/v1/raft.ts";
 import { realClock } from "../../src/system/real.ts";
 import { ListMachine } from "./list-machine.ts";
 
 export const GRPC_CLUSTER_ID = "grpc-cluster";
 
+/** A separate pool, so that a dead connection is not used again, and quick reconnects. */
+const CHANNEL_OPTIONS = {
+  "grpc.use_local_subchannel_pool": 1,
+  "grpc.initial_reconnect_backoff_ms": 100,
+  "grpc.max_reconnect_backoff_ms": 1000,
+};
+
 /** Makes a Raft client without TLS, for loopback. */
 export function dialPlainly(peer: PeerInfo): RaftClient {
-  return new RaftClient(peer.addr, credentials.createInsecure(), RAFT_CHANNEL_OPTIONS);
+  return new RaftClient(peer.addr, credentials.createInsecure(), CHANNEL_OPTIONS);
 }
 
 export interface GrpcNodeOptions extends Partial<DriverOptions> {

@@ -389,10 +389,6 @@ export class NftChanges {
     this.#family = family;
   }
 
-  get empty(): boolean {
-    return this.#out.size + this.#in.size + this.#chains.length === 0;
-  }
-
   add(name: string, element: string): void {
     addTo(this.#in, name, element);
   }

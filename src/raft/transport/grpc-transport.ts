@@ -1,4 +1,4 @@
-import { type ChannelOptions, Metadata, status } from "@grpc/grpc-js";
+import { Metadata, status } from "@grpc/grpc-js";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -19,18 +19,8 @@ import { Refusal } from "./refusal.ts";
 import { sendSnapshot } from "./snapshot-sender.ts";
 
 /**
- * Options for the channels of `dial`: a separate pool, so that a dead connection is not used again,
- * and quick reconnects. They need no keepalive, because `PeerSender` notices a silent peer.
- */
-export const RAFT_CHANNEL_OPTIONS = {
-  "grpc.use_local_subchannel_pool": 1,
-  "grpc.initial_reconnect_backoff_ms": 100,
-  "grpc.max_reconnect_backoff_ms": 1000,
-} as const satisfies ChannelOptions;
-
-/**
- * Limits of the daemon's connections between members, for `RpcClients`. They have no HTTP/2 pings
- * either, which would cost a manager at rest as much as its heartbeats.
+ * Limits of the daemon's connections between members, for `RpcClients`. They have no HTTP/2 pings,
+ * which would cost a manager at rest as much as its heartbeats: `PeerSender` notices a silent peer.
  */
 export const RAFT_CLIENT_LIMITS = {
   keepaliveMs: 0,
@@ -52,9 +42,7 @@ export interface GrpcTransportOptions {
 }
 
 export interface GrpcTransportDeps {
-  /**
-   * Returns a new client with its own channel (RAFT_CHANNEL_OPTIONS) to the peer's cluster port.
-   */
+  /** Returns a new client with its own channel to the peer's cluster port. */
   readonly dial: (peer: PeerInfo) => RaftClient;
   readonly clock: Clock;
   readonly rng: Rng;

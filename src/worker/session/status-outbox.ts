@@ -32,10 +32,6 @@ export class StatusOutbox implements StatusReporter {
     this.#onReport(update);
   }
 
-  get idle(): boolean {
-    return this.#pending.size === 0 && this.#inFlight.size === 0;
-  }
-
   /**
    * The next batch to send, or null. The status of a task with thousands of published ports is long, and
    * may get a batch of its own.
