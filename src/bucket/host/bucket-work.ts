@@ -116,7 +116,7 @@ export class BucketWork implements BucketWorker {
       // By its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
-      // Users may remove a shadow copy. restic succeeds without the files that were gone before it came to them.
+      // Users may remove a shadow copy. restic ignores files that were gone before it came to them.
       if ((await countFiles(dir, signal)) !== files) {
         const text = `the copy of volume ${name} has lost files during the upload`;
         throw new SwarmError("failed_precondition", text);
