@@ -205,6 +205,7 @@ t.test("a loss of power ends all programs at once, and keeps the disk", { skip }
   await eventually(async () => (await farewells()) > 0, { what: "a killed process says goodbye" });
   const said = await farewells();
   await connect(7002);
+  await host.docker(["pause", "kept"]);
   await host.poweroff();
   t.equal(await farewells(), said, "a host without power cannot say farewell");
   t.notOk(host.isPoweredOn());

@@ -1,4 +1,3 @@
-import { errorMessage } from "../../../src/base/errors.ts";
 import { CLUSTER_PORT } from "../../lab/plan.ts";
 import { eventually } from "../../support/eventually.ts";
 import { trueTime } from "./clock.ts";
@@ -129,17 +128,23 @@ function drain(user: User, name: string): Promise<Command> {
 async function drill({ world }: User): Promise<void> {
   const { spare, recoveryFile } = world;
   await spare.reinstall();
-  const step = (...args: string[]): Promise<string> => {
-    const attempt = () =>
-      spare.exec(["env", "TZ=UTC", "swarmd", ...args], PATIENT).catch((error: unknown) => {
-        world.say(`drill: ${errorMessage(error)}`);
-        throw error;
-      });
+  let output = "";
+  // The bucket may have a fault.
+  const step = (...args: string[]): Promise<boolean> => {
+    const attempt = async (): Promise<boolean> => {
+      const { code, stdout, stderr } = await spare.tryExec(
+        ["env", "TZ=UTC", "swarmd", ...args],
+        PATIENT,
+      );
+      output += stdout;
+      if (code !== 0) world.say(`drill: exit code ${code}: ${stderr.trim()}`);
+      return code === 0;
+    };
     return eventually(attempt, { what: `the drill's ${args.join(" ")}`, ...PATIENT });
   };
   const startMs = Date.now();
   await step("restore", recoveryFile, "--advertise-addr", spare.addr);
-  const output = await step("bucket", "restore", "--yes");
+  await step("bucket", "restore", "--yes");
   world.commands.push({
     action: "drill",
     line: "swarmd bucket restore",

@@ -1,5 +1,11 @@
+import { statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { overlap, type Span } from "./core/history.ts";
 import type { World } from "./world.ts";
+
+/** How long a backup of the project may hold its lock. */
+const BACKUP_MS = 30_000;
 
 /** While the project runs. */
 const OF_WORK = `
@@ -21,10 +27,25 @@ async function onHosts({ hosts }: World, script: string): Promise<readonly strin
   return (await Promise.all(lists)).flat();
 }
 
-export async function leftoversOfWork(world: World, bucketDir: string): Promise<readonly string[]> {
-  const locks = (await readdir(bucketDir, { recursive: true })).filter(path =>
-    path.includes("/locks/"),
-  );
+/**
+ * A backup that dies cannot remove its lock. That lock stops no other backup, and restic accepts it as stale
+ * only after 30 minutes. So those from around the `deaths` do not count.
+ */
+export async function leftoversOfWork(
+  world: World,
+  bucketDir: string,
+  deaths: readonly Span[],
+): Promise<readonly string[]> {
+  const locks = (await readdir(bucketDir, { recursive: true })).filter(path => {
+    const stat =
+      path.includes("/locks/") && statSync(join(bucketDir, path), { throwIfNoEntry: false });
+    return (
+      stat &&
+      !deaths.some(span =>
+        overlap(span, { startMs: stat.mtimeMs, endMs: stat.mtimeMs + BACKUP_MS }),
+      )
+    );
+  });
   return [...(await onHosts(world, OF_WORK)), ...locks.map(path => `lock ${path}`)];
 }
 

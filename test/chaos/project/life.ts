@@ -22,7 +22,7 @@ import type {
   Rest,
   Restore,
 } from "./core/history.ts";
-import { FOREIGN_RECORD } from "./core/history.ts";
+import { FOREIGN_RECORD, hasAction } from "./core/history.ts";
 import { type Round, roundText, type Step } from "./core/plan.ts";
 import { DATA_ACTIONS, restoreLost } from "./data-actions.ts";
 import { inject } from "./faults.ts";
@@ -176,9 +176,14 @@ export class Life {
       await untilEmpty(() => problemsOf(world));
       await this.#settle();
     }
+    // No lock or old job may be in its way.
+    if (this.isWorking) await world.sound[0].swarmd(["bucket", "backup"], PATIENT);
     for await (const backup of listedBackups(world)) world.backups.push(backup);
+    const deaths = this.#rounds.flatMap(round =>
+      hasAction(round, "replace-host") ? round : (round.faulty ?? []),
+    );
     const [leftovers] = await Promise.all([
-      untilEmpty(() => leftoversOfWork(world, this.#s3.dir)),
+      untilEmpty(() => leftoversOfWork(world, this.#s3.dir, deaths)),
       untilEmpty(() => this.#messages.at(-1)?.problems ?? []),
     ]);
     this.#ending = { ...this.#rest, atMs: Date.now(), leftovers };
