@@ -56,7 +56,8 @@ export function withFakeSsh(t: Test, config = ""): () => SshCall {
   writeFileSync(join(folder, "ssh"), PROGRAM, { mode: 0o755 });
   writeFileSync(join(folder, "config"), config);
   const { PATH } = process.env;
-  process.env["REAL_SSH"] = execFileSync("sh", ["-c", "command -v ssh"]).toString().trim();
+  // A test that timed out leaves its program in PATH. As the real one, it would call itself for ever.
+  process.env["REAL_SSH"] ??= execFileSync("sh", ["-c", "command -v ssh"]).toString().trim();
   process.env["FAKE_SSH_FOLDER"] = folder;
   process.env["PATH"] = `${folder}:${PATH}`;
   t.teardown(() => {

@@ -5,9 +5,9 @@ import { FACTS_SCRIPT } from "../../../cli/hosts/facts-script.ts";
 import { PackageSource } from "../../../cli/hosts/packages.ts";
 import { RemoteHost } from "../../../cli/hosts/remote-host.ts";
 import { addCommands } from "../../../cli/program.ts";
-import { SshConnection } from "../../../cli/ssh/connection.ts";
+import type { SshHost } from "../../../cli/ssh/address.ts";
+import { SshConnection, SshError } from "../../../cli/ssh/connection.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
-import { WITHOUT_SSH as skip, withFakeSsh } from "../../support/fake-ssh.ts";
 
 function aNode(ID: string, Role: string, address = ID) {
   return {
@@ -26,7 +26,6 @@ engine=running\nswarmd=0.3.0\nbuild=old\nswarmdInfo=${JSON.stringify({ Swarm })}
 
 /** Runs the command with hosts that run no script. `w2` is the address of that node for ssh. */
 async function upgrade(t: Test, line: string, w2 = "w2") {
-  withFakeSsh(t);
   const nodes = [aNode("m1", "manager"), aNode("w1", "worker"), aNode("w2", "worker", w2)];
   const { socket } = await fakeDaemon(t, {
     "GET /swarm": { ID: "c1", Spec: {} },
@@ -39,7 +38,14 @@ async function upgrade(t: Test, line: string, w2 = "w2") {
   const sentTo: string[] = [];
   t.capture(PackageSource.prototype, "build", async () => "new");
   t.capture(PackageSource.prototype, "debian", async () => "swarmd.deb");
-  t.capture(SshConnection.prototype, "hold", async () => ({ line: "locked" }));
+  t.capture(SshConnection, "open", async ({ host }: SshHost) => {
+    if (host === "away") throw new SshError("No route to host");
+    return {
+      run: async () => ({ code: 0, stdout: "root" }),
+      hold: async () => ({ line: "locked" }),
+      close: () => undefined,
+    };
+  });
   t.capture(RemoteHost.prototype, "client", async () => client);
   t.capture(RemoteHost.prototype, "run", async function (this: RemoteHost, script: string) {
     return script === FACTS_SCRIPT ? factsOf(this.name) : "";
@@ -59,7 +65,7 @@ for (const [what, line, w2, sentTo, error] of [
   ["the hosts that it reaches, and fails", "-y", "away", "w1 m1", "1 of 3 hosts were skipped"],
   ["no host after one has failed", "-y", "full", "w1", "No space left on device"],
 ] as const) {
-  t.test(`upgrade changes ${what}`, { skip }, async t => {
+  t.test(`upgrade changes ${what}`, async t => {
     t.same(await upgrade(t, line, w2), { sentTo, error });
   });
 }
