@@ -2,7 +2,7 @@ services:
   db:
     image: postgres:17
     environment: { POSTGRES_PASSWORD: "${PASSWORD}" }
-    volumes: [ "db:/var/lib/postgresql/data" ]
+    volumes: ["db:/var/lib/postgresql/data"]
     shm_size: 256m
     stop_grace_period: 2m
     deploy:
@@ -16,15 +16,15 @@ services:
     image: postgres:17
     environment: { PGHOST: db, PGUSER: postgres, PGPASSWORD: "${PASSWORD}" }
     command: sh -c "pg_dump -Fc -f /dumps/$$(date +%F-%H%M%S)"
-    volumes: [ "dumps:/dumps" ]
+    volumes: ["dumps:/dumps"]
     deploy:
       mode: replicated-job
       labels: { swarmd.cron: "0 3 * * *" }
-      placement: { constraints: [ "node.labels.dumps==yes" ] }
+      placement: { constraints: ["node.labels.dumps==yes"] }
   cache:
     image: redis:8
     command: redis-server --appendonly yes
-    volumes: [ "cache:/data" ]
+    volumes: ["cache:/data"]
     deploy:
       labels: { swarmd.stateful: "true", swarmd.ready: "tcp://:6379" }
   cache-metrics:

@@ -48,14 +48,28 @@ const rest = (version: string, problems: string[] = []): Rest => ({
   isWorking: true,
 });
 const command = (more: Partial<Command> = {}): Command => ({
-  ...{ action: "deploy", line: "up", code: 0, output: "", startMs: 0, endMs: 5_000 },
-  ...{ effect: { version: "2" }, seen: { version: "2" }, ...more },
+  action: "deploy",
+  line: "up",
+  code: 0,
+  output: "",
+  startMs: 0,
+  endMs: 5_000,
+  effect: { version: "2" },
+  seen: { version: "2" },
+  ...more,
 });
 const rounds = (more: Partial<PlayedRound> = {}, action: Action = "deploy"): PlayedRound[] => [
   {
-    ...{ number: 1, startMs: 0, endMs: 9_000, fault: null, faulty: null },
+    number: 1,
+    startMs: 0,
+    endMs: 9_000,
+    fault: null,
+    faulty: null,
     steps: [{ user: 0, action, afterMs: 0, seed: 0 }],
-    ...{ commands: [command()], before: rest("1"), after: rest("2"), ...more },
+    commands: [command()],
+    before: rest("1"),
+    after: rest("2"),
+    ...more,
   },
 ];
 const container = (startMs: number, more: Partial<ContainerRun> = {}): ContainerRun => {
