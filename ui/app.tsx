@@ -1,13 +1,12 @@
 import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Picture } from "../src/feed/core/picture.ts";
-import type { SiteView } from "../src/model/answers/edge-view.ts";
+import type { EdgeView } from "../src/model/answers/edge-view.ts";
 import { type ClusterView, clusterView, freeOf } from "./core/cluster.ts";
 import { stacksOf } from "./core/stacks.ts";
 import { bytes, plural, rounded } from "./core/text.ts";
 import type { ClusterFeed } from "./feed.ts";
-import { useSites } from "./sites.ts";
 import { UsageContext, useUsage } from "./usage.ts";
-import { useOwnAnswer } from "./use-answer.ts";
+import { type Answer, useOwnAnswer } from "./use-answer.ts";
 import { useRounds } from "./use-rounds.ts";
 import { EventsPage } from "./views/events-page.tsx";
 import { HostMap } from "./views/host-map.tsx";
@@ -19,14 +18,17 @@ import { Problems } from "./views/problems.tsx";
 import { ServiceList } from "./views/service-list.tsx";
 import { ServicePage } from "./views/service-page.tsx";
 import { ServicesPage, StackPage } from "./views/services-page.tsx";
+import { SitesPage } from "./views/sites-page.tsx";
 import { StoragePage } from "./views/storage-page.tsx";
 import { TaskPage } from "./views/task-page.tsx";
 
 const VERDICTS_MS = 3_000;
+const SITES_MS = 10_000;
 
 const PAGES = [
   ["#/", "Hosts"],
   ["#/services", "Services"],
+  ["#/sites", "Sites"],
   ["#/networks", "Networks"],
   ["#/storage", "Storage"],
   ["#/events", "Events"],
@@ -45,7 +47,7 @@ export function App({ feed, route }: AppProps) {
   const verdicts = useOwnAnswer("GET /swarmd/v1/verdicts", {}, useRounds(VERDICTS_MS)).value;
   const view = useMemo(() => clusterView(picture, verdicts ?? []), [picture, changes, verdicts]);
   const usage = useUsage();
-  const sites = useSites();
+  const edge = useOwnAnswer("GET /swarmd/v1/edge", {}, useRounds(SITES_MS));
   const main = useRef<HTMLElement>(null);
   const search = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -98,7 +100,7 @@ export function App({ feed, route }: AppProps) {
       <div class="columns">
         <ServiceList view={view} filter={filter} chosen={idIn(route, "services")} />
         <main ref={main} tabIndex={-1}>
-          <Page feed={feed} view={view} sites={sites} route={route} filter={filter} />
+          <Page feed={feed} view={view} edge={edge} route={route} filter={filter} />
         </main>
       </div>
     </UsageContext.Provider>
@@ -123,12 +125,12 @@ function idIn(route: string, kind: string): string {
 }
 
 interface PageProps extends AppProps {
-  readonly sites: readonly SiteView[];
+  readonly edge: Answer<EdgeView>;
   readonly view: ClusterView;
   readonly filter: string;
 }
 
-function Page({ feed, view, sites, route, filter }: PageProps) {
+function Page({ feed, view, edge, route, filter }: PageProps) {
   const { picture, lives } = feed;
   const nowMs = feed.nowMs();
   const common = { view, nowMs };
@@ -146,7 +148,7 @@ function Page({ feed, view, sites, route, filter }: PageProps) {
         found={found}
         tasks={tasks}
         networkName={networkName}
-        sites={sites}
+        sites={edge.value?.sites ?? []}
         {...common}
       />
     );
@@ -173,6 +175,7 @@ function Page({ feed, view, sites, route, filter }: PageProps) {
   const stack = idIn(route, "stacks");
   if (stack) return <StackPage stack={stacks.find(({ name }) => name === stack)} />;
   if (route === "#/services") return <ServicesPage stacks={stacks} />;
+  if (route === "#/sites") return <SitesPage edge={edge} filter={filter} nowMs={nowMs} />;
   if (route === "#/networks") {
     return <NetworksPage networks={[...picture.tables.network.values()]} />;
   }

@@ -41,6 +41,9 @@ export function follow(path: string, { canEnd }: FollowOptions, reader: StreamRe
   return () => {
     clearTimeout(timer);
     socket.onclose = null;
-    socket.close();
+    socket.onmessage = null;
+    // Browsers report a failure if a connection is closed before it is open.
+    if (socket.readyState === WebSocket.CONNECTING) socket.onopen = () => socket.close();
+    else socket.close();
   };
 }

@@ -4,10 +4,12 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import type { WebSocketRoute } from "playwright-core";
 import t from "tap";
+import { MS_PER_DAY } from "../../src/base/units.ts";
 import { newBackup } from "../../src/bucket/core/bucket-view.ts";
 import { NO_SPEC } from "../../src/model/api/service-spec.ts";
 import { nextScheduleState } from "../../src/model/service/schedule-state.ts";
 import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
+import { EDGE_ID } from "../../src/model/state/edge.ts";
 import { SELF_ID } from "../support/control-rig.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { ask } from "../support/fake-engine.ts";
@@ -84,7 +86,6 @@ t.test("texts of users stay text, and a task has a shell", { skip: browserObstac
   await page.getByText(MARKUP).first().waitFor();
   await page.getByText(/^auth has \d+ of \d+ tasks$/).click();
   await page.getByRole("heading", { name: "auth" }).waitFor();
-  await page.getByText("Log", { exact: true }).click();
   await page.getByText("<b>slow</b>: 1204 ms").first().waitFor();
   t.equal(await page.locator("img").count(), 0);
 
@@ -230,6 +231,77 @@ t.test("a stack is deployed, changed and removed", { skip: browserObstacle() }, 
   await page.getByText("This stack is no longer in the cluster.").waitFor();
 });
 
+t.test("sites are listed with their certificates", { skip: browserObstacle() }, async t => {
+  const browser = await PageBrowser.open({ hosts: 3, tasks: 6 });
+  t.teardown(() => browser.close());
+  const { page, cluster } = browser;
+  const { store } = cluster.rig;
+  await page.getByRole("link", { name: "Sites" }).click();
+  await page.getByText("The reverse proxy is off.").waitFor();
+
+  const [web] = store.view.table("services").all();
+  const host = "www.my-shop.example.com";
+  const spec = { ...NO_SPEC, ...web?.spec, Labels: { "swarmd.host": `${host},new.example.com` } };
+  const authority = { authority: "https://ca.example/dir", authorityRootPem: "", email: "" };
+  const account = { accountKeyPem: "KEY", thumbprint: "", accountUrl: "" };
+  const expiresAtMs = Date.now() + 60.5 * MS_PER_DAY;
+  const issued = { id: host, certificatePem: "PEM", keyPem: "KEY", expiresAtMs };
+  const renewal = { orderAtMs: expiresAtMs, order: null, failures: 0, problem: "" };
+  store.put(
+    { op: "patch", table: "services", id: web?.id ?? "", fields: { spec } },
+    {
+      op: "create",
+      table: "edge",
+      row: { id: EDGE_ID, constraints: [], ...authority, ...account },
+    },
+    { op: "create", table: "certificates", row: { ...issued, ...renewal } },
+  );
+  await page.reload();
+  const row = (name: string) => page.getByRole("row", { name });
+  t.match(await row(host).textContent(), /web:80.*6\/6.*expires in 60 d/);
+  t.match(await row("new.example.com").textContent(), /6\/6.*none/);
+  await page.getByText("m2: its swarmd is too old", { exact: true }).waitFor();
+  await page.fill("header input", "my-shop");
+  await row("new.example.com").waitFor({ state: "detached" });
+
+  await browser.go("#/services");
+  await page.getByText("Sites and ports").waitFor();
+  const { height = 0 } = (await page.getByRole("link", { name: host }).boundingBox()) ?? {};
+  t.ok(height > 0 && height < 30, `a host name stays on one line: ${height} pixels`);
+  t.same(browser.complaints, []);
+});
+
+t.test("a compose project has only actions that work", { skip: browserObstacle() }, async t => {
+  const browser = await PageBrowser.open({ hosts: 3, tasks: 12, mayWrite: true });
+  t.teardown(() => browser.close());
+  const { page, cluster } = browser;
+  const { store } = cluster.rig;
+  const ofProject = { "com.docker.stack.namespace": "shop", "swarmd.compose": "true" };
+  const open = async (name: string, Image: string, labels = {}): Promise<void> => {
+    const { id = "", spec: before } = store.view.serviceByName(name) ?? {};
+    const Labels = { ...ofProject, ...labels };
+    const spec = {
+      ...before,
+      Name: `shop_${name}`,
+      Labels,
+      TaskTemplate: { ContainerSpec: { Image } },
+    };
+    store.put({ op: "patch", table: "services", id, fields: { spec } });
+    await browser.go(`#/services/${id}`);
+    await page.getByRole("heading", { name: spec.Name }).waitFor();
+    await page.getByRole("button", { name: "Restart…" }).waitFor();
+  };
+  const actions = (): Promise<string[]> => page.locator("main > .tools button").allTextContents();
+  await open("web", "shop_web:swarmd-build");
+  t.same(await actions(), ["Scale…", "Restart…"], "a build has no other version to choose");
+  await open("api", "exporter:1", { "swarmd.with": "web" });
+  t.same(await actions(), ["New image…", "Restart…"], "a companion has no replicas of its own");
+
+  await browser.go("#/stacks/shop");
+  await page.getByText("swarmd compose up").waitFor();
+  t.same(await actions(), ["Remove…"]);
+});
+
 t.test("settings, secrets and events are shown", { skip: browserObstacle() }, async t => {
   const browser = await PageBrowser.open({ hosts: 3, tasks: 6 });
   t.teardown(() => browser.close());
@@ -294,7 +366,6 @@ t.test("events and logs go on after a break", { skip: browserObstacle() }, async
   t.equal(await page.getByText("the daemon is away").count(), 0);
 
   await browser.go(`#/services/${web?.id}`);
-  await page.getByText("Log", { exact: true }).click();
   await page.locator(".lines > div").first().waitFor();
   const connections = opened.length;
   await breakOff();
@@ -319,7 +390,7 @@ t.test("every page fits a phone", { skip: browserObstacle() }, async t => {
     fields: { spec },
   });
   for (const route of [
-    ...["#/", "#/services", "#/networks", "#/storage", "#/events", "#/managers"],
+    ...["#/", "#/services", "#/sites", "#/networks", "#/storage", "#/events", "#/managers"],
     ...[`#/services/${service?.id}`, `#/tasks/${task?.id}`, `#/hosts/${task?.nodeId}`],
   ]) {
     await browser.go(route);
@@ -332,10 +403,18 @@ t.test("the header fits one row of a laptop", { skip: browserObstacle() }, async
   const viewport = { width: 1280, height: 800 };
   const browser = await PageBrowser.open({ hosts: 200, tasks: 200 }, { viewport });
   t.teardown(() => browser.close());
+  const { store } = browser.cluster.rig;
+  const spec = {
+    Role: "manager",
+    Availability: "active",
+    Name: "debian-4gb-fsn1-production-1",
+  } as const;
+  store.put({ op: "patch", table: "nodes", id: SELF_ID, fields: { spec } });
+  await browser.page.locator("header").getByText(spec.Name).waitFor();
   const filter = await browser.page.locator("header input").boundingBox();
   const brand = await browser.page.locator(".brand").boundingBox();
   t.ok(filter !== null && brand !== null && filter.y < brand.y + brand.height);
-  t.ok(filter !== null && filter.width > 100, "the search field is wide enough on a phone");
+  t.ok(filter !== null && filter.width > 100, "the search field is wide enough");
 });
 
 t.test("an empty cluster offers a first command", { skip: browserObstacle() }, async t => {

@@ -1,5 +1,15 @@
 import type { SiteView } from "../../src/model/answers/edge-view.ts";
 import { errorShare, TRAFFIC_MINUTES, type Traffic } from "../../src/model/node/edge-traffic.ts";
+import { duration } from "./text.ts";
+
+export function certificateText(
+  { expiresAtMs, nextTryMs }: Pick<SiteView, "expiresAtMs" | "nextTryMs">,
+  nowMs: number,
+): string {
+  if (expiresAtMs > nowMs) return `expires in ${duration(expiresAtMs - nowMs)}`;
+  if (expiresAtMs > 0) return "expired";
+  return nextTryMs > nowMs ? `next try in ${duration(nextTryMs - nowMs)}` : "none";
+}
 
 /** The state of a host name in one line. */
 export function siteText({

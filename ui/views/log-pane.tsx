@@ -19,9 +19,9 @@ interface Props {
 
 /** A live log with a search. The log is read only while the pane is open. */
 export function LogPane(props: Props) {
-  const [isOpen, setIsOpen] = useState(false);
+  const [isOpen, setIsOpen] = useState(true);
   return (
-    <details class="logs" onToggle={event => setIsOpen(event.currentTarget.open)}>
+    <details class="logs" open={isOpen} onToggle={event => setIsOpen(event.currentTarget.open)}>
       <summary>
         <h2>Log</h2>
       </summary>

@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { restarted, withImage, withReplicas } from "../../src/model/service/edit-spec.ts";
+import { isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { call, callOwn } from "../access.ts";
 import { imageName } from "../core/text.ts";
@@ -18,7 +19,7 @@ export function ServiceActions({ service }: { readonly service: ApiService }) {
   const [form, setForm] = useState<Form | null>(null);
   const [change, setChange] = useState<Change | null>(null);
   const { Spec: spec, PreviousSpec: previous } = service;
-  const { mode, replicas, image } = readService(spec);
+  const { mode, replicas, image, main } = readService(spec);
   const propose = (title: string, next: ServiceSpec, query = "registryAuthFrom=spec"): void => {
     setForm(null);
     setChange(changeOf(service, title, next, query));
@@ -28,14 +29,17 @@ export function ServiceActions({ service }: { readonly service: ApiService }) {
   }
   return (
     <div class="tools">
-      {mode === "replicated" && (
+      {mode === "replicated" && main === null && (
         <button type="button" onClick={() => setForm("scale")}>
           Scale…
         </button>
       )}
-      <button type="button" onClick={() => setForm("image")}>
-        New image…
-      </button>
+      {/* Only `compose up` can build another version of a project's image. */}
+      {!isProjectImage(image) && (
+        <button type="button" onClick={() => setForm("image")}>
+          New image…
+        </button>
+      )}
       <button type="button" onClick={() => propose("Restart all tasks", restarted(spec))}>
         Restart…
       </button>

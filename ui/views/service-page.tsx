@@ -79,7 +79,7 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
           </Fact>
         )}
         {sites
-          .filter(({ serviceId }) => serviceId === service.id)
+          .filter(site => site.serviceId === service.id && siteText(site) !== "")
           .map(site => (
             <Fact
               key={site.host + site.path}

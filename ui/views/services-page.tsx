@@ -18,7 +18,7 @@ export function ServicesPage({ stacks }: Props) {
   return (
     <>
       <h1>Services</h1>
-      {mayWrite() && <StackActions stack="" />}
+      {mayWrite() && <StackActions stack="" isCompose={false} />}
       {stacks.length === 0 && <p class="quiet">None.</p>}
       {stacks.map(({ name, services }) => (
         <section key={name}>
@@ -38,12 +38,13 @@ export function ServicesPage({ stacks }: Props) {
 
 export function StackPage({ stack }: { readonly stack: StackView | undefined }) {
   if (stack === undefined) return <Missing what="stack" />;
+  const isCompose = stack.services.some(({ service }) => service.isCompose);
   return (
     <>
       <h1>
-        {stack.name} <small>stack</small>
+        {stack.name} <small>{isCompose ? "compose project" : "stack"}</small>
       </h1>
-      {mayWrite() && <StackActions key={stack.name} stack={stack.name} />}
+      {mayWrite() && <StackActions key={stack.name} stack={stack.name} isCompose={isCompose} />}
       <section>
         <ServiceTable services={stack.services} />
       </section>
@@ -65,7 +66,7 @@ function ServiceTable({ services }: { readonly services: readonly ServiceView[] 
           <th>Service</th>
           <th>Running</th>
           <th>Image</th>
-          <th>Ports</th>
+          <th>Sites and ports</th>
           <th>Mode</th>
         </tr>
       </thead>

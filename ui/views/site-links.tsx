@@ -1,8 +1,7 @@
-/** Links to the places where the edge serves a service. */
+/** Links to the places where the reverse proxy serves a service, one on each line. */
 export function SiteLinks({ sites }: { readonly sites: readonly string[] }) {
-  return sites.map((site, i) => (
-    <span key={site}>
-      {i === 0 ? "" : ", "}
+  return sites.map(site => (
+    <div key={site} class="site" title={site}>
       {site.startsWith("*") ? (
         site
       ) : (
@@ -10,6 +9,6 @@ export function SiteLinks({ sites }: { readonly sites: readonly string[] }) {
           {site}
         </a>
       )}
-    </span>
+    </div>
   ));
 }

@@ -14,10 +14,12 @@ const request = (stack: string, action: string, file = "", prune = false): Promi
 interface Props {
   /** Empty to deploy a new stack. */
   readonly stack: string;
+  /** A compose project needs its variables, files and builds, which a browser does not have. */
+  readonly isCompose: boolean;
 }
 
 /** Deploys, changes and removes stacks, for `swarmd ui --write`. */
-export function StackActions({ stack }: Props) {
+export function StackActions({ stack, isCompose }: Props) {
   const [isOpen, setIsOpen] = useState(false);
   const [change, setChange] = useState<Change | null>(null);
   const close = (): void => {
@@ -48,13 +50,20 @@ export function StackActions({ stack }: Props) {
       )}
       {!isOpen && change === null && (
         <div class="tools">
-          <button type="button" onClick={() => setIsOpen(true)}>
-            {stack === "" ? "Deploy a stack…" : "Change the stack…"}
-          </button>
+          {!isCompose && (
+            <button type="button" onClick={() => setIsOpen(true)}>
+              {stack === "" ? "Deploy a stack…" : "Change the stack…"}
+            </button>
+          )}
           {stack !== "" && (
             <button type="button" onClick={remove}>
               Remove…
             </button>
+          )}
+          {isCompose && (
+            <span class="quiet">
+              To change the project, run <code>swarmd compose up</code> in its directory.
+            </span>
           )}
         </div>
       )}
@@ -73,7 +82,7 @@ function deployment(stack: string, file: string, prune: boolean): Change {
   };
 }
 
-interface FormProps extends Props {
+interface FormProps extends Pick<Props, "stack"> {
   readonly isHidden: boolean;
   readonly onFile: (stack: string, file: string, prune: boolean) => void;
   readonly onCancel: () => void;
@@ -136,7 +145,7 @@ function StackForm({ stack, isHidden, onFile, onCancel }: FormProps) {
       </label>
       <p class="quiet">
         The file cannot refer to variables or other files of your machine. For those, use{" "}
-        <code>swarmd stack deploy</code>.
+        <code>swarmd compose up</code> or <code>swarmd stack deploy</code>.
       </p>
       <p class="tools">
         <button type="submit">Show the plan</button>

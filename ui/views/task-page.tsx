@@ -73,6 +73,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
           <TaskTable tasks={others} view={view} nowMs={nowMs} />
         </section>
       )}
+      {mayWrite() && task.state === "running" && <TerminalPane containerId={task.containerId} />}
       {task.nodeId !== "" && full !== null && (
         <LogPane
           key={path}
@@ -81,7 +82,6 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
           nameOf={() => ""}
         />
       )}
-      {mayWrite() && task.state === "running" && <TerminalPane containerId={task.containerId} />}
       <Commands
         lines={[
           `swarmd service ps --no-trunc --filter id=${shortId(task.id)} ${service}`,

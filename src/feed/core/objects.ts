@@ -47,6 +47,8 @@ export interface FeedService {
   readonly id: string;
   readonly name: string;
   readonly stack: string;
+  /** Present if `swarmd compose` has deployed it. COMPAT(0.3): always absent. */
+  readonly isCompose?: true;
   /** For a companion: the name of its main service. */
   readonly main?: string;
   readonly mode: string;
@@ -175,6 +177,7 @@ export function feedService(service: Service): FeedService | null {
       protocol: port.Protocol,
       mode: port.PublishMode,
     })),
+    ...(settings.isCompose && { isCompose: true }),
     ...(sites.length > 0 && { sites }),
     reservedCpus: reservations.nanoCpus / NANO,
     reservedMemoryBytes: reservations.memoryBytes,

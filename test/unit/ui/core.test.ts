@@ -21,6 +21,7 @@ import { LogReader, mergeLines } from "../../../ui/core/log-lines.ts";
 import { mayFail, quorumText } from "../../../ui/core/quorum.ts";
 import { rolloutOf } from "../../../ui/core/rollout.ts";
 import { settingsOf } from "../../../ui/core/settings.ts";
+import { certificateText } from "../../../ui/core/site-text.ts";
 import { stacksOf } from "../../../ui/core/stacks.ts";
 import { bytes, duration } from "../../../ui/core/text.ts";
 import { aNode, aService, aStatus, aTask } from "../../support/rows.ts";
@@ -416,4 +417,13 @@ t.test("a task's life begins with the first known state", async t => {
     lives.of(third).map(({ state, text }) => `${state} ${text}`.trim()),
     [...["created", "preparing", "running", "failed exit code 1"]],
   );
+});
+
+t.test("a certificate is valid, expired, awaited or missing", async t => {
+  const text = (expiresAtMs: number, nextTryMs: number): string =>
+    certificateText({ expiresAtMs, nextTryMs }, 60_000);
+  t.equal(text(180_000, 0), "expires in 2 min");
+  t.equal(text(60_000, 0), "expired");
+  t.equal(text(0, 85_000), "next try in 25 s");
+  t.equal(text(0, 30_000), "none");
 });
