@@ -43,7 +43,7 @@ export function addUiCommand(program: Command, context: CliContext): void {
     .option("--port <port>", "port on 127.0.0.1; 0 picks a free one", DEFAULT_PORT)
     .option(
       "--write",
-      "let the page change services, stacks and nodes, and open terminals in tasks",
+      "let the web UI change services, stacks and nodes, and open terminals in tasks",
     )
     .action((flags: UiFlags) => serve(context, flags));
 }

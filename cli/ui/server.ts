@@ -125,7 +125,7 @@ export class UiServer {
     const file = this.#options.files.get(url.split("?")[0] ?? "");
     if (file !== undefined) {
       if (method !== "GET" && method !== "HEAD")
-        throw new Refusal(405, "the page's files are read-only");
+        throw new Refusal(405, "the web UI's files are read-only");
       const bytes = file.type.startsWith("text/html") ? this.#fill(file, response) : file.bytes;
       response.writeHead(200, { "Content-Type": file.type, "Content-Length": bytes.length });
       response.end(method === "HEAD" ? undefined : bytes);

@@ -53,7 +53,7 @@ export async function answerStack(
   const readBytes = (path: string): never => {
     const name = path.replace(`${NO_FOLDER}/`, "");
     throw composeError(
-      `${name}: the page cannot read files. Use \`swarmd stack deploy\` for this one`,
+      `${name}: the web UI cannot read files. Use \`swarmd stack deploy\` for this one`,
     );
   };
   const compose = await loadStackFiles(
@@ -63,7 +63,7 @@ export async function answerStack(
   const relative = new RegExp(`"${NO_FOLDER}/?([^"]*)"`).exec(JSON.stringify(compose.services));
   if (relative !== null) {
     throw composeError(
-      `./${relative[1]}: the page does not know the directory of the file. Write the absolute ` +
+      `./${relative[1]}: the web UI does not know the directory of the file. Write the absolute ` +
         "path, or use `swarmd stack deploy`",
     );
   }

@@ -275,7 +275,7 @@ t.test("a stack's file from the page gets no files and variables of this machine
     const file = JSON.stringify({ services: { web: { image: "web:1", ...service } }, ...more });
     return answerStack(client, { stack: "shop", action: "plan", file, prune: false });
   };
-  const refusal = /the page cannot read files/;
+  const refusal = /the web UI cannot read files/;
   await t.rejects(ask({ env_file: "/etc/hostname" }), { message: refusal });
   const secrets = { key: { file: "/etc/hostname" } };
   await t.rejects(ask({ secrets: ["key"] }, { secrets }), { message: refusal });
