@@ -1,6 +1,6 @@
-import { readdir, writeFile } from "node:fs/promises";
-import { join, relative } from "node:path";
-import { type Compression, tarGz } from "./tar.ts";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type Compression, filesBelow, tarGz } from "./tar.ts";
 import type { Layout } from "./tree.ts";
 
 export const ARCHIVE_LAYOUT: Layout = {
@@ -23,10 +23,5 @@ export async function makeArchive(
   compression: Compression,
 ): Promise<void> {
   const tree = join(root, ARCHIVE_LAYOUT.prefix);
-  const found = await readdir(tree, { recursive: true, withFileTypes: true });
-  const files = found
-    .filter(entry => !entry.isDirectory())
-    .map(entry => relative(tree, join(entry.parentPath, entry.name)))
-    .sort();
-  await writeFile(file, await tarGz(tree, compression, files));
+  await writeFile(file, await tarGz(tree, compression, await filesBelow(tree)));
 }

@@ -1,4 +1,7 @@
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readdir } from "node:fs/promises";
+import { join, relative } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { createGzip } from "node:zlib";
 import { type PackOptions, pack } from "tar-fs";
@@ -34,6 +37,15 @@ function tar(folder: string, entries?: string[]): NodeJS.ReadableStream {
   return pack(folder, options);
 }
 
+/** The entries for an archive that names no folders. */
+export async function filesBelow(folder: string): Promise<string[]> {
+  const found = await readdir(folder, { recursive: true, withFileTypes: true });
+  return found
+    .filter(entry => !entry.isDirectory())
+    .map(entry => relative(folder, join(entry.parentPath, entry.name)))
+    .sort();
+}
+
 export function tarGz(
   folder: string,
   compression: Compression,
@@ -46,8 +58,10 @@ export function hasXz(): boolean {
   return spawnSync("xz", ["--version"]).status === 0;
 }
 
-export function tarXz(folder: string): Promise<Buffer> {
+export async function tarXz(folder: string): Promise<Buffer> {
   const xz = spawn("xz", ["--compress", "--stdout"], { stdio: ["pipe", "pipe", "inherit"] });
   tar(folder).pipe(xz.stdin);
-  return buffer(xz.stdout);
+  const [archive, [code, signal]] = await Promise.all([buffer(xz.stdout), once(xz, "close")]);
+  if (code !== 0) throw new Error(`xz failed with ${signal ?? `exit code ${code}`}`);
+  return archive;
 }

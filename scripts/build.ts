@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
-import { chmod, copyFile, cp, mkdir, readdir, rename, rm } from "node:fs/promises";
+import { chmod, copyFile, cp, mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { build } from "esbuild";
 import { PROGRAM } from "./bundle.ts";
+import { licencesOf } from "./licences.ts";
 
 /**
  * The build is made in another folder and then moved file by file, so that a swarmd that starts
@@ -12,11 +13,11 @@ const DIST = "dist";
 const building = `${DIST}.building-${process.pid}`;
 
 const sourcemap = process.argv.includes("--sourcemap") ? "linked" : false;
-await build({ ...PROGRAM, outdir: building, sourcemap });
+const program = await build({ ...PROGRAM, outdir: building, sourcemap, metafile: true });
 await chmod(join(building, "swarmd.js"), 0o755);
 
 /** The page of `swarmd ui`. The terminal is a separate file, because most visits do not need it. */
-await build({
+const page = await build({
   entryPoints: ["ui/main.tsx", "ui/style.css"],
   outdir: join(building, "ui"),
   bundle: true,
@@ -27,7 +28,9 @@ await build({
   minify: true,
   legalComments: "none",
   chunkNames: "chunk-[hash]",
+  metafile: true,
 });
+await writeFile(join(building, "LICENSES.txt"), licencesOf([program.metafile, page.metafile]));
 for (const file of ["index.html", "icon.svg"])
   await copyFile(`ui/${file}`, join(building, "ui", file));
 /** `swarmd up` makes packages of itself. */

@@ -21,7 +21,7 @@ function unpack(folder: string): string {
       "needs: apt-get install --no-install-recommends qemu-user libstdc++6-arm64-cross",
     );
   }
-  execFileSync("npm", ["run", "-s", "package", "--", "--fast", "--arch", "arm64", "--out", folder]);
+  execFileSync("npm", ["run", "-s", "release", "--", "--fast", "--arch", "arm64", "--out", folder]);
   execFileSync("dpkg-deb", ["--extract", join(folder, debianFileName("arm64")), folder]);
   const lib = join(folder, "usr/lib/swarmd");
   const node = join(lib, "bin/node");

@@ -14,7 +14,7 @@ import { testFolder, testLab } from "../support/test-labs.ts";
  */
 
 const CHECKOUT = resolve(import.meta.dirname, "../..");
-const NOT_COPIED = /^(?:\..*|node_modules|dist)$/;
+const NOT_COPIED = /^(?:\..*|node_modules|dist|release)$/;
 /** Commands that only look. A reader who is too early repeats them. */
 const LOOKS = /\b(?:ls|ps|wget|plan|doctor)\b/;
 const TIMEOUT_MS = 120_000;

@@ -19,13 +19,13 @@ import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { SystemdHost } from "../support/systemd-host.ts";
 import { testFolder, testLab } from "../support/test-labs.ts";
 
-/** Tests the result of `npm run package` on hosts without this checkout. */
+/** Tests the result of `npm run release` on hosts without this checkout. */
 
 const CHECKOUT = resolve(import.meta.dirname, "../..");
 const folder = testFolder("package");
 const prefix = join(folder, "usr/local");
 const lab = testLab("package-lab");
-const made = { archive: "", debian: "" };
+const made = { archive: "", debian: "", npm: "" };
 /** The first package waits until npm has fetched Node.js. */
 const COMMAND_LIMIT_MS = 600_000;
 t.setTimeout(NO_TIMEOUT);
@@ -52,11 +52,12 @@ async function outputWith(env: NodeJS.ProcessEnv, command: readonly string[]): P
 
 t.before(async () => {
   const outs = ["a", "b"].map(name => join(folder, name));
-  const make = ["--prefix", CHECKOUT, "run", "-s", "package", "--", "--fast"];
+  const make = ["--prefix", CHECKOUT, "run", "-s", "release", "--", "--fast"];
   for (const out of outs) await outputOfNpm(...make, "--arch", process.arch, "--out", out);
   await output("diff", "-r", ...outs);
   const files = readdirSync(outs[0] ?? "").map(name => join(outs[0] ?? "", name));
   made.archive = files.find(file => file.endsWith(".tar.gz")) ?? "";
+  made.npm = files.find(file => file.endsWith(".tgz")) ?? "";
   made.debian = files.find(file => file.endsWith(".deb")) ?? "";
   mkdirSync(join(prefix, "bin"), { recursive: true });
   chmodSync(join(prefix, "bin"), 0o2775);
@@ -81,6 +82,26 @@ t.test("contains the program, its runtime, unit, documents and completions", asy
   ]);
   await output("bash", "-n", join(prefix, "share/bash-completion/completions/swarmd"));
 });
+
+t.test(
+  "the npm package needs no registry and no script, and commands no native module",
+  async t => {
+    const global = join(folder, "npm");
+    const alone = ["--offline", "--cache", join(folder, "cache"), "--script-shell", "/bin/false"];
+    await outputOfNpm("install", "--global", "--prefix", global, ...alone, made.npm);
+    const home = join(global, "lib/node_modules/swarmd");
+    t.match(readFileSync(join(home, "dist/LICENSES.txt"), "utf8"), /^commander .*\(MIT\)$/m);
+    const load = "require('koffi'); require('classic-level')";
+    await output("env", "-C", home, process.execPath, "-e", load);
+
+    rmSync(join(home, "node_modules"), { recursive: true });
+    // The script for completion needs the code of all commands.
+    t.match(
+      await output(process.execPath, join(global, "bin/swarmd"), "completion", "bash"),
+      "swarmd",
+    );
+  },
+);
 
 t.test("runs a cluster", { skip: labUnavailable() ?? false }, async t => {
   await lab.up({ managers: 1, workers: 1, swarmdBin: join(prefix, "bin/swarmd") });

@@ -14,13 +14,19 @@ export function serversUnavailable(): string | null {
   return labUnavailable() ?? (isPrepared ? null : "needs `npm run lab -- prepare servers`");
 }
 
-/** Unpacks swarmd as installed on the laptop. From there, it makes the package that hosts install. */
-export async function installOnLaptop(lab: BareHosts): Promise<string> {
+/** Makes a release for this machine's architecture, and returns its folder. */
+export async function makeRelease(lab: BareHosts): Promise<string> {
   const packages = join(lab.dir, "packages");
-  const make = ["--import=tsx", "scripts/package.ts", "--fast", "--arch", process.arch];
+  const make = ["--import=tsx", "scripts/release.ts", "--fast", "--arch", process.arch];
   const { NODE_OPTIONS: _, ...env } = process.env;
   const command = [process.execPath, ...make, "--out", packages];
   await must("packages", command, { env, timeoutMs: TIMEOUT_MS });
+  return packages;
+}
+
+/** Unpacks swarmd as installed on the laptop. From there, it makes the package that hosts install. */
+export async function installOnLaptop(lab: BareHosts): Promise<string> {
+  const packages = await makeRelease(lab);
   const archive = join(packages, `swarmd-${packageJson.version}-linux-${process.arch}.tar.gz`);
   await must("laptop", ["tar", "-xzf", archive, "-C", packages]);
   return join(packages, "bin/swarmd");

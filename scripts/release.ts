@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { mkdir } from "node:fs/promises";
+import { createHash } from "node:crypto";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import packageJson from "../package.json" with { type: "json" };
@@ -7,16 +8,17 @@ import { ARCHIVE_LAYOUT, makeArchive } from "../packaging/archive.ts";
 import { DEBIAN_LAYOUT, debianFileName, makeDebianPackage } from "../packaging/debian.ts";
 import { withFiles } from "../packaging/make.ts";
 import { ARCHITECTURES, type Architecture } from "../packaging/node.ts";
+import { makeNpmPackage, NPM_FILE_NAME } from "../packaging/npm.ts";
 
 const ROOT = resolve(import.meta.dirname, "..");
 
-const USAGE = `npm run package [-- --arch x64|arm64] [--out FOLDER] [--fast]
+const USAGE = `npm run release [-- --arch x64|arm64] [--out FOLDER] [--fast]
 
-Makes what hosts install, with a Node.js of its own: for each architecture an archive to be unpacked
-below /usr/local, and a Debian package. The same sources give the same files.
+Makes what users download, and publishes nothing: the npm package, an archive and a Debian package
+for each architecture, and SHA256SUMS. The same sources give the same files.
 
   --arch   only this architecture (may be repeated)
-  --out    where the files go (the checkout)
+  --out    where the files go (release/)
   --fast   compress less
 `;
 
@@ -30,7 +32,7 @@ function readOrder(): Order {
   const { values } = parseArgs({
     options: {
       arch: { type: "string", multiple: true },
-      out: { type: "string", default: ROOT },
+      out: { type: "string", default: join(ROOT, "release") },
       fast: { type: "boolean", default: false },
     },
   });
@@ -43,20 +45,30 @@ function readOrder(): Order {
   return { architectures, out: resolve(values.out), fast: values.fast };
 }
 
-async function packageAll({ architectures, out, fast }: Order): Promise<void> {
+async function release({ architectures, out, fast }: Order): Promise<void> {
   const compression = fast ? "fast" : "best";
   await mkdir(out, { recursive: true });
   execFileSync(process.execPath, ["--import=tsx", "scripts/build.ts"], { cwd: ROOT });
+  const sums: string[] = [];
+  const add = async (name: string, make: (file: string) => Promise<void>): Promise<void> => {
+    const file = join(out, name);
+    await make(file);
+    const content = await readFile(file);
+    sums.push(`${createHash("sha256").update(content).digest("hex")}  ${name}\n`);
+    process.stdout.write(`${file}\n`);
+  };
+  await add(NPM_FILE_NAME, file => makeNpmPackage(file, compression));
   for (const architecture of architectures) {
-    const archive = join(out, `swarmd-${packageJson.version}-linux-${architecture}.tar.gz`);
-    await withFiles(ARCHIVE_LAYOUT, architecture, root => makeArchive(root, archive, compression));
-    process.stdout.write(`${archive}\n`);
-    const debian = join(out, debianFileName(architecture));
-    await withFiles(DEBIAN_LAYOUT, architecture, root =>
-      makeDebianPackage(root, architecture, debian, compression),
+    await add(`swarmd-${packageJson.version}-linux-${architecture}.tar.gz`, file =>
+      withFiles(ARCHIVE_LAYOUT, architecture, root => makeArchive(root, file, compression)),
     );
-    process.stdout.write(`${debian}\n`);
+    await add(debianFileName(architecture), file =>
+      withFiles(DEBIAN_LAYOUT, architecture, root =>
+        makeDebianPackage(root, architecture, file, compression),
+      ),
+    );
   }
+  await writeFile(join(out, "SHA256SUMS"), sums.join(""));
 }
 
 let order: Order;
@@ -66,4 +78,4 @@ try {
   process.stderr.write(`${error instanceof Error ? error.message : error}\n\n${USAGE}`);
   process.exit(2);
 }
-await packageAll(order);
+await release(order);

@@ -1,0 +1,32 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      matrix:
+        # The oldest that swarmd supports, and that of its packages.
+        node: [20, 24]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests build earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+          cache: npm
+      # CI=true would demand the lab, which needs root on Debian. On such a runner, use .ci/run.
+      - name: Run the checks, the unit tests and clusters of processes
+        run: env -u CI npm test -- --only check,unit,process
