@@ -22,6 +22,7 @@ interface UpFlags extends FromSwarmFlags {
   readonly network?: string;
   readonly package?: string;
   readonly restore?: string;
+  readonly securityUpdates?: boolean;
   readonly upgrade?: boolean;
   readonly user?: string;
 }
@@ -66,6 +67,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
     labels: parseLabels(flags.label),
     restore: flags.restore === undefined ? null : readRecoveryFile(flags.restore),
     opensFirewall: flags.openFirewall === true,
+    wantsSecurityUpdates: flags.securityUpdates === true,
     isDryRun: flags.dryRun === true,
     isSure: flags.yes === true,
   };
@@ -102,6 +104,7 @@ export function addUpCommand(program: Command, context: CliContext): void {
       "--restore <file>",
       "restore the cluster and its data on new hosts, from this recovery file",
     )
+    .option("--security-updates", "turn on automatic security updates, except for Docker Engine")
     .option("--upgrade", "also upgrade swarmd on these hosts, as swarmd upgrade does")
     .option("--user <name>", "user for hosts that are listed without one")
     .option("-y, --yes", "do not prompt for confirmation")

@@ -34,7 +34,7 @@ export function addFromSwarmFlags(command: Command): void {
     );
   const options = [
     new Option("--from-swarm", "take over the Docker swarm on these hosts").conflicts([
-      ...["apiAddr", "label", "managers", "network", "restore", "upgrade"],
+      ...["apiAddr", "label", "managers", "network", "restore", "securityUpdates", "upgrade"],
     ]),
     new Option("--back", "with --from-swarm: let the swarm run the services again").conflicts(
       "finish",

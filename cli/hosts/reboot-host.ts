@@ -1,7 +1,11 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
-import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../src/model/state/reboot.ts";
+import {
+  REBOOT_DUE_LABEL,
+  REBOOT_LABEL,
+  REBOOT_REQUIRED_FILE,
+} from "../../src/model/state/reboot.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait } from "../follow.ts";
@@ -22,7 +26,7 @@ const AGAIN = "The reboot has stopped. Run the command again to continue";
 const BOOT = `started=$(sed 's/.*) //' /proc/1/stat | cut -d ' ' -f 20)
 echo "$(cat /proc/sys/kernel/random/boot_id)/$started"`;
 /** Debian and Ubuntu create the file. Fedora and its relatives have the program. */
-const IS_NEEDED = `if [ -e /run/reboot-required ] ||
+const IS_NEEDED = `if [ -e ${REBOOT_REQUIRED_FILE} ] ||
   { command -v needs-restarting && ! needs-restarting -r; } >/dev/null
 then echo needed; fi`;
 /** The delay lets ssh return first. */

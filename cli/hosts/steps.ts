@@ -101,6 +101,31 @@ rm -f ${path}
 `;
 }
 
+/**
+ * An update of the Engine restarts all containers of a host, and the timers of all hosts fire in the same
+ * hour. So the exceptions are written before the program is installed. Each matches the start of a name.
+ */
+export const ENABLE_SECURITY_UPDATES = `set -e
+command -v apt-get >/dev/null || { echo 'it has no apt: use the tools of its distribution' >&2; exit 1; }
+${APT}
+file=/etc/apt/apt.conf.d/52swarmd-security-updates
+cat >$file~ <<'END'
+// Written by swarmd up. Update Docker Engine yourself, on one drained host at a time.
+APT::Periodic::Update-Package-Lists "1";
+APT::Periodic::Unattended-Upgrade "1";
+Unattended-Upgrade::Package-Blacklist { "docker"; "moby-"; "containerd"; "runc$"; };
+END
+sync $file~
+mv $file~ $file
+install unattended-upgrades
+for name in Enable Update-Package-Lists Unattended-Upgrade; do
+  if [ "$(apt-config shell value APT::Periodic::$name)" = "value='0'" ]; then
+    echo "another file in /etc/apt sets APT::Periodic::$name to 0" >&2; exit 1
+  fi
+done
+systemctl enable --now apt-daily.timer apt-daily-upgrade.timer 1>&2
+`;
+
 const SETTINGS = "/etc/swarmd/swarmd.yaml";
 
 /** Prints the daemon's settings. A daemon would refuse to start with a setting that it does not know. */

@@ -33,9 +33,15 @@ import { recordRoutes } from "./record.ts";
 import type { RemoteHost } from "./remote-host.ts";
 import { findRestored, foundFromBucket } from "./restore.ts";
 import { withHost } from "./routes.ts";
+import {
+  enableSecurityUpdates,
+  offerSecurityUpdates,
+  SECURITY_UPDATES,
+  type SecurityUpdateOptions,
+} from "./security-updates.ts";
 import { upgradeAll } from "./upgrade.ts";
 
-export interface UpOptions extends FirewallOptions {
+export interface UpOptions extends FirewallOptions, SecurityUpdateOptions {
   readonly wish: Wish;
   readonly packages: PackageSource;
   /** The name of the Docker context for the cluster. */
@@ -49,6 +55,8 @@ export interface UpOptions extends FirewallOptions {
 /** Without `--address`, a key has the addresses that the managers advertise, which may be private. */
 const ACCESS_HINT =
   "To give a user access: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > NAME.tar\n";
+const NO_UPDATES =
+  "the cluster runs, but some hosts get no security updates: fix the cause, and use --security-updates";
 
 /** Makes one cluster of the hosts, or adds what is missing. */
 export async function up(context: CliContext, fleet: Fleet, options: UpOptions): Promise<void> {
@@ -75,9 +83,12 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     if (cluster !== null)
       await warnIfUnencrypted(context, cluster.manager, publicJoiners(shown, usable));
     if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);
+    if (options.wantsSecurityUpdates) context.out(`The listed hosts get ${SECURITY_UPDATES}.\n`);
     if (options.isDryRun) return;
     if (!isIdle(shown) && !options.isSure) await confirmPlan(context, "Continue?", firewalls);
+    const toUpdate = await offerSecurityUpdates(context, fleet.stillIn(seen), options);
     await installPrograms(fleet, shown, packages);
+    const areUpdatesOn = await enableSecurityUpdates(context, fleet, toUpdate);
     const ready = fleet.stillIn(seen);
     // If hosts have failed, others become managers.
     const isComplete = ready.length === shown.hosts.length;
@@ -99,6 +110,7 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     const hasGrown = cluster !== null && plan.hosts.some(({ nodeId }) => nodeId === "");
     // --yes has agreed to the plan for the hosts, which moves no task.
     if (hasGrown) await offerRebalance(context, joined.manager, options.isSure ? "tell" : "ask");
+    if (!areUpdatesOn) throw new CliError(NO_UPDATES);
   } finally {
     cluster?.manager.close();
   }

@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
@@ -17,6 +18,7 @@ import { ImageStore } from "../../images/store.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
 import { ImageTaker, type NodeImages } from "../../images/taker.ts";
 import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
+import { REBOOT_REQUIRED_FILE } from "../../model/state/reboot.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
@@ -278,6 +280,7 @@ export class ClusterNode {
         engineInfo,
         requests,
         ownResources,
+        needsReboot: () => existsSync(REBOOT_REQUIRED_FILE),
         certificatePem: () => new X509Certificate(identity.current().certPem).toString(),
         clock,
         rng,

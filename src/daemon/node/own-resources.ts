@@ -33,6 +33,7 @@ export interface OwnFacts {
   readonly ownResources: () => readonly GenericResourceSpec[];
   /** The certificate on the disk, without its chain. */
   readonly certificatePem: () => string;
+  readonly needsReboot: () => boolean;
 }
 
 /** Where the daemon listens, as HOST:PORT. */
@@ -45,12 +46,12 @@ export interface OwnAddresses {
 }
 
 /**
- * Adds the daemon's settings and its certificate to the node's description. Own resources replace those
+ * Adds the daemon's settings and its own facts to the node's description. Own resources replace those
  * of the same kind that the Engine reports.
  */
 export function withSettings(
   agent: AgentPort,
-  { ownResources, certificatePem }: OwnFacts,
+  { ownResources, certificatePem, needsReboot }: OwnFacts,
   { listenAddr, apiAddr, httpAddr }: OwnAddresses,
 ): AgentPort {
   return {
@@ -64,6 +65,7 @@ export function withSettings(
         ...all,
         listenAddr,
         certificatePem: certificatePem(),
+        ...(needsReboot() && { needsReboot: true }),
         ...(apiAddr !== "" && { apiAddr }),
         ...(httpAddr !== "" && { httpAddr }),
       };

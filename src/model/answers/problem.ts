@@ -23,6 +23,7 @@ export type ProblemKind =
   | "managers"
   | "host"
   | "drained-host"
+  | "reboot"
   | "disk"
   | "network"
   | "tasks"

@@ -112,6 +112,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
       certificatePem: boundedText(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
     }),
     ...(fields["isEngineLost"] === true && { isEngineLost: true }),
+    ...(fields["needsReboot"] === true && { needsReboot: true }),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
     ...diskOf(fields["disk"]),

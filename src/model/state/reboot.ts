@@ -12,3 +12,6 @@ export const REBOOT_DUE_LABEL = "swarmd.reboot.due";
 export function isRebooting(node: Pick<Node, "spec"> | null | undefined): boolean {
   return node?.spec.Labels?.[REBOOT_LABEL] !== undefined && node.spec.Availability !== "active";
 }
+
+/** Updates of Debian and Ubuntu create this file if they need a reboot. */
+export const REBOOT_REQUIRED_FILE = "/run/reboot-required";

@@ -83,6 +83,8 @@ export interface NodeDescription extends Abilities {
   readonly siteFaults?: Readonly<Record<string, SiteFault>>;
   /** The Engine has not answered for some time, so the node takes no tasks. */
   readonly isEngineLost?: true;
+  /** An installed update of the host takes effect only after a reboot. */
+  readonly needsReboot?: true;
   /** It is reported again when its use has changed by one percent. Absent: unknown. */
   readonly disk?: Disk;
   /** Absent if the node has no overlay networks. */

@@ -7,6 +7,7 @@ import { isUnexamined } from "../../../src/control/core/problems/unexamined.ts";
 import type { BackupView } from "../../../src/model/answers/bucket-views.ts";
 import type { SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { Problem } from "../../../src/model/answers/problem.ts";
+import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import type { Release } from "../../../src/model/state/release-rows.ts";
 import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
 import { completedText, rolledBackText } from "../../../src/model/state/update-text.ts";
@@ -373,6 +374,15 @@ t.test("an Engine that does not answer is a problem of its host", async t => {
   const empty = new Cluster({ spec: aSpec("web", { Mode: { Replicated: { Replicas: 0 } } }) });
   t.match(empty.setNode("w1", { description: lost }).lines(), [/^urgent: Docker Engine on w1/]);
   t.same(empty.setNode("w1", { spec: { ...spec, Availability: "drain" } }).lines(), []);
+});
+
+t.test("a host that reports the need for a reboot has a note", async t => {
+  const description = readNodeDescription({
+    ...aNode({ id: "w1" }).description,
+    needsReboot: true,
+  });
+  const cluster = new Cluster().add().setNode("w1", { description });
+  t.match(cluster.lines(), [/^note: Host w1 needs a reboot/]);
 });
 
 t.test("a receiver that fails is a problem", async t => {

@@ -142,13 +142,14 @@ t.test("the resources of the setting join those of the Engine", async t => {
   t.same(
     await withSettings(
       agent,
-      { ownResources: () => [disk], certificatePem: () => "PEM" },
+      { ownResources: () => [disk], certificatePem: () => "PEM", needsReboot: () => true },
       addresses,
     ).describe(),
     {
       ...described([fan, disk]),
       listenAddr: addresses.listenAddr,
       certificatePem: "PEM",
+      needsReboot: true,
     },
   );
 });

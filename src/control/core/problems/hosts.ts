@@ -43,7 +43,8 @@ export function hostProblems(
   for (const node of view.table("nodes").all()) {
     const isAway = away.has(node.id);
     if (node.status.state === "ready" && !isAway) {
-      problems.push(engineProblem(view, node), diskProblem(view, node), openReboot(view, node));
+      const reboot = openReboot(view, node) ?? neededReboot(view, node);
+      problems.push(engineProblem(view, node), diskProblem(view, node), reboot);
       continue;
     }
     const effects = [
@@ -149,6 +150,21 @@ function openReboot(view: StateView, node: Node): Problem | null {
     detail: "the host starts no tasks. If the command no longer runs, repeat it",
     command: `swarmd host reboot ${name}`,
     link: `#/hosts/${node.id}`,
+    owner: "",
+  };
+}
+
+function neededReboot(view: StateView, { id, description }: Node): Problem | null {
+  if (description?.needsReboot !== true) return null;
+  const name = nodeHostname(view, id);
+  return {
+    key: `needs-reboot/${id}`,
+    kind: "reboot",
+    level: "note",
+    text: `Host ${name} needs a reboot`,
+    detail: "an installed update, such as a new kernel, is not in use yet",
+    command: "swarmd host reboot --all --if-needed",
+    link: `#/hosts/${id}`,
     owner: "",
   };
 }
