@@ -84,6 +84,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .description("Remove the services, networks, secrets and configs of the project")
     .argument("[service...]", "remove only these services")
     .option("-v, --volumes", "also remove its named and anonymous volumes, with all their data")
+    .addOption(interruptJobsFlag())
     .addOption(timeoutFlag())
     .action(async (services: string[], flags: DownFlags) =>
       (await load()).down(context, project(), services, flags),

@@ -113,7 +113,10 @@ async function update(
   context.out(`${id}\n`);
   if (!isNew) context.warn(`${noun} ${Spec.Name} has this content already`);
   if (flags.detach === true || services.length === 0) return;
-  await waitForServices(context, services, flags);
+  await waitForServices(context, services, flags).catch((error: unknown) => {
+    context.warn(`${noun} ${Spec.Name} keeps its new content`);
+    throw error;
+  });
 }
 
 function pretty({ ID, Spec, CreatedAt, UpdatedAt }: ApiObject): string {

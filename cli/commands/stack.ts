@@ -73,8 +73,8 @@ async function remove(
   const waits = detachOff === true || timeout !== undefined;
   await changeEach(context, stacks, async stack => {
     const removed = await removeAll(context, stack);
-    if (removed === 0) context.warn(`Nothing found in stack: ${stack}`);
-    else if (waits) await untilGone(context, stack, timeout);
+    if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
+    else if (waits) await untilGone(context, stack, timeout, removed);
   });
 }
 

@@ -6,15 +6,15 @@ import { dictOf } from "../compose-file/core/dict.ts";
 import { volumeOf } from "../compose-file/core/model.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { removeAll, untilGone } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
 import { isAnonymousVolume } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import { deployedSpecs, openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
 
-export interface DownFlags {
+export interface DownFlags extends JobWaitFlags {
   readonly volumes?: boolean;
-  readonly timeout?: string;
 }
 
 /**
@@ -55,9 +55,11 @@ export async function down(
   const quietly = { input: context.input, warn: () => undefined };
   const project = options.volumes === true ? await openProject(quietly, flags) : null;
   const stack = project?.name ?? (await projectName(context, flags));
+  await waitForJobs(context, stack, options);
   const { specs } = await statusOf(context, stack);
-  if ((await removeAll(context, stack)) === 0) context.warn(`Nothing found in stack: ${stack}`);
-  await untilGone(context, stack, options.timeout);
+  const removed = await removeAll(context, stack);
+  if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
+  await untilGone(context, stack, options.timeout, removed);
   const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
   const own = project === null ? [] : all.filter(ownerTest(project, specs));
   const kept = all
@@ -77,14 +79,15 @@ async function removeServices(
   context: CliContext,
   flags: ProjectFlags,
   names: readonly string[],
-  { volumes, timeout }: DownFlags,
+  options: DownFlags,
 ): Promise<void> {
-  if (volumes === true) {
+  if (options.volumes === true) {
     const remedy = "Remove the services without it, and then their volumes: swarmd volume rm";
     throw new CliError(`--volumes is for the whole project. ${remedy}`, EXIT_USAGE);
   }
   const client = context.client();
   const stack = await projectName(context, flags);
+  await waitForJobs(context, stack, options);
   const ids: string[] = [];
   for (const { Name } of new Set(await deployedSpecs(context, stack, names))) {
     const { ID } = await client.get<ApiService>(`/services/${Name}`);
@@ -92,5 +95,5 @@ async function removeServices(
     await client.call("DELETE", `/services/${ID}`);
     ids.push(ID);
   }
-  await untilGone(context, stack, timeout, ids);
+  await untilGone(context, stack, options.timeout, ids, true);
 }

@@ -4,7 +4,7 @@ import { ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
-import type { ApiNode, ApiTask } from "../types.ts";
+import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { stackApi } from "./api.ts";
 import { removeStack } from "./requests/remove.ts";
 
@@ -16,13 +16,14 @@ export function ofStack(stack: string, more: readonly string[] = []): string | u
  * Tasks of a removed service exist until their nodes have stopped them. A node that is down cannot,
  * so the wait ends when only such tasks are left.
  *
- * @param serviceIds - absent: all services of the stack.
+ * @param removed - the ids of the removed objects. With `isPart`, the other services of the stack stay.
  */
 export function untilGone(
   context: CliContext,
   stack: string,
   timeout: string | undefined,
-  serviceIds?: readonly string[],
+  removed: readonly string[],
+  isPart = false,
 ): Promise<void> {
   const client = context.client();
   const query = { filters: ofStack(stack) };
@@ -30,9 +31,16 @@ export function untilGone(
   return follow(context, { afterwards, timeout }, async () => {
     const tasks = await client.get<ApiTask[]>("/tasks", query);
     const live = tasks
-      .filter(({ ServiceID }) => serviceIds?.includes(ServiceID) ?? true)
+      .filter(({ ServiceID }) => !isPart || removed.includes(ServiceID))
       .filter(({ Status }) => !isTerminal(Status.State as TaskState));
     if (live.length === 0) return;
+    // The tasks of another user's deployment would never stop.
+    const services = isPart ? [] : await client.get<ApiService[]>("/services", query);
+    const again = services.find(({ ID }) => !removed.includes(ID));
+    if (again !== undefined)
+      throw new CliError(
+        `${again.Spec.Name} was deployed meanwhile: swarmd stack history ${stack}`,
+      );
     const nodes = await client.get<ApiNode[]>("/nodes");
     const down = nodes.filter(({ Status }) => Status.State === "down");
     const isLost = ({ NodeID }: ApiTask): boolean => down.some(({ ID }) => ID === NodeID);
@@ -53,13 +61,17 @@ function lostText(stack: string, live: readonly ApiTask[], down: readonly ApiNod
   );
 }
 
-/** Returns the number of objects that the stack had. */
-export async function removeAll(context: CliContext, stack: string): Promise<number> {
+/** Returns the ids of the objects that the stack had. */
+export async function removeAll(context: CliContext, stack: string): Promise<readonly string[]> {
   let failed = 0;
-  const found = await removeStack(
+  const found: string[] = [];
+  await removeStack(
     stackApi(context.client()),
     stack,
-    ({ kind, name }) => context.out(`Removing ${kind} ${name}\n`),
+    ({ kind, id, name }) => {
+      found.push(id);
+      context.out(`Removing ${kind} ${name}\n`);
+    },
     ({ kind, id }, error) => {
       if (!(error instanceof ApiError)) throw error;
       context.warn(`Failed to remove ${kind} ${id}: ${error.message}`);

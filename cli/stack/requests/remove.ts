@@ -18,20 +18,18 @@ export interface Member {
   readonly name: string;
 }
 
-/** Removes everything that can be removed. `onFailure` gets the rest. Returns the number of members. */
+/** Removes everything that can be removed. `onFailure` gets the rest. */
 export async function removeStack(
   api: Pick<StackApi, "get" | "remove">,
   stack: string,
   onRemoval: (member: Member) => void,
   onFailure: (member: Member, error: Error) => void,
-): Promise<number> {
+): Promise<void> {
   const filters = JSON.stringify({ label: { [`${STACK_LABEL}=${stack}`]: true } });
-  let found = 0;
   for (const kinds of KINDS) {
     const rows = (await api.get(`/${kinds}`, { filters })) as readonly Row[];
     for (const { ID, Id = "", Name = "", Spec } of rows) {
       const member = { kind: kinds.slice(0, -1), id: ID ?? Id, name: Spec?.Name ?? Name };
-      found += 1;
       onRemoval(member);
       try {
         await api.remove(`/${kinds}/${member.id}`);
@@ -41,5 +39,4 @@ export async function removeStack(
       }
     }
   }
-  return found;
 }

@@ -152,6 +152,7 @@ const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
   ["compose -f FILE up --timeout", SAME_RELEASE],
   ["compose -f FILE up -d --wait --wait-timeout", RELEASE],
   ["compose -f FILE down --timeout", REMOVAL],
+  ["compose -f FILE down --timeout", [JOB[0], { ...JOB[1], ...tasks("shutdown") }, JOB[2]]],
   ["node drain --wait w1 --timeout", [tasks("running"), tasks("shutdown"), /Draining continues/]],
   ["node drain --move-data w1", MOVING],
   ["host rm w1 --timeout", LEAVING],
@@ -322,4 +323,15 @@ t.test("a rebalance continues after the moves of another one", async t => {
   ];
   const { out } = await run(t, "service rebalance -y", work, "finish");
   t.match(out, /api\.1 has left w1\n.*web\.1 has left w1\n$/s);
+});
+
+t.test("a removal does not wait for the tasks of a later deployment", async t => {
+  const again = { "GET /services": [{ ID: "next", Spec: { Name: "shop_web" } }] };
+  const ran = await run(t, "compose -f FILE down", [REMOVAL[0], again, REMOVAL[2]], "finish");
+  t.match(failure(ran), /shop_web was deployed meanwhile/);
+});
+
+t.test("secret update says what it has changed, if its services fail", async t => {
+  const { err } = await run(t, "secret update key FILE", SERVICE, "interrupt");
+  t.match(err, "secret key keeps its new content");
 });
