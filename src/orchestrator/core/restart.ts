@@ -255,7 +255,15 @@ function followsData(draft: ServiceDraft, task: Task): boolean {
 function isLost(draft: ServiceDraft, task: Task): boolean {
   if (draft.isStateful && isUnplaced(task)) return false;
   if (isUnplaced(task) && staysForFirstRun(draft.view, task)) return false;
-  return task.nodeId !== "" && !keepsTasks(nodeOf(draft.view, task.nodeId));
+  const node = nodeOf(draft.view, task.nodeId);
+  return task.nodeId !== "" && (outlastsDrain(draft, task) ? isGone(node) : !keepsTasks(node));
+}
+
+/** A project's job, such as a migration, may not bear being stopped half-way. Swarm mode stops others. */
+function outlastsDrain({ service }: ServiceDraft, { status }: Task): boolean {
+  const { isCompose, isJob, schedule, oneOff } = readService(service.spec);
+  const isStep = isCompose && isJob && schedule === null && oneOff === null;
+  return isStep && ["starting", "running"].includes(status.state);
 }
 
 function staysForFirstRun(

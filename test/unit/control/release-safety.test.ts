@@ -32,6 +32,12 @@ async function addIngress(cluster: ProjectCluster): Promise<void> {
   await cluster.call("network.create", { id: cluster.newId(), spec });
 }
 
+async function rotateToken(cluster: ProjectCluster, content: string): Promise<string> {
+  const spec = { Name: "token", Data: btoa(content) };
+  const args = { id: cluster.newId(), table: "secrets", spec, rolls: true } as const;
+  return (await cluster.call("object.revise", args)).id;
+}
+
 function labelsOf({ store }: ProjectCluster, name: string) {
   return store.view.serviceByName(`shop_${name}`)?.spec.Labels;
 }
@@ -57,11 +63,7 @@ t.test("a renamed service starts after the old one has ended, also in a rollback
 
 t.test("a rollback brings back code, and neither external secrets nor tokens", async t => {
   const cluster = new ProjectCluster();
-  const rotate = async (content: string): Promise<string> => {
-    const spec = { Name: "token", Data: btoa(content) };
-    const args = { id: cluster.newId(), table: "secrets", spec, rolls: true } as const;
-    return (await cluster.call("object.revise", args)).id;
-  };
+  const rotate = (content: string) => rotateToken(cluster, content);
   const up = (image: string, auth: string) =>
     cluster.up({ web: { image, secret: "token" } }, { RegistryAuth: { shop_web: auth } });
   const present = (): readonly unknown[] => {
@@ -300,4 +302,32 @@ t.test("a rollback that needs the place of a task is refused without its image",
   cluster.missing.clear();
   await cluster.rollBack();
   t.same(cluster.pass().runs(), Array(3).fill("web web:1"));
+});
+
+t.test("a job counts from its assignment on, and a drain lets it finish", async t => {
+  const cluster = new ProjectCluster();
+  cluster.busy.add("app:1");
+  await cluster.up({ migrate: { isJob: true } });
+  cluster.settle();
+  t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);
+  const [task] = cluster.pass(2).store.view.table("tasks").unordered();
+  cluster.setNode(task?.nodeId ?? "", "ready", "drain");
+  cluster.pass(5).busy.clear();
+  t.match(await cluster.pass(5).history(), [/^1 compose up, deployed/]);
+});
+
+t.test("a broken release returns although an external secret has changed meanwhile", async t => {
+  const cluster = new ProjectCluster();
+  await rotateToken(cluster, "old");
+  await cluster.up({ web: { secret: "token" } });
+  await cluster.pass(10).up({ web: { secret: "token", image: "app:bad" } });
+  await rotateToken(cluster, "new");
+  t.same(cluster.pass(40).runs(), ["web app:1"]);
+});
+
+t.test("a release does not wait for the times of a clock that was ahead", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ web: {} });
+  cluster.pass(2).changeLeader(-3_600_000);
+  t.match(await cluster.pass(10).history(), [/^1 compose up, deployed/]);
 });

@@ -1,4 +1,5 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Change, RowEvent } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
@@ -19,7 +20,7 @@ import { checkReferences } from "../conflicts/references.ts";
 import { isStep, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { type ReleaseProgress, releaseProgressOf } from "./progress.ts";
 import { isJobRunning } from "./running-jobs.ts";
-import { stepChanges, stepsBackTo } from "./steps.ts";
+import { specsToRestore, stepChanges, stepsBackTo } from "./steps.ts";
 
 /**
  * Watches each new release until its services work or one fails, and then returns the stack to the last
@@ -100,16 +101,21 @@ function isRemoved(view: StateView, { stack, services }: Release): boolean {
   return !isThere && servicesOfStack(view, stack).length === 0;
 }
 
-/** A service to which another client has given other tasks since says nothing about the release. */
+/**
+ * A service to which another client has given other tasks since says nothing about the release. With only a
+ * new version of an external secret, it still runs the release's code.
+ */
 function resultsOf(
   view: StateView,
-  { services, watched }: Release,
+  release: Release,
   nowMs: number,
 ): readonly (ReleaseProgress & { readonly service: Service })[] {
+  const { services, watched } = release;
   return services.flatMap(spec => {
     const service = watched.includes(spec.Name) ? view.serviceByName(spec.Name) : undefined;
     if (service === undefined) return [];
-    if (sameTasks(service.spec, spec))
+    const isSame = (one: NamedSpec): boolean => sameTasks(service.spec, one);
+    if (isSame(spec) || specsToRestore(view, { ...release, services: [spec] }).some(isSame))
       return { ...releaseProgressOf(view, service, nowMs), service };
     const { state = "", message = "" } = service.updateStatus ?? {};
     const hasGivenUp = state.startsWith("rollback") && authorOf(service) === null;

@@ -16,7 +16,10 @@ import { servicesOfStack } from "./history.ts";
 export function isJobRunning(view: StateView, service: Service): boolean {
   if (!readService(service.spec).isJob || isScheduled(service)) return false;
   return view.tasksOfService(service.id).some(({ desiredState, status, nodeId }) => {
-    const hasProcess = status.pid > 0 || ["starting", "running"].includes(status.state);
+    // A node reports the start only after a moment.
+    const isUnreported = status.state === "assigned" && status.err === "";
+    const hasProcess =
+      isUnreported || status.pid > 0 || ["starting", "running"].includes(status.state);
     const isLive = desiredState === "complete" && !isTerminal(status.state);
     return isLive && hasProcess && !isGone(nodeOf(view, nodeId));
   });

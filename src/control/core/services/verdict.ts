@@ -33,6 +33,8 @@ const RECOVERY_MS = 30_000;
 const STEP_MS = 10 * MS_PER_MINUTE;
 /** A worker opens no port, so only its time tells it from a step. */
 const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
+/** Followers judge too, by their own clocks. */
+const SKEW_MS = MS_PER_MINUTE;
 
 interface Outcome extends Pick<ServiceVerdict, "state" | "reason"> {
   /** Of a `short` service: a task is unhealthy, or has missed the deadline for its start. */
@@ -71,7 +73,7 @@ export function verdictOf(view: StateView, service: Service, nowMs: number): Ver
   const done = slots.flatMap(slot => workOf(draft, slot) ?? []);
   const lacking = slots.flatMap(slot => slot.wanted).filter(task => !isServing(view, task));
   const missing = isJob || isScheduled(service) ? 0 : Math.max(0, wanted - running - done.length);
-  const isShort = missing > 0 && nowMs - shortSinceMs(draft, lacking) >= SHORT_MS;
+  const isShort = missing > 0 && nowMs - past(shortSinceMs(draft, lacking), nowMs) >= SHORT_MS;
   const loops = isScheduled(service) ? [] : slots.flatMap(slot => loopOf(draft, slot) ?? []);
   const evidence = { running, wanted, done, lacking, isShort, loops };
   const present = slots.flatMap(slot => {
@@ -80,6 +82,11 @@ export function verdictOf(view: StateView, service: Service, nowMs: number): Ver
     return own.some(isLive) || needsTask(draft, slot) ? [own] : [];
   });
   return { ...evidence, missing, ...judge(draft, present, evidence) };
+}
+
+/** What a wrong clock has dated in the future counts as long ago, so that nothing waits for it. */
+function past(atMs: number, nowMs: number): number {
+  return atMs > nowMs + SKEW_MS ? 0 : atMs;
 }
 
 export function works({ state }: Pick<ServiceVerdict, "state">): boolean {
@@ -108,13 +115,13 @@ function loopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Task | 
   for (const task of wanted) {
     const crashes = tasks
       .filter(one => one.specVersion === task.specVersion)
-      .filter(one => hasCrashed(view, one) && nowMs - one.endedAtMs < RECENT_MS);
+      .filter(one => hasCrashed(view, one) && nowMs - past(one.endedAtMs, nowMs) < RECENT_MS);
     // Only a restart makes a crash part of a loop. The history may be too short to count them.
     const count = Math.max(crashes.filter(one => one !== task).length, task.fastFailures ?? 0);
     if (count < LOOP_CRASHES || hasEndedWell(view, task)) continue;
     const isUp = task.status.state === "running" && task.runningSinceMs > 0;
     const proofMs = Math.max(RECOVERY_MS, ...crashes.map(one => 2 * ranMs(one)));
-    if (!isUp || nowMs - task.runningSinceMs < proofMs) return crashes.at(-1) ?? null;
+    if (!isUp || nowMs - past(task.runningSinceMs, nowMs) < proofMs) return crashes.at(-1) ?? null;
   }
   return null;
 }
@@ -160,7 +167,8 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const { isJob, isGlobal, update } = readService(service.spec);
   const wanted = isGlobal ? replicas.length : evidence.wanted;
   // The tasks of a new global service may not exist yet.
-  const emptyUntilMs = isGlobal && wanted === 0 ? service.updatedAtMs + update.monitorMs : 0;
+  const emptyUntilMs =
+    isGlobal && wanted === 0 ? past(service.updatedAtMs, nowMs) + update.monitorMs : 0;
   if (isJob) {
     if (outcomeOfJob(view, service, nowMs) === "complete")
       return { state: "done", reason: "completed" };
@@ -178,7 +186,10 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const wakeAtMs = up
     .filter(own => !own.some(task => hasEndedWell(view, task)))
     .flatMap(own => own.filter(serves))
-    .reduce((ms, task) => Math.max(ms, task.runningSinceMs + update.monitorMs), emptyUntilMs);
+    .reduce(
+      (ms, task) => Math.max(ms, past(task.runningSinceMs, nowMs) + update.monitorMs),
+      emptyUntilMs,
+    );
   if (nowMs < wakeAtMs) return { state: "starting", reason, wakeAtMs };
   return { state: done > 0 && up.length === 0 ? "done" : "ready", reason };
 }
