@@ -1,13 +1,21 @@
-import { portsToTakeOver } from "../../model/service/listening.ts";
+import { portsToTakeOver, reportsListening } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
-import type { ServiceDraft } from "./draft.ts";
+import type { ServiceDraft, Slot } from "./draft.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 
+/** An added replica must not get requests before it listens either. Another replica shows the ports. */
+function servingSlot(draft: ServiceDraft): Slot | undefined {
+  const settings = readService(draft.service.spec);
+  if (draft.kind !== "number" || !settings.startsFirst || !reportsListening(settings))
+    return undefined;
+  return draft.slots().find(({ wanted }) => wanted.some(task => isUp(draft.view, task)));
+}
+
 /** The ports on which a new task must listen before it replaces the one that runs in the slot. */
 export function portsToAwait(draft: ServiceDraft, key: string, version: number): readonly number[] {
-  const { tasks = [], wanted = [] } = draft.slot(key) ?? {};
+  const { tasks = [], wanted = [] } = draft.slot(key) ?? servingSlot(draft) ?? {};
   const listening = wanted.find(task => isUp(draft.view, task))?.status.listening;
   if (listening === undefined || updatePolicyOf(draft.service).order !== "start-first") return [];
   const spec = draft.specOf(version);

@@ -4,7 +4,7 @@ import { EXPOSE_LABEL } from "../../../src/model/service/options/exposed-ports.t
 import type { Task } from "../../../src/model/state/rows.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { compareByAge } from "../../../src/orchestrator/core/draft.ts";
-import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
+import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
 
 const WEB = { port: 8080, startsFirst: true } as const;
@@ -81,4 +81,12 @@ t.test("exposed ports change no project of 0.3, and wait for its managers", asyn
 t.test("managers take only ports from a node's report", async t => {
   const said = { ...aStatus("running"), listening: [80, "x", -1, 443] };
   t.same(readTaskStatus("running", said).listening, [80, 443]);
+});
+
+t.test("an added replica awaits the ports of the others", async t => {
+  const cluster = await deployed();
+  const Services = [{ ...projectSpec("web", WEB), Mode: { Replicated: { Replicas: 2 } } }];
+  await cluster.up({}, { Services });
+  t.match(newest(cluster), { slot: 2, awaitedPorts: [80] });
+  t.same(cluster.pass(10).runs(), ["web app:1", "web app:1"]);
 });
