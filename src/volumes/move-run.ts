@@ -27,6 +27,9 @@ const LIVE_ROUNDS_MAX = 3;
 /** A copy breaks when one of the daemons restarts. It goes on where it was. */
 const ATTEMPTS_MAX = 3;
 const RETRY_MS = 1_000;
+/** Together an hour, after which the node removes a stage by itself. */
+const DISCARDS_MAX = 120;
+const DISCARD_RETRY_MS = 30_000;
 
 /** Takes one move from its present phase to its end (docs/design/volumes.md). */
 export class MoveRun {
@@ -66,12 +69,24 @@ export class MoveRun {
     leading.throwIfAborted();
     const { names, phase, message } = this.#deps.store.view.table("moves").get(this.#id) ?? {};
     logger.info("a move of volumes has ended", { volumes: names, phase, message });
-    await this.#jobs
-      .run(this.#toId, { action: "discard", stageId: this.#id }, leading)
-      .catch((error: unknown) => {
-        leading.throwIfAborted();
-        logger.warn("the node removes the rest of a move later", { error: errorMessage(error) });
-      });
+    await this.discardStage(leading);
+  }
+
+  /** A stage can be as large as its volumes, and what has failed the move often fails this too. */
+  async discardStage(signal: AbortSignal): Promise<void> {
+    const { clock, store, logger } = this.#deps;
+    for (let attempt = 0; attempt < DISCARDS_MAX; attempt += 1) {
+      if (store.view.table("nodes").get(this.#toId) === undefined) return;
+      try {
+        await this.#jobs.run(this.#toId, { action: "discard", stageId: this.#id }, signal);
+        return;
+      } catch (error) {
+        signal.throwIfAborted();
+        if (attempt === 0)
+          logger.warn("the node removes the rest of a move later", { error: errorMessage(error) });
+      }
+      await sleep(clock, DISCARD_RETRY_MS, signal);
+    }
   }
 
   /** Throws if the move has ended, for example because it was canceled. */

@@ -1,4 +1,5 @@
 import { aborted, TaskGroup } from "../base/async.ts";
+import { MS_PER_HOUR } from "../base/units.ts";
 import { isHolding, isUnderWay } from "../model/volumes/moves.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { MoveRun, type MoverDeps } from "./move-run.ts";
@@ -27,6 +28,11 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
     }
     return null;
   };
+  // The last leader may have died before it had these removed.
+  for (const move of store.view.table("moves").unordered()) {
+    if (isUnderWay(move) || deps.clock.nowMs() - move.updatedAtMs > MS_PER_HOUR) continue;
+    group.start("stage", inner => new MoveRun(move, deps).discardStage(inner));
+  }
   const duty = { tables: ["moves"], failure: "cannot start the moves of volumes", step } as const;
   group.start("moves", inner => onChanges(duty, deps, inner));
   await Promise.race([group.done, aborted(signal)]).finally(() => group.close());

@@ -4,6 +4,7 @@ import { readService } from "../service/read-service.ts";
 import { mostSlotsOf } from "../service/replicas.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
+import type { VolumeFields } from "../state/volume-rows.ts";
 import { readVolume } from "./read-volume.ts";
 
 /** Which services mount a local volume, and which therefore belong on one node. */
@@ -109,8 +110,14 @@ export function groupOf(
 ): VolumeGroup {
   const names = new Set(start);
   const users = new Map<string, VolumeUser>();
+  const orphans = new Set<string>();
   for (const name of names) {
-    for (const user of usersOf(view, name).flatMap(one => besideUser(view, one))) {
+    const own = usersOf(view, name);
+    for (const other of own.length > 0 || orphans.has(name) ? [] : orphanedWith(view, name)) {
+      orphans.add(other);
+      if (joins(other)) names.add(other);
+    }
+    for (const user of own.flatMap(one => besideUser(view, one))) {
       const key = `${user.service.id}.${user.slot}`;
       if (users.has(key) || readService(user.service.spec).isGlobal) continue;
       users.set(key, user);
@@ -121,6 +128,20 @@ export function groupOf(
   const isCovered = ({ service, slot }: VolumeUser): boolean =>
     slot !== null && users.has(`${service.id}.null`);
   return { names: [...names], users: [...users.values()].filter(user => !isCovered(user)) };
+}
+
+/** The kept volumes of a removed service stay together, because it may return, as after `compose down`. */
+function orphanedWith(view: StateView, name: string): readonly string[] {
+  const isKeptHome = (row: VolumeFields): boolean => {
+    const { state, owner } = readVolume(row);
+    return state === "home" && owner !== "plain" && row.serviceName !== "";
+  };
+  return view
+    .volumesNamed(name)
+    .filter(row => isKeptHome(row) && view.serviceByName(row.serviceName) === undefined)
+    .flatMap(({ serviceName, slot }) => view.volumesOfSlot(serviceName, slot))
+    .filter(row => isKeptHome(row) && usersOf(view, row.name).length === 0)
+    .map(row => row.name);
 }
 
 function besideUser(view: StateView, { service, slot }: VolumeUser): readonly VolumeUser[] {

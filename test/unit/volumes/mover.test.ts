@@ -6,9 +6,10 @@ import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../src/model/node/volume-work.ts";
 import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
+import { movingWith } from "../../../src/volumes/core/move-plan.ts";
 import { runMoves } from "../../../src/volumes/mover.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
-import { advanceUntil } from "../../support/virtual-run.ts";
+import { advanceUntil, elapse } from "../../support/virtual-run.ts";
 
 const LEADER = "n5";
 const SOURCE = { name: "data", obstacle: "", labels: {} };
@@ -97,4 +98,28 @@ t.test("the last copies are repeated together if the source saw a container", as
       ["wal", true, { names: ["data", "wal"], sinceMs: 3 }],
     ],
   );
+});
+
+t.test("the removal of a stage is repeated, also by the next leader", async t => {
+  const { sim, finish } = aStoppedMove(t);
+  for (const leader of ["first", "next"]) {
+    let discards = 0;
+    await finish((_, question) => {
+      if (question.kind !== "volume-job" || question.start?.action !== "discard") return null;
+      return { state: ++discards < 3 ? "failed" : "done" };
+    });
+    await elapse(sim.clock, 300_000);
+    t.equal(discards, 3, leader);
+  }
+});
+
+t.test("the kept volumes of a removed service still move together", async t => {
+  const sim = new DataCluster(1).deploy("db", { data: "keep", volumes: ["data", "wal"] });
+  sim
+    .deploy("web", { data: "keep", volumes: ["uploads"] })
+    .rest()
+    .remove("db")
+    .remove("web");
+  t.same(movingWith(sim.store.view, "n1", "data").names, ["data", "wal"], "while its task stops");
+  t.same(movingWith(sim.rest().store.view, "n1", "data").names, ["data", "wal"]);
 });
