@@ -75,7 +75,9 @@ export class BackupRun {
     signal.throwIfAborted();
     if (typeof result === "string") {
       logger.error("a backup has failed", { volumes: names, error: result });
-      return this.#write(({ failure }) => {
+      return this.#write(({ failure, generation }, i) => {
+        // A restore has replaced that data meanwhile, as after the loss of its host. A user may be waiting.
+        if (generation !== this.#rows[i]?.generation) return { run: null, isRequested: true };
         return { run: null, failure: { atMs, message: result, count: (failure?.count ?? 0) + 1 } };
       }, signal);
     }

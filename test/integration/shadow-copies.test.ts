@@ -172,6 +172,15 @@ t.test(
   },
 );
 
+t.test("a shadow copy outlasts both halves of a restart", { skip }, async t => {
+  const { disk, shadowCopy } = world(t);
+  let disturbances = 2;
+  disk.onCall = call => {
+    if (call === "pause" && disturbances-- > 0) throw new Error("it is restarting");
+  };
+  await t.resolves(shadowCopy());
+});
+
 for (const [what, change] of [
   ["files with the same size and time", REPLACE_BUILD],
   ["new holes", MAKE_HOLES],

@@ -21,7 +21,8 @@ import { type PauseDeps, whilePaused } from "./pause.ts";
 /** Its value is the name of the volume. Hosts have volumes with this label and these names. */
 const SHADOW_COPY_LABEL = "swarmd.still";
 const HASH_CHARS = 16;
-const ATTEMPTS_MAX = 2;
+/** One restart can spoil two attempts: by the stop, and by the start. */
+const ATTEMPTS_MAX = 3;
 /** Left for the services. */
 const SPARE_BYTES = 256 * MIB;
 

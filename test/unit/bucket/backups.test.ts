@@ -367,3 +367,21 @@ for (const data of ["keep", "stateful"] as const) {
     },
   );
 }
+
+t.test("a failed backup is repeated at once if its data was replaced meanwhile", async t => {
+  const { sim, lead, pass, done, node } = world(t);
+  lead();
+  await pass(1);
+  node.isSlow = true;
+  sim.store.put({ op: "patch", table: "backups", id: "data", fields: { isRequested: true } });
+  await pass(1);
+  sim.store.put({
+    op: "patch",
+    table: "backups",
+    id: "data",
+    fields: { generation: sim.clock.nowMs() },
+  });
+  Object.assign(node, { isSlow: false, error: "the host is lost" });
+  await elapse(sim.clock, 2_000);
+  t.equal(done("backup").length, 3);
+});
