@@ -27,6 +27,11 @@ export interface NotifyDeps extends DutyDeps {
   readonly call: CallWebhook;
 }
 
+interface NotifierDeps extends NotifyDeps {
+  readonly carrier: QuestionCarrier;
+  readonly raft: { readBarrier(signal: AbortSignal): Promise<void> };
+}
+
 /** What the leader knows about a receiver besides its row. */
 interface Line {
   readonly createdAtMs: number;
@@ -40,7 +45,7 @@ interface Line {
 
 /** Runs on the leader, and tells the receivers when problems begin and end. Idle without receivers. */
 export class Notifier {
-  readonly #deps: NotifyDeps & { readonly carrier: QuestionCarrier };
+  readonly #deps: NotifierDeps;
   readonly #damper: Damper;
   readonly #lines = new Map<string, Line>();
   #lasting: readonly Problem[] = [];
@@ -48,7 +53,7 @@ export class Notifier {
   #traffic: ReadonlyMap<string, Traffic> = new Map();
   #trafficDueMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: NotifyDeps & { readonly carrier: QuestionCarrier }) {
+  constructor(deps: NotifierDeps) {
     this.#deps = deps;
     this.#damper = new Damper(deps.clock.monoMs());
   }
@@ -152,6 +157,8 @@ export class Notifier {
     // A problem that has eased is recorded without a message.
     if (!isTestRequested && news.begun.length + news.ended.length === 0)
       return deepEqual(told, receiver.told) ? {} : { told };
+    // A leader that is cut off blames the others. It could not record that, so nobody would send the end.
+    await this.#deps.raft.readBarrier(signal);
     const origin = { from: nodeHostname(store.view, nodeId), atMs: clock.nowMs() };
     const message = { ...news, ...origin, ...(isTestRequested && { isTest: isTestRequested }) };
     const refusal = await deliver(requestFor(format, url, message), this.#deps, signal);

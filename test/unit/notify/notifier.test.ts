@@ -29,6 +29,7 @@ class World {
   readonly calls: string[] = [];
   readonly answers = new Map<string, CallWebhook>();
   awayManagers: readonly string[] = [];
+  isCutOff = false;
   #term = new AbortController();
   #led: Promise<void> = Promise.resolve();
 
@@ -69,7 +70,11 @@ class World {
     await this.#led;
     this.#term = new AbortController();
     const carrier = { ask: () => Promise.reject(new Error("there is no edge")) };
-    this.#led = new Notifier({ ...this.deps("m1"), carrier }).run(this.#term.signal);
+    const raft = {
+      readBarrier: () =>
+        this.isCutOff ? Promise.reject(new Error("no quorum")) : Promise.resolve(),
+    };
+    this.#led = new Notifier({ ...this.deps("m1"), carrier, raft }).run(this.#term.signal);
   }
 
   addReceiver(id: string, fields: Partial<Receiver> = {}): void {
@@ -121,6 +126,15 @@ async function started(t: Test): Promise<World> {
   await world.changeLeader();
   return world;
 }
+
+t.test("a leader that is cut off sends nothing", async t => {
+  const world = await started(t);
+  world.isCutOff = true;
+  world.setHost("w1", "down");
+  t.same(await world.pass(60), []);
+  world.isCutOff = false;
+  t.same(await world.pass(60), ["ops +Host w1 is down"]);
+});
 
 t.test("each problem is reported once, whenever the leader changes", async t => {
   for (let seed = 1; seed <= 10; seed += 1) {
