@@ -6,10 +6,12 @@ const DEFAULT_TICKS = 3_000;
 const DEFAULT_MUTANT_SEEDS = 300;
 
 export const USAGE = `usage: npm run sim -- [--seed N] [--seeds K] [--ticks M] [--trace]
+       npm run sim -- --project [--seed N] [--seeds K] [--trace] [--mutants [--only A,B]]
        npm run sim -- --mutants [--only A,B] [--suites sim,golden,unit] [--seeds K] [--ticks M]
 
 Clusters of production code on a simulated clock, network and disk (docs/design/simulator.md).
 
+  --project        a compose project's life: releases, volumes, backups and notifications
   --seed N         the first seed (1); a seed is one run, to the last message
   --seeds K        how many seeds (1); of each seeded bug with --mutants (${DEFAULT_MUTANT_SEEDS})
   --ticks M        length of a run, in tenths of a second of simulated time (${DEFAULT_TICKS})
@@ -20,6 +22,7 @@ Clusters of production code on a simulated clock, network and disk (docs/design/
   --suites LIST    of the suites, those named (all)`;
 
 export interface SimArguments {
+  readonly project: boolean;
   readonly seed: number;
   readonly seeds: number;
   readonly ticks: number;
@@ -29,6 +32,7 @@ export interface SimArguments {
 }
 
 export interface MutantArguments {
+  readonly project: boolean;
   readonly only: readonly string[];
   readonly suites: readonly string[];
   readonly seeds: number;
@@ -45,6 +49,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
   const { values } = parseArgs({
     args: [...args],
     options: {
+      project: { type: "boolean", default: false },
       seed: { type: "string", default: "1" },
       seeds: { type: "string" },
       ticks: { type: "string", default: String(DEFAULT_TICKS) },
@@ -57,13 +62,22 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
     },
   });
   if (values.help) return { kind: "help" };
+  const { project } = values;
   const ticks = wholeNumber("--ticks", values.ticks);
   if (values.mutants) {
     const seeds = wholeNumber("--seeds", values.seeds ?? String(DEFAULT_MUTANT_SEEDS));
-    return { kind: "mutants", only: list(values.only), suites: list(values.suites), seeds, ticks };
+    return {
+      kind: "mutants",
+      project,
+      only: list(values.only),
+      suites: list(values.suites),
+      seeds,
+      ticks,
+    };
   }
   return {
     kind: "seeds",
+    project,
     seed: wholeNumber("--seed", values.seed),
     seeds: wholeNumber("--seeds", values.seeds ?? "1"),
     ticks,

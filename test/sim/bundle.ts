@@ -3,9 +3,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { withStandIns } from "./project/stand-ins/plugin.ts";
 
 export const ROOT = resolve(import.meta.dirname, "../..");
-const ENTRY = "test/sim/seeds.ts";
 /** The simulator makes much short-lived garbage, which a larger nursery collects faster. */
 const NODE_FLAGS = ["--max-semi-space-size=64", "--enable-source-maps"];
 
@@ -62,12 +62,13 @@ export interface CommandResult {
  */
 export async function buildSimulator(
   texts: ReadonlyMap<string, string> = new Map(),
+  { project = false }: { readonly project?: boolean } = {},
 ): Promise<Simulator> {
   const dir = await mkdtemp(join(tmpdir(), "swarmd-sim-"));
   const outfile = join(dir, "seeds.mjs");
   await build({
     absWorkingDir: ROOT,
-    entryPoints: [ENTRY],
+    entryPoints: [project ? "test/sim/project/seeds.ts" : "test/sim/seeds.ts"],
     outfile,
     bundle: true,
     platform: "node",
@@ -75,7 +76,9 @@ export async function buildSimulator(
     format: "esm",
     sourcemap: "inline",
     logLevel: "silent",
-    plugins: [withoutLevel, withTexts(texts)],
+    // Only code that no simulation runs loads these.
+    external: ["koffi", "*.node", "*/daemon/main.ts"],
+    plugins: [withoutLevel, ...(project ? [withStandIns(ROOT)] : []), withTexts(texts)],
     banner: {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },

@@ -61,7 +61,7 @@ export class Cluster {
   readonly weather: Weather;
   readonly managers: readonly ManagerHost[];
   readonly workers: readonly WorkerHost[];
-  readonly #reports = new Reports(this.world);
+  readonly reports = new Reports(this.world);
   readonly #copies = new Copies(() => this.workers);
   readonly #options: ClusterOptions;
   readonly #transports = new Map<RaftId, SimTransport>();
@@ -90,7 +90,7 @@ export class Cluster {
           jobTimes,
           logger: trace.logger(`w${id}`),
           managers: () => this.managers.filter(inUse).map(host => host.addr),
-          dial: (worker, process, addr) => this.#dial(worker, process, addr),
+          dial: (worker, process, addr) => this.dial(worker, process, addr),
           reaches: (worker, addr) => this.#reaches(worker, addr),
         },
       );
@@ -135,7 +135,7 @@ export class Cluster {
       world,
       trace,
       witness,
-      reports: this.#reports,
+      reports: this.reports,
       copies: this.#copies,
       plan,
       clusterId: CLUSTER_ID,
@@ -209,8 +209,8 @@ export class Cluster {
     };
   }
 
-  #dial(
-    worker: WorkerHost,
+  dial(
+    worker: Pick<WorkerHost, "id" | "nodeId">,
     process: SimProcess,
     addr: string,
   ): ReturnType<typeof SessionLink.client> {
@@ -234,7 +234,7 @@ export class Cluster {
     if (other === undefined) throw new SwarmError("invalid_argument", `${addr} is no worker`);
     const { network } = this;
     const reached = !network.isCut(worker.id, other.id) && !network.isCut(other.id, worker.id);
-    this.#reports.add(other.nodeId, reached);
+    this.reports.add(other.nodeId, reached);
     return reached;
   }
 

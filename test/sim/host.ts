@@ -6,7 +6,7 @@ import { spreadTooEarly } from "./canary.ts";
 import type { Chance } from "./chance.ts";
 import type { Copies } from "./copies.ts";
 import { type CrashKind, SimDisk } from "./disk.ts";
-import { type ManagerDeps, type ManagerOptions, SimManager } from "./manager.ts";
+import { type DaemonParts, type ManagerDeps, type ManagerOptions, SimManager } from "./manager.ts";
 import type { HostId } from "./network.ts";
 import { startedTooEarly } from "./order.ts";
 import { sharedAddress } from "./owners.ts";
@@ -65,6 +65,8 @@ export class ManagerHost {
   manager: SimManager | null = null;
   process: SimProcess | null = null;
   transport: SimTransport | null = null;
+  /** Null: the daemon is only a manager. */
+  parts: DaemonParts | null = null;
   #skewMs: number;
   readonly #rate: number;
   #stop = new AbortController();
@@ -129,6 +131,7 @@ export class ManagerHost {
     void this.#run(options, {
       world,
       process,
+      parts: this.parts,
       disk: this.disk,
       transport,
       forward: this.#deps.forward(this, process),
@@ -158,6 +161,7 @@ export class ManagerHost {
         const hasty = manager.dispatcher === null ? "" : manager.silences.hasty(events);
         if (hasty !== "") deps.witness.fail("down-nodes-are-silent", `${this.name}: ${hasty}`);
       });
+      this.parts?.start(manager);
       await manager.run(this.#stop.signal);
     } catch (error) {
       failure = error;

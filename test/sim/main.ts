@@ -19,7 +19,7 @@ async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   if (command.kind === "mutants") return (await mutantsTable(command)) === 0 ? 0 : 1;
-  const simulator = await buildSimulator();
+  const simulator = await buildSimulator(new Map(), command);
   try {
     return (await simulator.run(args, { live: true })).code;
   } finally {

@@ -5,8 +5,9 @@ import type { Logger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { ForwardingClient } from "../../src/control/client.ts";
 import { newLeaderPlanners } from "../../src/control/core/planning/leader-planners.ts";
-import type { LeaderTransport } from "../../src/control/ports.ts";
+import type { BucketCatalog, LeaderTransport } from "../../src/control/ports.ts";
 import { ControlService } from "../../src/control/service.ts";
+import type { LeaderDeps } from "../../src/daemon/leader/duties.ts";
 import { Leadership } from "../../src/daemon/leader/leadership.ts";
 import type { Dispatcher } from "../../src/dispatcher/dispatcher.ts";
 import type { QuestionCarrier } from "../../src/model/node/ask.ts";
@@ -48,7 +49,25 @@ export interface ManagerOptions {
   readonly seed: number;
 }
 
+/** How a manager reaches the bucket and the receivers of notifications. */
+export type Outside = Pick<LeaderDeps, "cluster" | "catalog" | "call"> & {
+  readonly catalog: BucketCatalog;
+};
+
+const NO_OUTSIDE: Outside = {
+  cluster: NO_CLUSTER_BACKUP,
+  catalog: NO_CATALOG,
+  call: () => Promise.reject(new Error("the simulated cluster has no receivers")),
+};
+
+/** The rest of a daemon whose host also runs tasks. */
+export interface DaemonParts {
+  outside(store: ReplicatedStore, process: SimProcess): Outside;
+  start(manager: SimManager): void;
+}
+
 export interface ManagerDeps {
+  readonly parts: DaemonParts | null;
   readonly world: World;
   readonly process: SimProcess;
   readonly disk: SimDisk;
@@ -91,6 +110,7 @@ export class SimManager {
     const ids = new RngIdSource(new SeededRng(options.seed + 1));
     const onBroken = (error: unknown): void =>
       witness.fail("no-broken-invariant", `leader ${this.raftId}: ${errorMessage(error)}`);
+    const outside = deps.parts?.outside(store, deps.process) ?? NO_OUTSIDE;
     this.#leadership = new Leadership(
       { nodeId },
       {
@@ -101,12 +121,10 @@ export class SimManager {
         ids,
         logger,
         onBroken,
-        carrier: deps.carrier,
-        cluster: NO_CLUSTER_BACKUP,
-        catalog: NO_CATALOG,
+        ...(deps.parts === null && { carrier: deps.carrier }),
+        ...outside,
         engine: NO_ENGINE,
         managers: () => this.service.status().managers,
-        call: () => Promise.reject(new Error("the simulated cluster has no receivers")),
       },
     );
     this.service = new ControlService(
@@ -115,7 +133,7 @@ export class SimManager {
         store,
         raft,
         openAccount: async () => "account",
-        catalog: NO_CATALOG,
+        catalog: outside.catalog,
         tokens: {
           newJoinToken: role => `token-${role}`,
           newUnlockKey: () => "unlock-key",

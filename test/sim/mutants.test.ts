@@ -3,6 +3,7 @@ import { NO_TIMEOUT } from "../support/eventually.ts";
 import { buildSimulator } from "./bundle.ts";
 import { MUTANTS, type Mutant } from "./mutants/catalog.ts";
 import { edited, editedFiles } from "./mutants/copy.ts";
+import { PROJECT_MUTANTS } from "./mutants/project.ts";
 import { bySimulator } from "./mutants/suites.ts";
 
 /**
@@ -17,7 +18,7 @@ t.setTimeout(NO_TIMEOUT);
 t.test("each mutant can be applied to the present source", async t => {
   t.ok(MUTANTS.length >= FEWEST_MUTANTS);
   t.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length);
-  for (const { name, edits } of MUTANTS) {
+  for (const { name, edits } of [...MUTANTS, ...PROJECT_MUTANTS]) {
     await t.resolves(
       editedFiles(edits),
       `${name}: when the source has moved on, move the edit with it`,

@@ -15,7 +15,7 @@ export interface NetworkFaults {
   readonly reorderMs: number;
 }
 
-const GOOD_NETWORK: NetworkFaults = {
+export const GOOD_NETWORK: NetworkFaults = {
   latencyMs: 0.5,
   jitterMs: 0.5,
   lossRate: 0,

@@ -172,8 +172,8 @@ function timeout(manager: SimManager): AbortSignal {
   return controller.signal;
 }
 
-function nodeOf(host: ManagerHost): Change {
-  const spec = { Role: "manager", Availability: "drain" } as const;
+export function nodeOf(host: ManagerHost): Change {
+  const spec = { Role: "manager", Availability: host.parts === null ? "drain" : "active" } as const;
   return {
     op: "create",
     table: "nodes",

@@ -89,7 +89,11 @@ export class SessionLink {
       dispatcher: () => manager.dispatcher,
       leaderAddr: () => manager.leaderAddr,
     });
-    const context = { peer: { nodeId: this.#options.nodeId }, signal: this.#server.signal };
+    const context = {
+      peer: { nodeId: this.#options.nodeId },
+      remoteIp: "",
+      signal: this.#server.signal,
+    };
     let over = false;
     let listener: DirectListener<NodeMessage> | null = null;
     const end = (error?: unknown): void => {

@@ -9,10 +9,16 @@ const TICKS = 2_000;
 /** The unit tests run the first seeds, and the level `sim` the others. */
 export const SHORT_RUN_SEEDS = 40;
 export const ALL_SEEDS = 100;
+export const PROJECT_SEEDS = { short: 2, all: 6 };
 
 /** Asserts that the seeds from `first` to `last` keep every property. */
-export async function testSeeds(t: Test, first: number, last: number): Promise<void> {
-  const simulator = await buildSimulator();
+export async function testSeeds(
+  t: Test,
+  first: number,
+  last: number,
+  options = { project: false },
+): Promise<void> {
+  const simulator = await buildSimulator(new Map(), options);
   t.teardown(() => simulator.remove());
   const count = last - first + 1;
   // One process for all, because the first seeds take several times longer until Node.js has

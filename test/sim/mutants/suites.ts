@@ -8,6 +8,7 @@ import { type Edit, editedFiles } from "./copy.ts";
 export type Verdict = string | null;
 
 export interface SimLimits {
+  readonly project?: boolean;
   /** The first seed. */
   readonly seed?: number;
   readonly seeds: number;
@@ -25,9 +26,9 @@ const GOLDEN_TOTALS = /^(\d+) passed, (\d+) failed$/gm;
 /** Runs seeds until one fails. */
 export async function bySimulator(
   edits: readonly Edit[],
-  { seed = 1, seeds, ticks }: SimLimits,
+  { project = false, seed = 1, seeds, ticks }: SimLimits,
 ): Promise<Verdict> {
-  const simulator = await buildSimulator(await editedFiles(edits));
+  const simulator = await buildSimulator(await editedFiles(edits), { project });
   try {
     const numbers = { "--seed": seed, "--seeds": seeds, "--ticks": ticks };
     const args = [...Object.entries(numbers).flat().map(String), "--until-failure"];

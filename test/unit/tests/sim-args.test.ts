@@ -4,6 +4,7 @@ import { parseSimArgs, USAGE } from "../../sim/args.ts";
 t.test("the simulator's command line", async t => {
   t.same(parseSimArgs([]), {
     kind: "seeds",
+    project: false,
     seed: 1,
     seeds: 1,
     ticks: 3_000,
@@ -19,6 +20,7 @@ t.test("the simulator's command line", async t => {
   });
   t.same(parseSimArgs(["--mutants", "--only", "a,b", "--suites", "sim"]), {
     kind: "mutants",
+    project: false,
     only: ["a", "b"],
     suites: ["sim"],
     seeds: 300,

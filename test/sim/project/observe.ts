@@ -1,0 +1,86 @@
+import { releasesOf } from "../../../src/control/core/releases/history.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { hostnameOf } from "../../../src/model/state/rows.ts";
+import { homesOf } from "../../../src/model/volumes/homes.ts";
+import { isUnderWay } from "../../../src/model/volumes/moves.ts";
+import { isUpdating } from "../../../src/orchestrator/core/update.ts";
+import { type Facts, STORES } from "../../chaos/project/core/history.ts";
+import type { Scene } from "./scene.ts";
+import { DATABASES, volumeOf } from "./shop.ts";
+import { serverOf } from "./visitors.ts";
+
+export const ABSENT = "absent";
+
+/** None while there is no leader. */
+export function factsOf(scene: Scene): Facts {
+  const { view } = scene;
+  if (view === null) return {};
+  const service = (name: string) => {
+    const row = view.serviceByName(`shop_${name}`);
+    return row === undefined || row.pendingDelete ? undefined : readService(row.spec);
+  };
+  const facts: Record<string, string> = {
+    version: service("web")?.image.split(":")[1] ?? ABSENT,
+    replicas: String(service("web")?.replicas ?? ABSENT),
+    database: DATABASES.filter(service).join(" and ") || ABSENT,
+    mount: service("notes")?.mounts.find(({ ReadOnly }) => ReadOnly)?.Target ?? ABSENT,
+  };
+  for (const node of view.table("nodes").all()) {
+    facts[hostnameOf(node)] = node.spec.Availability;
+    for (const store of STORES) {
+      if (homesOf(view, volumeOf(store))[0]?.nodeId === node.id)
+        facts[`home of ${store}`] = hostnameOf(node);
+    }
+  }
+  const page = serverOf(scene, scene.chance.pick(scene.sound), "page");
+  // Two versions serve while an update is paused.
+  const isPaused = view.serviceByName("shop_web")?.updateStatus?.state.endsWith("paused");
+  if (page !== undefined && !isPaused) facts["served"] = page.version;
+  for (const { SecretID = "", SecretName = "" } of service("web")?.secrets ?? []) {
+    facts[SecretName.includes("token") ? "token" : "password"] = atob(
+      view.table("secrets").get(SecretID)?.spec.Data ?? "",
+    );
+  }
+  return facts;
+}
+
+/** Throws what is still under way. */
+export function checkAtRest({ view, cluster }: Scene): void {
+  if (view === null) throw new Error("there is no leader");
+  const managers = cluster.leader?.manager?.service.status().managers ?? [];
+  const [open] = [
+    ...managers
+      .filter(({ reachable }) => !reachable)
+      .map(({ nodeId }) => `${nodeId} is unreachable`),
+    ...view
+      .table("nodes")
+      .unordered()
+      .filter(({ status }) => status.state !== "ready")
+      .map(({ id }) => `${id} is not ready`),
+    ...view
+      .table("moves")
+      .unordered()
+      .filter(isUnderWay)
+      .map(({ phase }) => `a move is ${phase}`),
+    ...releasesOf(view, "shop")
+      .filter(({ state }) => state === "deploying")
+      .map(({ number }) => `release ${number} is deploying`),
+    ...view
+      .table("services")
+      .unordered()
+      .filter(isUpdating)
+      .map(({ spec }) => `${spec.Name} is updating`),
+  ];
+  if (open !== undefined) throw new Error(open);
+}
+
+export function leftoversOf({ machines }: Scene): readonly string[] {
+  return machines.flatMap(({ name, volumes, engine }) =>
+    [
+      ...[...volumes.byName.keys()].filter(one => one.startsWith("swarmd-stage-")),
+      ...[...engine.running.values()]
+        .filter(one => one.waiting)
+        .map(one => `paused ${one.program}`),
+    ].map(what => `${what} on ${name}`),
+  );
+}
