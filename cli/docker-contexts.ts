@@ -1,5 +1,4 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { mkdir, rename, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { errorMessage } from "../src/base/errors.ts";
@@ -183,6 +182,7 @@ export async function writeContext({
   others,
   clusterId,
 }: DockerContext): Promise<void> {
+  const { mkdir, rename, writeFile } = await import("node:fs/promises");
   const folder = join(contextsFolder(), await folderOf(name));
   const file = join(folder, "meta.json");
   await mkdir(folder, { recursive: true, mode: 0o700 });

@@ -9,7 +9,8 @@ import { SCRIPT_HEAD } from "../packaging/node-flags.ts";
  *
  * Node.js keeps the text of all files in memory, on all nodes. So what swarmd never calls is left
  * out: the reader of .proto files of grpc-js, which only its debug services need, and what dockerode
- * needs for ssh and BuildKit.
+ * needs for ssh and BuildKit. commander would load node:child_process at each start, for subcommands
+ * that are other programs.
  */
 const withoutUnused: Plugin = {
   name: "without-unused",
@@ -18,6 +19,9 @@ const withoutUnused: Plugin = {
       path,
       namespace: "left-out",
     }));
+    context.onResolve({ filter: /^node:child_process$/ }, ({ path, importer }) =>
+      importer.includes("/node_modules/commander/") ? { path, namespace: "left-out" } : undefined,
+    );
     context.onLoad({ filter: /.*/, namespace: "left-out" }, () => ({
       contents: "module.exports = {};",
     }));
@@ -25,14 +29,15 @@ const withoutUnused: Plugin = {
 };
 
 /**
- * `import` reads each export of a module. Two modules of Node.js load others only when such an
+ * `import` reads each export of a module. Three modules of Node.js load others only when such an
  * export is read: node:http its WebSocket client (65 ms of CPU time at each start, with Node.js
- * 24), and node:process the standard streams. `require` does not read them.
+ * 24), node:fs its streams and promises, and node:process the standard streams. `require` does not
+ * read them.
  */
 const requiredModules: Plugin = {
   name: "required-modules",
   setup(context) {
-    context.onResolve({ filter: /^node:(http|process)$/ }, ({ path, kind }) =>
+    context.onResolve({ filter: /^node:(fs|http|process)$/ }, ({ path, kind }) =>
       kind === "require-call" ? undefined : { path, namespace: "required" },
     );
     context.onLoad({ filter: /.*/, namespace: "required" }, ({ path }) => ({
@@ -59,8 +64,10 @@ const oneFileForAll: Plugin = {
   },
 };
 
-const REQUIRE =
-  "import { createRequire as __createRequire } from 'node:module';\nimport { dirname as __dirnameOf } from 'node:path';\nimport { fileURLToPath as __toPath } from 'node:url';\nconst require = __createRequire(import.meta.url);\nconst __filename = __toPath(import.meta.url);\nconst __dirname = __dirnameOf(__filename);";
+/** What bundled CommonJS packages expect. Each file begins with it, and each import costs time. */
+const REQUIRE = `import { createRequire as __createRequire } from "node:module";
+const { filename: __filename, dirname: __dirname } = import.meta;
+const require = __createRequire(__filename);`;
 
 /** How esbuild bundles the program. */
 export const PROGRAM: BuildOptions = {
