@@ -1,31 +1,32 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ARCHITECTURES, runtimeFolder } from "../../packaging/node.ts";
+import { must } from "../lab/run.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
-import { besideEtcd, besideRelease } from "./compare/others.ts";
-import { Side } from "./compare/sides.ts";
+import { besideEtcd, largeCluster } from "./compare/others.ts";
+import { blocksOf, PAGES, withBlocks } from "./compare/pages.ts";
+import { besideProxies } from "./compare/proxies.ts";
+import { Results } from "./compare/results.ts";
 import { besideSwarmMode, CLUSTER_PARTS } from "./compare/swarm-mode.ts";
-import { comparison } from "./compare/table.ts";
-import { hasIperf, NEEDS_IPERF } from "./overlay/traffic.ts";
 
-const PARTS = [...CLUSTER_PARTS, "raft", "nodes"];
+const OTHER_PARTS = { proxy: besideProxies, raft: besideEtcd, nodes: largeCluster };
+const PARTS = [...CLUSTER_PARTS, ...Object.keys(OTHER_PARTS)];
 const LAB = join(tmpdir(), "swarmd-compare");
 const HELP = `usage: npm run bench -- compare [flags]
 
-Measures all that users notice, in turn with what they would pick instead, as root. swarmd and Docker's
-swarm mode have a cluster of three managers and two workers each on this machine. Raft is compared with
-etcd, and 1,000 simulated nodes with the last release. "Busy" means that another program uses each core.
-Prints a table for docs/benchmarks.md.
+Measures all headline figures, in turn with Docker's swarm mode, Traefik, Caddy, HAProxy and etcd. It
+needs root and an idle machine, for about a quarter of an hour. The figures of each finished part are
+kept for the commit, so --only can repeat a part that has failed.
 
+  --write      put the tables into ${PAGES.join(" and ")}
   --only LIST  ${PARTS.join(",")} (all)
-  --rounds N   how often each figure is taken; short ones more often (5)
+  --rounds N   how often a figure is taken; short ones more often, long ones less (5)
   --this-node  use the running Node.js instead of the one in swarmd's packages
-  --json FILE  write every figure there
-  --lab DIR    the start of the names of the two labs' folders (${LAB})
+  --lab DIR    the start of the names of the labs' folders and the file of figures (${LAB})
 `;
 const MAX_ROUNDS = 100;
 
@@ -37,7 +38,7 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
       only: { type: "string", default: PARTS.join(",") },
       rounds: { type: "string", default: "5" },
       "this-node": { type: "boolean", default: false },
-      json: { type: "string" },
+      write: { type: "boolean", default: false },
       lab: { type: "string", default: LAB },
       help: { type: "boolean", short: "h", default: false },
     },
@@ -47,31 +48,25 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
     return 0;
   }
   const [rounds, parts] = [readRounds(values.rounds), readParts(values.only)];
-  if (parts.has("traffic") && !(await hasIperf())) throw new Error(`this benchmark ${NEEDS_IPERF}`);
   if (!values["this-node"]) return withPackagedNode(argv);
-  const before = loadNow();
-  const sides = { own: new Side("swarmd"), peer: new Side("beside it") };
-  const engine = CLUSTER_PARTS.some(part => parts.has(part))
-    ? await besideSwarmMode(sides, { parts, rounds, lab: values.lab })
-    : "none";
-  const dir = await mkdtemp(`${values.lab}-`);
-  try {
-    if (parts.has("raft")) await besideEtcd(sides, rounds, dir);
-    if (parts.has("nodes")) await besideRelease(sides, rounds, dir);
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  const [engine = "unknown"] = /[\d.]+/.exec(await must("Engine", ["dockerd", "--version"])) ?? [];
   const machine = await readMachine(engine);
-  const [own, peer] = [sides.own.figures(), sides.peer.figures()];
-  const { date, commit, cpu, node } = machine;
-  console.log(`\n${comparison(own, peer)}\n`);
-  console.log(
-    `${date}, commit ${commit}, ${before} before. ${cpu}; Engine ${engine}; Node.js ${node}.`,
-  );
-  if (values.json !== undefined) {
-    await writeFile(values.json, `${JSON.stringify({ machine, own, peer }, null, 2)}\n`);
+  const file = `${values.lab}-${machine.commit.replaceAll(" ", "-")}-${machine.node}.json`;
+  console.log(`${loadNow()}; every figure goes to ${file}`);
+  const results = new Results(file, console.log);
+  const options = { rounds, lab: values.lab };
+  await besideSwarmMode(results, parts, options);
+  for (const [name, part] of Object.entries(OTHER_PARTS)) {
+    if (parts.has(name)) await results.measure(name, sides => part(sides, options));
   }
-  return 0;
+  const blocks = blocksOf(machine, results.figures);
+  for (const text of blocks.values()) console.log(`\n${text}`);
+  for (const page of values.write ? PAGES : []) {
+    await writeFile(page, withBlocks(await readFile(page, "utf8"), blocks));
+  }
+  if (results.failed.length === 0) return 0;
+  console.error(`\nSome parts have failed. Repeat them with --only ${results.failed.join(",")}`);
+  return 1;
 }
 
 function readRounds(text: string): number {

@@ -82,7 +82,7 @@ interface Rest extends Usage {
   readonly wakeUps: readonly number[];
 }
 
-interface Result {
+export interface Result {
   readonly name: string;
   readonly arrival: Crowd;
   readonly trials: readonly Deployed[];

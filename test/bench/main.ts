@@ -14,7 +14,7 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
     load: () => import("./checks.ts"),
   },
   compare: {
-    what: "all that users notice, in turn with Docker's swarm mode, etcd and the last release",
+    what: "all headline figures, beside swarm mode, other proxies and etcd ([--write]: the pages)",
     load: async () => {
       const { benchCompare } = await import("./compare.ts");
       process.exitCode = await benchCompare(process.argv.slice(3));
@@ -57,7 +57,7 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
     },
   },
   edge: {
-    what: "three hosts: HTTPS through the edge ([--peer]: HAProxy and Caddy as services, too)",
+    what: "three hosts: the reverse proxy with 1 000 names, and with wrong passwords",
     load: async () => {
       const { benchEdge } = await import("./edge.ts");
       process.exitCode = await benchEdge(process.argv.slice(3));

@@ -57,7 +57,7 @@ export async function releaseUnavailable({ name, commit }: Release): Promise<str
 }
 
 /** Puts the release's source into a new folder, with the packages of this checkout. Returns it. */
-export async function unpackRelease({ commit }: Release, dir: string): Promise<string> {
+async function unpackRelease({ commit }: Release, dir: string): Promise<string> {
   await mkdir(dir, { recursive: true });
   const unpack = 'git -C "$1" archive "$2" | tar -x -C "$3"';
   await must("unpack", ["sh", "-c", unpack, "sh", CHECKOUT, commit, dir]);

@@ -56,15 +56,15 @@ export function isRate({ unit }: Samples): boolean {
   return unit.endsWith("/s");
 }
 
-function single(value: number, unit: Samples["unit"]): string {
-  if (unit === "/s") return `${value.toFixed(0)} /s`;
-  if (unit === "MB") return `${value.toFixed(0)} MB`;
+export function single(value: number, unit: Samples["unit"]): string {
+  if (unit === "/s") return `${Math.round(value).toLocaleString("en")}/s`;
+  if (["MB", "kB", "µs"].includes(unit)) return `${value.toFixed(0)} ${unit}`;
   if (unit !== "ms") return `${value.toFixed(1)} ${unit}`;
   return value < MS_PER_S ? `${value.toFixed(0)} ms` : `${(value / MS_PER_S).toFixed(2)} s`;
 }
 
 /** The median and the worst figure, which represents the p99 of so few samples. */
-export function cell(samples: Samples | undefined): string {
+function cell(samples: Samples | undefined): string {
   if (samples === undefined) return "-";
   const { values, unit } = samples;
   const middle = single(median(values), unit);

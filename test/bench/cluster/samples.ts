@@ -1,6 +1,6 @@
 /** The figures of a row in order. */
 export interface Samples {
-  readonly unit: "ms" | "MB" | "%" | "/s" | "Gbit/s";
+  readonly unit: "ms" | "µs" | "MB" | "kB" | "%" | "/s" | "Gbit/s";
   readonly values: readonly number[];
 }
 

@@ -30,35 +30,27 @@ export async function measureServices(
   }
 }
 
-/** Follows the name of a row whose replicas were on an overlay network. */
-export const ON_NETWORK = ", on a network";
-
-export async function scaleOnce(
-  cluster: Cluster,
-  recorder: Recorder,
-  name: string,
-  network?: string,
-): Promise<void> {
-  const where = network === undefined ? "" : ON_NETWORK;
-  const id = await recorder.timed(`${FEW} replicas running${where}`, async () => {
-    const app = appService(name, FEW);
-    const Networks = network === undefined ? [] : [{ Target: network }];
-    const TaskTemplate = { ...app.TaskTemplate, Networks };
-    const created = await cluster.createService({ ...app, TaskTemplate });
+export async function scaleOnce(cluster: Cluster, recorder: Recorder, name: string): Promise<void> {
+  const id = await recorder.timed(`${FEW} replicas running`, async () => {
+    const created = await cluster.createService(appService(name, FEW));
     await cluster.untilRunning(created, FEW);
     return created;
   });
-  await recorder.timed(`${FEW} to ${MANY} replicas${where}`, async () => {
+  await recorder.timed(`${FEW} to ${MANY} replicas`, async () => {
     await cluster.updateService(id, spec => ({ ...spec, ...replicas(MANY) }));
     await cluster.untilRunning(id, MANY);
   });
-  await recorder.timed(`removal of ${MANY}${where}`, async () => {
+  await recorder.timed(`removal of ${MANY}`, async () => {
     await cluster.removeService(id);
     await cluster.untilNoContainers();
   });
 }
 
-async function updateOnce(cluster: Cluster, recorder: Recorder, name: string): Promise<void> {
+export async function updateOnce(
+  cluster: Cluster,
+  recorder: Recorder,
+  name: string,
+): Promise<void> {
   const id = await cluster.createService({
     ...appService(name, UPDATED),
     UpdateConfig: {

@@ -1,27 +1,40 @@
 import type { Figures } from "../cluster/report.ts";
 import { Recorder } from "../cluster/samples.ts";
-import { BUSY } from "./table.ts";
 
-/** The figures of swarmd, or of what it is compared with. */
-export class Side {
-  readonly quiet: Recorder;
-  readonly busy: Recorder;
+/** By the name of a side: swarmd, or what it is compared with. */
+export type FiguresBySide = Readonly<Record<string, Figures>>;
 
-  constructor(name: string) {
-    const tell = (when: string) => (line: string) => console.log(`${name}${when}: ${line}`);
-    this.quiet = new Recorder({ tell: tell("") });
-    this.busy = new Recorder({ tell: tell(BUSY) });
-  }
-
-  figures(): Figures {
-    const busy = Object.entries(this.busy.result()).map(([row, all]) => [`${row}${BUSY}`, all]);
-    return { ...this.quiet.result(), ...Object.fromEntries(busy) };
-  }
+export interface PartOptions {
+  readonly rounds: number;
+  /** The start of the names of folders. */
+  readonly lab: string;
 }
 
-export interface Sides {
-  readonly own: Side;
-  readonly peer: Side;
+export type Part = (sides: Sides, options: PartOptions) => Promise<void>;
+
+export class Sides {
+  readonly #recorders = new Map<string, Recorder>();
+  readonly #tell: (line: string) => void;
+
+  constructor(tell: (line: string) => void) {
+    this.#tell = tell;
+  }
+
+  of(name: string): Recorder {
+    const tell = (line: string): void => this.#tell(`${name}: ${line}`);
+    const recorder = this.#recorders.get(name) ?? new Recorder({ tell });
+    this.#recorders.set(name, recorder);
+    return recorder;
+  }
+
+  /** Replaces the rows that were measured again. */
+  addedTo(earlier: FiguresBySide): FiguresBySide {
+    const sides = [...this.#recorders].map(([name, recorder]) => [
+      name,
+      { ...earlier[name], ...recorder.result() },
+    ]);
+    return { ...earlier, ...Object.fromEntries(sides) };
+  }
 }
 
 /**

@@ -1,84 +1,106 @@
-import { cell, type Figures, isRate } from "../cluster/report.ts";
+import { isRate, single } from "../cluster/report.ts";
 import { median, medianInterval, type Samples } from "../cluster/samples.ts";
-import { ON_NETWORK } from "../cluster/services.ts";
+import { REQUESTS } from "../edge/load.ts";
+import type { FiguresBySide } from "./sides.ts";
 
-/** Follows the name of a row whose figures were taken under load. */
-export const BUSY = ", busy";
+/** The name of a figure, and its title if that differs. */
+type Row = string | readonly [id: string, title: string];
 
-interface Row {
-  readonly id: string;
-  readonly title?: string;
-  /** How many times better swarmd should be. Default: as good. */
-  readonly aim?: number;
+export interface Table {
+  /** The columns after swarmd's. */
+  readonly peers?: readonly string[];
+  /** Further columns, by title: how many times better swarmd is than the best of these peers. */
+  readonly ratios?: Readonly<Record<string, readonly string[]>>;
+  readonly rows: readonly Row[];
 }
 
-/** Replicas should take at most 0.95 times as long. */
-const FASTER = 1 / 0.95;
+const HEADLINES: readonly Row[] = [
+  ["leader SIGKILL to next write", "leader killed, until the next write"],
+  ["leader cut off to next write", "leader cut off, until the next write"],
+  ["update of 10 by 2", "rolling update of 10 tasks, 2 at a time"],
+  "20 replicas running",
+  ["RSS of the leader, after load", "leader's memory (swarmd: without its Engine)"],
+  ["RSS of a worker, after load", "worker's memory (likewise)"],
+];
 
-/** The lines of the report in order, by peer. A line without a measurement is left out. */
-const ROWS: Readonly<Record<string, readonly Row[]>> = {
-  "Docker's swarm mode": [
-    { id: "CPU of the leader at rest" },
-    { id: "CPU of a manager at rest", title: "CPU of other managers at rest" },
-    { id: "CPU of a worker at rest" },
-    { id: "RSS of the leader, after load", title: "memory of the leader after load" },
-    { id: "RSS of a manager, after load", title: "memory of other managers after load" },
-    { id: "RSS of a worker, after load", title: "memory of a worker after load" },
-    { id: "anonymous memory of a worker, after load", title: "the same without mapped files" },
-    ...["", BUSY].flatMap(when => [
-      { id: `init, answered${when}`, title: `\`init\`${when}` },
-      { id: `manager join, answered${when}`, title: `a manager joins${when}` },
-      { id: `worker join, node ready${when}`, title: `a worker joins and is ready${when}` },
-    ]),
-    ...["", ON_NETWORK].flatMap(where => [
-      { id: `20 replicas running${where}`, aim: FASTER },
-      { id: `20 to 50 replicas${where}`, aim: FASTER },
-      { id: `removal of 50${where}`, title: `50 replicas removed${where}` },
-    ]),
-    ...["", BUSY].flatMap(when => [
-      { id: `throughput${when}`, title: `container to container${when}` },
-      { id: `new connections${when}`, title: `new connections to a container${when}` },
-      { id: `look-ups of a name${when}` },
-    ]),
-  ],
-  etcd: [
-    { id: "write, 1 in flight", title: "one write at a time" },
-    { id: "write, 16 in flight", title: "16 writes in flight" },
-    { id: "read, 16 in flight", title: "16 reads in flight" },
-  ],
-  "the last release": [{ id: "1,000 nodes ready", aim: 2 }, { id: "CPU of their leader at rest" }],
-  "`node -e 0`": [{ id: "version", title: "`swarmd version`", aim: 1 / 1.5 }],
+function beside(peer: string, rows: readonly Row[]): Table {
+  return { peers: [peer], ratios: { ratio: [peer] }, rows };
+}
+
+/** By the names with which pages ask for them. */
+export const TABLES: Readonly<Record<string, Table>> = {
+  headlines: { peers: ["swarm mode"], rows: HEADLINES },
+  "swarm-mode": beside("swarm mode", [
+    ...HEADLINES,
+    ["CPU of the leader at rest", "leader's idle CPU (likewise)"],
+    ["CPU of a worker at rest", "worker's idle CPU (likewise)"],
+    ["init, answered", "`init`"],
+    ["manager join, answered", "a manager joins"],
+    ["worker join, node ready", "a worker joins"],
+    "20 to 50 replicas",
+    ["removal of 50", "50 replicas removed"],
+    ["throughput", "throughput between containers"],
+    ["new connections", "new connections between containers"],
+    ["look-ups of a name", "name look-ups"],
+  ]),
+  power: {
+    rows: [
+      ["worker power-off to replacement", "a worker"],
+      ["leader power-off to replacement", "the leader"],
+    ],
+  },
+  proxy: {
+    peers: ["Traefik", "Caddy", "HAProxy"],
+    ratios: {
+      "ratio to the better of Traefik and Caddy": ["Traefik", "Caddy"],
+      "to HAProxy": ["HAProxy"],
+    },
+    rows: [...Object.keys(REQUESTS), "GET, p99", "GET, CPU time"],
+  },
+  "proxy-memory": { rows: ["proxy's memory without clients", "for each idle TLS connection"] },
+  raft: beside("etcd", [
+    ["write, 1 in flight", "one write at a time"],
+    ["write, 16 in flight", "16 writes in flight"],
+    ["read, 16 in flight", "16 reads in flight"],
+  ]),
+  nodes: { rows: ["1,000 nodes ready", "10,000 tasks running on them", "memory of their leader"] },
+  version: {
+    rows: ["`node -e 0`", "`swarmd --version`", "`swarmd version`", "of that, the Engine's answer"],
+  },
 };
 
-/** Returns a table in Markdown. */
-export function comparison(own: Figures, peer: Figures): string {
-  const lines = Object.entries(ROWS).flatMap(([name, rows]) => {
-    const measured = rows.flatMap(row => lineOf(row, own[row.id], peer[row.id]));
-    return measured.length === 0 ? [] : [`| **Beside ${name}** | | | | |`, ...measured];
+/** Returns the medians in Markdown. A row without all its figures says so. */
+export function tableText(
+  { peers = [], ratios = {}, rows }: Table,
+  figures: FiguresBySide,
+): string {
+  const titles = ["", peers.length === 0 ? "" : "swarmd", ...peers, ...Object.keys(ratios)];
+  const lines = rows.map(row => {
+    const [id, title] = typeof row === "string" ? [row, row] : row;
+    const of = (sides: readonly string[]): Samples[] =>
+      sides.flatMap(side => figures[side]?.[id] ?? []);
+    const [own] = of(["swarmd"]);
+    if (own === undefined || of(peers).length < peers.length) return line([title, "not measured"]);
+    return line([
+      title,
+      ...[own, ...of(peers)].map(({ values, unit }) => single(median(values), unit)),
+      ...Object.values(ratios).map(sides => ratioText(own, of(sides))),
+    ]);
   });
-  const head = ["| | swarmd | beside it | times better | aim |", "|---|---|---|---|---|"];
-  return [...head, ...lines].join("\n");
+  return [line(titles), `${"|---".repeat(titles.length)}|`, ...lines].join("\n");
 }
 
-function lineOf({ id, title = id, aim = 1 }: Row, own?: Samples, peer?: Samples): string[] {
-  if (own === undefined || peer === undefined) return [];
-  const ratios = timesBetter(own, peer);
+function line(cells: readonly string[]): string {
+  return `| ${cells.join(" | ")} |`.replaceAll("  ", " ");
+}
+
+function ratioText(own: Samples, peers: readonly Samples[]): string {
+  const [ratios = []] = peers
+    .map(peer => timesBetter(own, peer))
+    .sort((a, b) => median(a) - median(b));
+  const text = (ratio: number): string => ratio.toFixed(ratio < 10 ? 2 : 0);
   const interval = medianInterval(ratios);
-  const range = interval === null ? "" : ` (${interval.map(end => end.toFixed(2)).join(" to ")})`;
-  const middle = median(ratios);
-  const cells = [
-    title,
-    cell(own),
-    cell(peer),
-    `${middle.toFixed(2)}${range}`,
-    `${aim.toFixed(2)}: ${verdict(interval ?? [middle, middle], aim)}`,
-  ];
-  return [`| ${cells.join(" | ")} |`];
-}
-
-function verdict([low, high]: readonly [number, number], aim: number): string {
-  if (low >= aim) return "met";
-  return high < aim ? "**missed**" : "within noise";
+  return text(median(ratios)) + (interval === null ? "" : ` (${interval.map(text).join("–")})`);
 }
 
 /** Compares each figure with the one that the peer had in the same turn. */

@@ -1,8 +1,6 @@
 import t from "tap";
 import { alignedTable, tableOf } from "../../bench/cluster/report.ts";
-import { median, medianInterval, quantile, type Samples } from "../../bench/cluster/samples.ts";
-import { inTurn } from "../../bench/compare/sides.ts";
-import { comparison } from "../../bench/compare/table.ts";
+import { median, medianInterval, quantile } from "../../bench/cluster/samples.ts";
 import { medians, type Row, tableOf as raftTable } from "../../bench/raft/report.ts";
 import { Board, NO_POWER, type TaskChip } from "../../demo/board.ts";
 import { type Census, countRestarts } from "../../demo/census.ts";
@@ -43,32 +41,6 @@ t.test("the Raft benchmark shows the medians of its rounds", async t => {
   t.same([a?.rates.count, a?.rates.p50Ms, a?.range], [200, 2, [50, 200]]);
   t.same([b?.rates.count, b?.rates.p50Ms, b?.range], [60, 6, [25, 35]]);
   t.match(raftTable(medians(rounds)), /a +50 +50 - 200 /);
-});
-
-t.test(
-  "the comparison takes the ratio of each turn, so a slow minute harms neither side",
-  async t => {
-    const line = (row: string, own: Samples, peer: Samples): string | undefined =>
-      comparison({ [row]: own }, { [row]: peer })
-        .split("\n")
-        .at(-1);
-    t.equal(
-      line("20 replicas running", ms(100, 100, 300, 300, 500), ms(110, 120, 330, 270, 550)),
-      "| 20 replicas running | 300 ms / 500 ms (5) | 270 ms / 550 ms (5) | 1.10 (0.90 to 1.20) | 1.05: within noise |",
-    );
-    t.match(
-      line("20 replicas running", ms(100, 100, 300, 300, 500), ms(110, 120, 330, 330, 550)),
-      "| 1.10 (1.10 to 1.20) | 1.05: met |",
-    );
-    const rate = (value: number): Samples => ({ unit: "/s", values: [value] });
-    t.match(line("write, 1 in flight", rate(90), rate(100)), "| 0.90 | 1.00: **missed** |");
-  },
-);
-
-t.test("each side of a comparison is the first in every other round", async t => {
-  const order: string[] = [];
-  await inTurn(3, ["a", "b"], async side => void order.push(side));
-  t.equal(order.join(""), "abbaab");
 });
 
 t.test("the benchmark's table compares with the targets and with swarm mode", async t => {

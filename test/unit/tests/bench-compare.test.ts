@@ -1,0 +1,63 @@
+import { join } from "node:path";
+import t from "tap";
+import type { Samples } from "../../bench/cluster/samples.ts";
+import { withBlocks } from "../../bench/compare/pages.ts";
+import { Results } from "../../bench/compare/results.ts";
+import { inTurn } from "../../bench/compare/sides.ts";
+import { tableText } from "../../bench/compare/table.ts";
+
+const ms = (...values: number[]): Samples => ({ unit: "ms", values });
+const rate = (value: number): Samples => ({ unit: "/s", values: [value] });
+
+function lineOf(
+  peers: readonly string[],
+  samples: Readonly<Record<string, Samples>>,
+): string | undefined {
+  const figures = Object.fromEntries(Object.entries(samples).map(([side, row]) => [side, { row }]));
+  return tableText({ peers, ratios: { ratio: peers }, rows: ["row"] }, figures)
+    .split("\n")
+    .at(-1);
+}
+
+t.test("a ratio is taken in each turn, so a slow minute harms neither side", async t => {
+  t.equal(
+    lineOf(["a"], { swarmd: ms(100, 100, 300, 300, 500), a: ms(110, 120, 330, 270, 550) }),
+    "| row | 300 ms | 270 ms | 1.10 (0.90–1.20) |",
+  );
+});
+
+t.test("a ratio is that to the best peer, so it needs all of them", async t => {
+  const some = { swarmd: rate(900), a: rate(450) };
+  t.equal(
+    lineOf(["a", "b"], { ...some, b: rate(1_000) }),
+    "| row | 900/s | 450/s | 1,000/s | 0.90 |",
+  );
+  t.equal(lineOf(["a", "b"], some), "| row | not measured |");
+});
+
+t.test("each side of a comparison is the first in every other round", async t => {
+  const order: string[] = [];
+  await inTurn(3, ["a", "b"], async side => void order.push(side));
+  t.equal(order.join(""), "abbaab");
+});
+
+t.test("a part that fails loses only its own figures", async t => {
+  const file = join(t.testdir(), "figures.json");
+  const results = new Results(file, () => undefined);
+  for (const name of ["first", "broken", "last"]) {
+    await results.measure(name, async sides => {
+      sides.of("swarmd").add(name, "ms", 1);
+      if (name === "broken") throw new Error("no leader");
+    });
+  }
+  t.same(results.failed, ["broken"]);
+  t.same(new Results(file, () => undefined).figures, { swarmd: { first: ms(1), last: ms(1) } });
+});
+
+t.test("only the marked blocks of a page are written", async t => {
+  const page = (one: string, two: string): string =>
+    `top\n<!--bench:a-->\n${one}<!--/bench-->\ntext\n<!--bench:b,a-->\n${two}<!--/bench-->\n`;
+  const blocks = new Map(Object.entries({ a: "A", b: "B" }));
+  t.equal(withBlocks(page("", "old\n"), blocks), page("\nA\n\n", "\nB\n\nA\n\n"));
+  t.throws(() => withBlocks(page("", ""), new Map()), /no block "a"/);
+});
