@@ -1,5 +1,5 @@
 import type { EdgeSettings } from "../../model/state/edge.ts";
-import { NO_VALUE } from "./maps.ts";
+import { NO_VALUE, RULES } from "./maps.ts";
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
 import { RequestRules, route } from "./request-rules.ts";
 import { TRAFFIC_SECTION } from "./traffic.ts";
@@ -26,6 +26,8 @@ export const ADMIN_SOCKET = "admin.sock";
 export const CHROOT = "jail";
 export const CERTIFICATE_LIST = "certificates.txt";
 const BACK_SOCKET = "back";
+/** The back's socket for requests that have found no task at their first attempt. */
+const RETRY_SOCKET = "retry";
 const FAILED_SOCKET = "failed";
 
 /** HAProxy reserves memory for each possible connection at its start. */
@@ -57,8 +59,12 @@ const [SHORT, LONG] = ["tcp-ut 5s", "tcp-ut 60s"];
 const SMALL_BODY_BYTES = 16_384;
 
 const FAILED_SERVER = `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`;
-/** The back would apply no rule of the site. */
-const IS_OPEN_HTTP = `{ ${route("protocol")} -m str http } { ${route("rules")} -m str -- ${NO_VALUE} }`;
+const IS_HTTP = `{ ${route("protocol")} -m str http }`;
+/** Conditions under which the back would let a request pass: no rule, or only a password, which is right. */
+const WOULD_PASS = [
+  `{ ${route("rules")} -m str -- ${NO_VALUE} }`,
+  `{ ${route("rules")} -m str ${RULES.password} } known`,
+];
 
 const DESTINATION = [
   `  http-request set-dst ${route("address")}`,
@@ -166,6 +172,8 @@ function front(
     ...(hasIpv6 ? [`  bind [::]:${port} v6only${options}`] : []),
     `  maxconn ${visitors}`,
     ...LOG_LINES,
+    // Tells the back against which users a password was checked, without a header that a task would get.
+    `  unique-id-format %[${route("salt")}]`,
     ...rules,
     // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
     "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
@@ -173,7 +181,11 @@ function front(
       name => `  acl body req.hdr(${name}) -m found`,
     ),
     // After a reload, this process and the back that it keeps connections to have the old routes.
-    ...since26(`  use_backend to-task if METH_GET !body !{ stopping } ${IS_OPEN_HTTP}`),
+    ...since26(
+      ...WOULD_PASS.map(
+        passes => `  use_backend to-task if METH_GET !body !{ stopping } ${IS_HTTP} ${passes}`,
+      ),
+    ),
     "  use_backend kept-to-back if METH_GET !body !{ stopping }",
     "  default_backend to-back",
   ];
@@ -225,12 +237,13 @@ function wayToTask(): readonly string[] {
     REUSE,
     "  retry-on conn-failure empty-response",
     "  option redispatch 1",
+    "  http-request del-header authorization if { var(txn.user) -m found }",
     "  http-request set-var(txn.connected) int(0)",
     "  tcp-response content set-var(txn.connected) int(1)",
     // This hash of 0 is the first server with a weight, and that of 1 the second.
     "  balance hash var(txn.connected)",
     "  hash-type map-based sdbm",
-    `  server back unix@/${BACK_SOCKET} pool-max-conn 0`,
+    `  server back unix@/${RETRY_SOCKET} pool-max-conn 0 send-proxy-v2 proxy-v2-options unique-id`,
     FAILED_SERVER,
     ...OWN_ANSWER.failures,
     ...OWN_ANSWER.noted,
@@ -243,6 +256,7 @@ function back(dir: string, maxConnections: number, rules: readonly string[]): re
   return [
     "frontend back",
     `  bind unix@${dir}/${CHROOT}/${BACK_SOCKET} user haproxy mode 600`,
+    `  bind unix@${dir}/${CHROOT}/${RETRY_SOCKET} user haproxy mode 600 accept-proxy`,
     `  maxconn ${maxConnections}`,
     // The front limits the visitor's time.
     "  timeout client 12m",

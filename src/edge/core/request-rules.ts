@@ -86,6 +86,7 @@ export class RequestRules {
       "  http-request add-header X-Real-IP %[var(txn.client)]",
       "  http-request add-header X-Forwarded-Proto %[var(txn.scheme)]",
       "  http-request add-header X-Forwarded-Host %[req.hdr(host)]",
+      ...this.#login(),
     ];
   }
 
@@ -214,17 +215,26 @@ export class RequestRules {
   }
 
   /** HAProxy's own lists of users would run crypt(3) for each request, and need a reload. */
-  #password(): readonly string[] {
+  #login(): readonly string[] {
     const hash = `${route("salt")},concat(:,txn.user),concat(:,txn.password),sha2(256),hex,lower`;
-    const isKnown = `{ ${hash},map_str(${this.#map("logins")}) -m found }`;
-    const isPreflight = "METH_OPTIONS { req.hdr(access-control-request-method) -m found }";
-    const ask = ` hdr www-authenticate 'Basic realm="restricted", charset="UTF-8"'`;
     return [
       `  acl locked ${route("rules")} -m sub ${RULES.password}`,
       "  http-request set-var(txn.user) http_auth_user if locked",
       "  http-request set-var(txn.password) http_auth_pass if locked",
-      `  http-request return ${PREFLIGHT_ANSWER} if locked ${isPreflight} !${isKnown}`,
-      plainAnswer(401, "unauthorized", `locked !${isKnown}`, ask + OWN_ANSWER.mark("password")),
+      `  acl known ${hash},map_str(${this.#map("logins")}) -m found`,
+    ];
+  }
+
+  #password(): readonly string[] {
+    const isPreflight = "METH_OPTIONS { req.hdr(access-control-request-method) -m found }";
+    const ask = ` hdr www-authenticate 'Basic realm="restricted", charset="UTF-8"'`;
+    return [
+      ...this.#login(),
+      // The front has checked and removed the password. That counts only while the users are the same.
+      "  http-request set-var(txn.checked) fc_pp_unique_id if locked",
+      `  acl known ${route("salt")},strcmp(txn.checked) eq 0`,
+      `  http-request return ${PREFLIGHT_ANSWER} if locked ${isPreflight} !known`,
+      plainAnswer(401, "unauthorized", "locked !known", ask + OWN_ANSWER.mark("password")),
       "  http-request del-header authorization if locked",
     ];
   }

@@ -11,7 +11,15 @@ import * as grpc from "@grpc/grpc-js";
 import t from "tap";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
-import { answers, certificate, ProxyRig, routeTo, visit, visitWithHeaders } from "./proxy-rig.ts";
+import {
+  answers,
+  certificate,
+  ProxyRig,
+  refusals,
+  routeTo,
+  visit,
+  visitWithHeaders,
+} from "./proxy-rig.ts";
 
 /** `test/integration/edge-proxy.test.ts` runs these tests in namespaces of their own. */
 
@@ -113,8 +121,6 @@ t.test("a request waits for a program that does not listen yet", async t => {
   const late = { ...shop, path: "/late", address: "127.128.0.6" };
   rig.set(SHOP, PEM, shop, late, { ...blog, path: "/listed" });
   await answers(`https://${SHOP}/listed`, "blog");
-  const refusals = () =>
-    Number(/^Tcp:(?: -?\d+){6} (\d+)/m.exec(readFileSync("/proc/net/snmp", "utf8"))?.[1]);
   const before = refusals();
   const paths = ["/late/read", "/late/write"];
   const [read, write] = ["GET", "POST"].map((method, i) =>

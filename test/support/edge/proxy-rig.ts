@@ -141,6 +141,11 @@ export async function routeTo(
   return { path: "", address, port, protocol };
 }
 
+/** How many connections have failed in this network namespace. */
+export function refusals(): number {
+  return Number(/^Tcp:(?: -?\d+){6} (\d+)/m.exec(readFileSync("/proc/net/snmp", "utf8"))?.[1]);
+}
+
 /** A program that answers with its name and the request's headers. `/status/N` sets the status. */
 export function echoAt(name: string, last: number): Promise<SiteRoute> {
   const server = createServer(({ url = "", headers }, response) => {

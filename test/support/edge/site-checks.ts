@@ -2,6 +2,8 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createServer } from "node:http";
 import { Agent } from "node:https";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
 import t from "tap";
 import { encodePage, PAGE_BYTES_MAX, type SiteLogins } from "../../../src/model/state/edge.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
@@ -11,6 +13,7 @@ import {
   certificate,
   echoAt,
   ProxyRig,
+  refusals,
   routeTo,
   visit,
   visitWithHeaders,
@@ -82,6 +85,33 @@ t.test("a password", async t => {
   t.equal((await visit(url, { auth: "ann:secret" })).status, 401);
   rig.set(STAGING, PEM, { ...staging, users: logins("c") });
   await answers(url, 503, { auth: "ann:next" });
+});
+
+t.test("a request with a password waits for its program, while the users are the same", async t => {
+  const host = "late.example.com";
+  rig.set(host, PEM, { ...staging, address: "127.128.0.21", users: logins("e", "ann:a") });
+  await answers(`https://${host}/`, 401);
+  const before = refusals();
+  const waiting = visit(`https://${host}/`, { auth: "ann:a" });
+  await eventually(() => refusals() >= before + 3, { what: "connections are refused" });
+  await echoAt("late", 21);
+  t.match(await waiting, { status: 200, text: /^late (?!.*authorization)/ });
+
+  const retried = (salt: string): Promise<string> => {
+    // A header of the PROXY protocol, up to its unique id of one byte.
+    const header = "0d0a0d0a000d0a515549540a211100107f0000017f00000100010001050001";
+    const request = `${salt}GET / HTTP/1.0\r\nHost: ${host}\r\n\r\n`;
+    const socket = connect(`${rig.dir}/jail/retry`);
+    socket.write(Buffer.concat([Buffer.from(header, "hex"), Buffer.from(request)]));
+    return text(socket);
+  };
+  t.match(await retried("e"), /^HTTP\S+ 200/);
+  t.match(await retried("f"), /^HTTP\S+ 401/, "checked against other users");
+  t.match(await retried("-"), /^HTTP\S+ 401/, "not checked");
+});
+
+t.test("programs of a site without a password get the header Authorization", async t => {
+  t.match((await visit(`https://${SHOP}/`, { auth: "ann:a" })).text, btoa("ann:a"));
 });
 
 t.test("a page of another origin calls with a password", { skip: browserObstacle() }, async t => {
