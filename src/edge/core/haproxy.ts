@@ -8,7 +8,7 @@ import { TRAFFIC_SECTION } from "./traffic.ts";
  * Writes the configuration of HAProxy (2.4 and newer). It names no site and no task: maps lead from a
  * name to a service's port, and the kernel's rules from there to a task that is ready.
  *
- * The front speaks with visitors and logs; the back speaks with tasks. Only plain reads skip the back.
+ * The front speaks with visitors and logs; the back speaks with tasks. Only reads skip the back.
  * docs/adr/0012-haproxy-for-host-names.md has the reasons.
  */
 
@@ -65,6 +65,10 @@ const WOULD_PASS = [
   `{ ${route("rules")} -m str -- ${NO_VALUE} }`,
   `{ ${route("rules")} -m str ${RULES.password} } known`,
 ];
+/** The body has arrived with the headers, and both are far from filling HAProxy's buffer. */
+const IS_WHOLE =
+  "{ req.hdr_val(content-length),sub(txn.received) eq 0 } { req.len le 8192 } " +
+  "!{ req.hdr(upgrade) -m found }";
 
 const DESTINATION = [
   `  http-request set-dst ${route("address")}`,
@@ -175,6 +179,7 @@ function front(
     // Tells the back against which users a password was checked, without a header that a task would get.
     `  unique-id-format %[${route("salt")}]`,
     ...rules,
+    "  http-request set-var(txn.received) req.body_len unless METH_GET",
     // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
     "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
     ...["content-length", "transfer-encoding", "upgrade"].map(
@@ -187,6 +192,7 @@ function front(
       ),
     ),
     "  use_backend kept-to-back if METH_GET !body !{ stopping }",
+    ...since26(`  use_backend kept-to-back if ${IS_WHOLE} !{ stopping }`),
     "  default_backend to-back",
   ];
 }
@@ -211,6 +217,8 @@ function wayToBack(name: string, connectionMode: string, serverOptions: string):
 function keptWayToBack(dir: string, visitors: number): readonly string[] {
   return [
     "backend kept-to-back",
+    // With HTTP/2, the end of a request may follow its last byte.
+    "  option http-buffer-request",
     "  http-reuse always",
     "  timeout server 12m",
     "  retry-on conn-failure empty-response",

@@ -96,6 +96,16 @@ t.test("a request whose program fails is delivered once, answered and logged", a
   });
   t.teardown(() => [agent.destroy(), session.destroy()]);
   const clients = {
+    "h1-body": async (method: string, path: string) => {
+      const options = { method, agent, headers: { "Content-Length": 4 } };
+      return (await visit(`https://${SHOP}${path}`, options, "body")).status;
+    },
+    "h2-late-end": async (method: string, path: string) => {
+      const headers = { ":method": method, ":path": path, ":authority": SHOP, "content-length": 4 };
+      const stream = session.request(headers, { endStream: false }).resume();
+      stream.write("body", () => session.ping(() => stream.end()));
+      return (await once(stream, "response"))[0][":status"];
+    },
     h1: async (method: string, path: string) =>
       (await visit(`https://${SHOP}${path}`, { method, agent })).status,
     h2: async (method: string, path: string) => {
@@ -107,7 +117,7 @@ t.test("a request whose program fails is delivered once, answered and logged", a
     for (const method of ["GET", "POST"]) {
       for (const path of [`/close/${name}/${method}`, `/reset/${name}/${method}`]) {
         // So both connections are used again, to the proxy and to the program.
-        await ask("GET", "/");
+        await ask(method, "/");
         t.equal(await ask(method, path), 502, path);
         t.equal(delivered.filter(line => line.endsWith(path)).length, 1);
         const lines = await rig.logged(SHOP, line => line.path === path);
