@@ -42,7 +42,7 @@ export function holdOn(view: StateView, task: Task): VolumeMove | undefined {
   return moves.unordered().find(move => isHolding(move) && isHeldBy(view, task, move));
 }
 
-/** What rsync needs to compare changed files (docs/benchmarks.md has a measured pause). */
+/** What rsync needs to compare changed files (docs/design/volumes.md has a measured pause). */
 const COMPARED_BYTES_PER_MS = 400_000;
 const FILES_PER_MS = 22;
 
