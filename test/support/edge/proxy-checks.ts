@@ -251,6 +251,11 @@ t.test("names and certificates change without a reload", async t => {
 });
 
 t.test("a full folder is named, and holds up no change", async t => {
+  // This file is written last. Until then, the removal of the names above still frees space.
+  const secure = () => readFileSync(join(rig.dir, "secure.map"), "utf8");
+  await eventually(() => secure().includes(SHOP) && !secure().includes("site"), {
+    what: "the maps have shrunk",
+  });
   const filler = join(rig.dir, "filler");
   t.throws(() => writeFileSync(filler, Buffer.alloc(8_000_000)), { code: "ENOSPC" });
   rig.set("full.example.com", PEM, blog);
