@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { publicDatabasePorts } from "../../src/model/service/database-ports.ts";
-import { readService } from "../../src/model/service/read-service.ts";
+import { secondWriter } from "../../src/model/service/second-writer.ts";
 import { shellWord } from "../../src/system/shells.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
@@ -46,30 +46,17 @@ export function importLines(
   return [...lines, without];
 }
 
-/** After a rename, the old service would go on writing beside the new one. */
 export function refuseSecondWriter(
   wanted: readonly ServiceSpec[],
   deployed: readonly ServiceSpec[],
   orphans: readonly string[],
 ): void {
-  const written = (spec: ServiceSpec | undefined): readonly string[] => {
-    const { data, mounts } = readService(spec);
-    const own = mounts.filter(({ Type, ReadOnly }) => Type === "volume" && ReadOnly !== true);
-    return data === "keep" ? own.flatMap(({ Source }) => Source || []) : [];
-  };
-  const present = (name = ""): readonly string[] =>
-    written(deployed.find(({ Name }) => Name === name));
-  for (const spec of wanted) {
-    const taken = written(spec).filter(volume => !present(spec.Name).includes(volume));
-    for (const orphan of orphans) {
-      const volume = present(orphan).find(one => taken.includes(one));
-      if (volume === undefined) continue;
-      throw new CliError(
-        `${spec.Name} would write to volume ${volume} beside ${orphan}, which is not in the file. If it ` +
-          "is the same service with a new name, add --remove-orphans. To run both, put both in the file",
-      );
-    }
-  }
+  const clash = secondWriter(wanted, deployed, orphans);
+  if (clash === null) return;
+  throw new CliError(
+    `${clash}, which is not in the file. If it is the same service with a new name, add ` +
+      "--remove-orphans. To run both, put both in the file",
+  );
 }
 
 export function askToTakeOver(context: CliContext, name: string): Promise<void> {

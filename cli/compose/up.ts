@@ -1,5 +1,4 @@
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
@@ -64,20 +63,17 @@ export async function up(
   const provenance = provenanceOf(project.directory);
   const { planned, lines, send } = await prepare(context, project, specs, flags);
   const inFile = new Set([...planned.serviceNames.values(), ...planned.inactive]);
-  const orphansIn = (deployed: readonly ServiceSpec[]): readonly string[] =>
-    deployed.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
-  const Remove = flags.removeOrphans === true ? orphansIn(specs) : [];
-  const stayingIn = (deployed: readonly ServiceSpec[]): readonly string[] =>
-    orphansIn(deployed).filter(one => !Remove.includes(one));
+  const orphans = specs.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
+  const Remove = flags.removeOrphans === true ? orphans : [];
   const deploy = async ({ request }: Translation, query: DeployQuery): Promise<DeployOutcome> => {
-    const body = await withAuth(context, { ...request, Remove });
+    const body = await withAuth(context, { ...request, Remove, Known: [...inFile, ...orphans] });
     return context
       .client()
       .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
   };
   await checkNetworks(context, planned.externalNetworks);
   const outcome = await deploy(planned, { plan: true });
-  const staying = stayingIn(specs);
+  const staying = orphans.filter(one => !Remove.includes(one));
   context.out(
     projectPlanText({ project, translation: planned, sources: lines, outcome, orphans: staying }),
   );
@@ -108,12 +104,7 @@ export async function up(
     interruptJobs: flags.interruptJobs === true,
     ...provenance,
   };
-  const { release } = await afterJobs(context, name, flags, async () => {
-    // Another user may have renamed a service during the builds, or the wait for a job.
-    const { specs: present } = await statusOf(context, name);
-    refuseSecondWriter(wanted, present, stayingIn(present));
-    return deploy(sent, query);
-  });
+  const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.detach === true && flags.wait !== true) return;
   await waitForRelease(context, name, release, flags);

@@ -16,6 +16,7 @@ import {
 import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
 import { EXPOSE_FEATURE, EXPOSE_LABEL } from "../../model/service/options/exposed-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { secondWriter } from "../../model/service/second-writer.ts";
 import { withSharedFiles } from "../../model/service/shared-files.ts";
 import { withFullNamesOf } from "../../model/service/short-names.ts";
 import { usersWarnings } from "../../model/service/site-users.ts";
@@ -160,6 +161,7 @@ interface PlannedRelease {
 
 async function planRelease(ctx: OperationContext, deployment: Deployment): Promise<PlannedRelease> {
   const { stack, ids, isRun, live } = deployment;
+  checkWriters(ctx.view, deployment);
   const { steps, services } = await stepsOf(ctx, deployment);
   // Deploying the old version again acknowledges a rollback, which is a problem until then.
   const wasRolledBack = releasesOf(live.view, stack).at(-1)?.state === "rolled back";
@@ -178,6 +180,17 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   });
   const outcome = { release: history.number, changes };
   return { outcome, steps, writes: [...writes, ...history.changes] };
+}
+
+/** Builds and the wait for a job take minutes, in which another user may have renamed a service. */
+function checkWriters(view: StateView, { stack, request }: Deployment): void {
+  if (request.Known === undefined) return;
+  const known = new Set(request.Known);
+  const deployed = servicesOfStack(view, stack).map(({ spec }) => spec);
+  const others = deployed.map(({ Name }) => Name).filter(name => !known.has(name));
+  const clash = secondWriter(request.Services, deployed, others);
+  if (clash !== null)
+    refusePlainly(`${clash}, which was deployed meanwhile: see swarmd stack history ${stack}`);
 }
 
 /** With the names of networks instead of their ids, as in a file. */

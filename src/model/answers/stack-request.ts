@@ -22,6 +22,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Exposed: STRING_MAP,
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,
+  /** The services that the client has considered. No volume is taken from another one. */
+  Known: STRINGS,
   /** Services that mean "this host". The cluster chooses one host for all of them. */
   OnOneHost: STRINGS,
   /** Their paths with data. The host that has one is chosen, and new ones are created as directories. */

@@ -84,9 +84,7 @@ t.test("a renamed service does not start beside the old one", async t => {
   t.match(await compose(t, "up -d", answers), { error: { message }, sent: { length: 0 } });
   const { sent } = await compose(t, "up -d --remove-orphans", answers);
   t.match(sent, [{ body: { Remove: ["shop_pg"] } }]);
-  const before = [STATUS];
-  const late = await compose(t, "up -d", { [STACK]: () => before.pop() ?? answers[STACK] });
-  t.match(late, { error: { message }, sent: { length: 0 } }, "nor if that was deployed meanwhile");
+  t.match(JSON.stringify(sent), /"Known":\[[^\]]*"shop_pg"/, "the leader checks all others");
 });
 
 t.test("--no-deps deploys only the named services", async t => {

@@ -331,3 +331,11 @@ t.test("a release does not wait for the times of a clock that was ahead", async 
   cluster.pass(2).changeLeader(-3_600_000);
   t.match(await cluster.pass(10).history(), [/^1 compose up, deployed/]);
 });
+
+t.test("a volume is not taken from a service that another user has deployed meanwhile", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ db: writer("db:1") });
+  const up = (...Known: string[]) => cluster.pass().up({ postgres: writer("db:1") }, { Known });
+  await t.rejects(up("shop_postgres"), /beside shop_db, which was deployed meanwhile/);
+  t.match(await up("shop_postgres", "shop_db"), { release: 2 });
+});

@@ -1,0 +1,30 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { readService } from "./read-service.ts";
+
+function keptWrites(spec: ServiceSpec | undefined): readonly string[] {
+  const { data, mounts } = readService(spec);
+  const own = mounts.filter(({ Type, ReadOnly }) => Type === "volume" && ReadOnly !== true);
+  return data === "keep" ? own.flatMap(({ Source }) => Source || []) : [];
+}
+
+/**
+ * After a rename, the old service would go on writing beside the new one. Says so if a wanted service
+ * takes a volume of one of the `others`, and returns null otherwise.
+ */
+export function secondWriter(
+  wanted: readonly ServiceSpec[],
+  deployed: readonly ServiceSpec[],
+  others: readonly string[],
+): string | null {
+  const present = new Map(deployed.map(spec => [spec.Name, spec]));
+  const writers = new Map(
+    others.flatMap(name => keptWrites(present.get(name)).map(volume => [volume, name])),
+  );
+  for (const spec of wanted) {
+    const own = new Set(keptWrites(present.get(spec.Name)));
+    const volume = keptWrites(spec).find(one => writers.has(one) && !own.has(one));
+    if (volume !== undefined)
+      return `${spec.Name} would write to volume ${volume} beside ${writers.get(volume)}`;
+  }
+  return null;
+}
