@@ -67,8 +67,8 @@ const WOULD_PASS = [
 ];
 /** The body has arrived with the headers, and both are far from filling HAProxy's buffer. */
 const IS_WHOLE =
-  "{ req.hdr_val(content-length),sub(txn.received) eq 0 } { req.len le 8192 } " +
-  "!{ req.hdr(upgrade) -m found }";
+  "{ req.hdr_val(content-length),sub(txn.received) eq 0 } { req.body_len le 4096 } " +
+  "{ req.hdrs,length -m int le 4096 } !{ req.hdr(upgrade) -m found }";
 
 const DESTINATION = [
   `  http-request set-dst ${route("address")}`,

@@ -9,6 +9,8 @@ import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import t from "tap";
+import { AdminSocket } from "../../../src/edge/admin-socket.ts";
+import { ADMIN_SOCKET } from "../../../src/edge/core/haproxy.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
 import {
@@ -125,6 +127,19 @@ t.test("a request whose program fails is delivered once, answered and logged", a
       }
     }
   }
+});
+
+t.test("a small body shares a connection to the back, and a large one does not", async t => {
+  const admin = new AdminSocket(join(rig.dir, ADMIN_SOCKET), realClock);
+  const unshared = async () =>
+    Number(/^to-back,BACKEND,(?:\d*,){5}(\d+)/m.exec(await admin.ask("show stat"))?.[1]);
+  const before = await unshared();
+  for (const bytes of [1_000, 5_000]) {
+    const seen = await visit(`https://${SHOP}/`, { method: "POST" }, "x".repeat(bytes));
+    t.match(seen.text, `shop ${bytes} `);
+  }
+  const isOld = /^Version: 2\.[45]\./m.test(await admin.ask("show info"));
+  t.equal((await unshared()) - before, isOld ? 2 : 1);
 });
 
 t.test("a request waits for a program that does not listen yet", async t => {
