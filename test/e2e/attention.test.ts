@@ -1,8 +1,6 @@
-import { spawn } from "node:child_process";
-import t, { type Test } from "tap";
+import t from "tap";
 import type { News } from "../../src/notify/core/news.ts";
 import { findBusybox } from "../lab/images.ts";
-import type { Lab } from "../lab/lab.ts";
 import { clientAddr } from "../lab/plan.ts";
 import { importProgram, programsUnavailable } from "../lab/programs.ts";
 import {
@@ -15,6 +13,7 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { startReceiver } from "../support/receiver.ts";
 
 /** Tests that a cluster keeps its disks from filling, keeps logs, and says when it needs somebody. */
 
@@ -44,31 +43,6 @@ done
 rm -r "$PWD"
 `;
 
-const RECEIVER = `
-require("http").createServer(async (request, response) => {
-  console.log(request.url, await require("stream/consumers").text(request));
-  response.end();
-}).listen(8099, process.argv[1], () => console.log("/listening"));
-`;
-
-/** Starts a webhook outside the cluster. Returns the requests that it has got, as `PATH BODY`. */
-async function startReceiver(t: Test, lab: Lab): Promise<() => readonly string[]> {
-  const [program = "", ...args] = lab.clientCommand([
-    process.execPath,
-    "-e",
-    RECEIVER,
-    clientAddr(NETWORK),
-  ]);
-  const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
-  t.teardown(() => child.kill());
-  let output = "";
-  child.stdout.setEncoding("utf8").on("data", (text: string) => {
-    output += text;
-  });
-  await until("the receiver", () => output.includes("/listening"));
-  return () => output.split("\n").slice(0, -1);
-}
-
 t.setTimeout(NO_TIMEOUT);
 
 t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }, async t => {
@@ -82,7 +56,10 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
   const leader = await leaderOf(lab);
   const manager = lab.host(leader.name === "m2" ? "m3" : "m2");
   const w1 = lab.host("w1");
-  const requests = await startReceiver(t, lab);
+  const { url, requests } = await startReceiver(t, {
+    addr: clientAddr(NETWORK),
+    command: command => lab.clientCommand(command),
+  });
   const heard = (): readonly string[] => {
     const news = requests()
       .filter(line => line.startsWith("/hook "))
@@ -105,7 +82,6 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     return must(manager, "service", "create", "-d", "--name", name, ...flags, ...rest);
   };
 
-  const url = `http://${clientAddr(NETWORK)}:8099`;
   await must(manager, "notify", "add", "ops", `${url}/hook`, "--heartbeat", `${url}/beat`);
   await must(manager, "notify", "test", "ops");
   t.match(requests().join("\n"), /^\/beat/m);

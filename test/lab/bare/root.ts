@@ -24,7 +24,8 @@ const INSTALLED = [
   ...["ca-certificates", "netbase", "apt-utils", "fish", "tcsh"],
 ];
 const INSTALLABLE =
-  "docker.io conntrack iptables nftables libstdc++6 wireguard-tools haproxy rsync restic apparmor";
+  "docker.io conntrack iptables nftables libstdc++6 wireguard-tools haproxy rsync restic apparmor" +
+  " unattended-upgrades";
 const TIMEOUT_MS = 1_800_000;
 
 /** Makes the folder `/srv/packages` the only source of packages. */
@@ -42,7 +43,7 @@ rm -f /etc/machine-id
 
 /** The number changes with the packages above. */
 const BARE: DebianRoot = {
-  dir: join(CACHE, "bare", "bookworm-5"),
+  dir: join(CACHE, "bare", "bookworm-6"),
   release: "bookworm",
   script: LOCAL_PACKAGES,
 };
