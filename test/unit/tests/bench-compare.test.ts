@@ -1,7 +1,8 @@
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import type { Samples } from "../../bench/cluster/samples.ts";
-import { withBlocks } from "../../bench/compare/pages.ts";
+import { blocksOf, PAGES, withBlocks } from "../../bench/compare/pages.ts";
 import { Results } from "../../bench/compare/results.ts";
 import { inTurn } from "../../bench/compare/sides.ts";
 import { tableText } from "../../bench/compare/table.ts";
@@ -60,4 +61,21 @@ t.test("only the marked blocks of a page are written", async t => {
   const blocks = new Map(Object.entries({ a: "A", b: "B" }));
   t.equal(withBlocks(page("", "old\n"), blocks), page("\nA\n\n", "\nB\n\nA\n\n"));
   t.throws(() => withBlocks(page("", ""), new Map()), /no block "a"/);
+});
+
+t.test("each page gets the commit and its tables", async t => {
+  const machine = {
+    commit: "0123abc",
+    date: "",
+    cpu: "",
+    memory: "",
+    kernel: "6.1",
+    engine: "",
+    node: "",
+  };
+  for (const page of PAGES) {
+    const text = withBlocks(readFileSync(page, "utf8"), blocksOf(machine, {}));
+    t.match(text, machine.commit, page);
+    t.match(text, "| 20 replicas running | not measured |", page);
+  }
 });
