@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Lab } from "../lab/lab.ts";
+import { prepareProgram } from "../lab/programs.ts";
 import { type LongOptions, watchConnections } from "../support/edge/long-connections.ts";
 import { type ChaosOptions, parseChaosArgs, USAGE } from "./args.ts";
 import { formatTimeline, formatViolations, summary } from "./core/report.ts";
@@ -78,6 +79,8 @@ async function playProject(
   const swarmdBin = join(dir, "swarmd.mjs");
   await mkdir(dir, { recursive: true });
   await writeClockWrapper(swarmdBin, resolve(await copyOfBuild(dir)));
+  // The lab's network has no way to Debian's packages.
+  await Promise.all([prepareProgram("postgres"), prepareProgram("sqlite")]);
   // Hosts would start it without the wrapper.
   delete process.env["SWARMD_BIN"];
   await lab.up({ swarmdBin, mode: "bare" });
