@@ -15,6 +15,8 @@ export class FolderEngine {
   onCall: (call: string) => void = () => undefined;
   /** No container is resumed before this has ended. */
   lock: Promise<unknown> = Promise.resolve();
+  /** Its clock is behind the daemon's, so the end of a list of past events does not come. */
+  isBehind = false;
   readonly #events: { readonly timeNano: number }[] = [];
   readonly #streams = new Set<PassThrough>();
   readonly #root: string;
@@ -70,7 +72,7 @@ export class FolderEngine {
     this.onCall(until === undefined ? "events" : "past events");
     const stream = new PassThrough({ objectMode: true });
     for (const event of this.#events) if (event.timeNano > since * 1e9) stream.write(event);
-    if (until === undefined) this.#streams.add(stream);
+    if (until === undefined || this.isBehind) this.#streams.add(stream);
     else stream.end();
     return stream;
   }
@@ -115,7 +117,12 @@ export class FolderEngine {
       }),
       getEvents: async (query: { since: number; until?: number }) => this.#eventsOf(query),
     };
-    const messages = (ask: (client: object) => unknown) => ask(docker);
+    const messages = async (ask: (client: object) => Promise<PassThrough>, signal: AbortSignal) => {
+      const stream = await ask(docker);
+      if (signal.aborted) stream.destroy();
+      else signal.addEventListener("abort", () => stream.destroy());
+      return stream;
+    };
     return { docker: () => docker, messages } as unknown as Engine;
   }
 }

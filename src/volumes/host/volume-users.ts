@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, orNull, SwarmError } from "../../base/errors.ts";
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
 import type { Engine } from "./folders.ts";
@@ -53,14 +54,17 @@ export async function watchUsers<T>(
   const ended = new AbortController();
   const signal = AbortSignal.any([outer, ended.signal]);
   const since = (sinceMs ?? clock.nowMs()) / MS_PER_S;
-  const ask = (until: { readonly until?: number }): Promise<AsyncIterable<unknown>> =>
+  const ask = (
+    until: { readonly until?: number },
+    limit: AbortSignal,
+  ): Promise<AsyncIterable<unknown>> =>
     engine.messages(
       docker => docker.getEvents({ since, ...until, filters: FILTERS }),
-      signal,
+      limit,
       EVENTS_TIMEOUT_MS,
     );
   try {
-    const stream = await ask({});
+    const stream = await ask({}, signal);
     const users = await usersOf(engine, names, signal);
     const events: EngineEvent[] = [];
     const collect = async (messages: AsyncIterable<unknown>): Promise<void> => {
@@ -81,7 +85,13 @@ export async function watchUsers<T>(
         if ((await inspect(engine, id, signal))?.isPaused !== true) throw notPaused(name);
       }
       // The last events may still be on their way in the stream.
-      await collect(await ask({ until: (clock.nowMs() + 1) / MS_PER_S }));
+      // The Engine ends this answer at `until`, which is far away if the clock is set back meanwhile.
+      await withDeadline(clock, "the list of events", EVENTS_TIMEOUT_MS, signal, async limit =>
+        collect(await ask({ until: (clock.nowMs() + 1) / MS_PER_S }, limit)),
+      ).catch((error: unknown) => {
+        signal.throwIfAborted();
+        gap ??= errorMessage(error);
+      });
       if (gap !== null) {
         throw new SwarmError("unavailable", `cannot tell what ran during the copy: ${gap}`);
       }
