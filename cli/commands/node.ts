@@ -112,7 +112,7 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   const client = context.client();
   const node = await readNode(client, ref);
   const replicas = await replicasOn(context, node);
-  if (flags.moveData === true) await moveAllVolumes(context, node.ID);
+  if (flags.moveData === true) await moveAllVolumes(context, node.ID, flags);
   await confirmDrain(context, node.ID, flags.yes === true);
   await updateNode(client, node.ID, spec => ({ ...spec, Availability: "drain" }));
   context.out(`${ref}\n`);

@@ -75,7 +75,7 @@ async function settleVolumes(
 ): Promise<void> {
   const isForced = flags.force === true;
   if (flags.moveData === true) {
-    await moveAllVolumes(context, node.ID);
+    await moveAllVolumes(context, node.ID, flags);
     // Some volumes cannot move.
     if (!isForced) await refuseKeptData(context, node.ID);
   }

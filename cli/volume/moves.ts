@@ -98,12 +98,16 @@ export async function moveVolume(
 }
 
 /** Moves all volumes of a node, which the cluster then drains. */
-export async function moveAllVolumes(context: CliContext, nodeId: string): Promise<void> {
+export async function moveAllVolumes(
+  context: CliContext,
+  nodeId: string,
+  flags: WaitFlags,
+): Promise<void> {
   const moves = await context
     .client()
     .own("POST /swarmd/v1/nodes/{ref}/move-data", { params: { ref: nodeId } });
   for (const move of moves) context.out(offerText(move));
-  await followMoves(context, moves);
+  await followMoves(context, moves, flags);
 }
 
 /** `swarmd volume use`. */
