@@ -256,12 +256,15 @@ export interface ListRequest {
   readonly hasTemplates: boolean;
   /** The number of such services. Default: 1. */
   readonly services?: number;
+  /** Whether the services have the same entries. */
+  readonly isShared?: boolean;
 }
 
 export function specsOf(request: ListRequest): readonly ServiceSpec[] {
-  const { list, entries, replicas, hasTemplates, services = 1 } = request;
+  const { list, entries, replicas, hasTemplates, services = 1, isShared = false } = request;
   return Array.from({ length: services }, (_, service) => {
-    const end = `${services > 1 ? `-${service}` : ""}${hasTemplates ? "-{{.Task.Slot}}" : ""}`;
+    const own = services > 1 && !isShared ? `-${service}` : "";
+    const end = `${own}${hasTemplates ? "-{{.Task.Slot}}" : ""}`;
     const base = {
       Name: `long${service}`,
       Mode: { Replicated: { Replicas: replicas } },

@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import { isLimited, roleOn } from "../../model/access/projects.ts";
 import type { NamedRequest } from "../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
@@ -58,8 +59,8 @@ export async function locateKeptVolumes(
           `swarmd volume use ${local[0]}/${name}`,
       );
     }
-    const isMissing = unused.includes(name) && copies.length === 0 && reports.size === nodes.length;
-    if (isMissing && ExternalVolumes.includes(name)) {
+    const isMissing = isIn(unused, name) && copies.length === 0 && reports.size === nodes.length;
+    if (isMissing && isIn(ExternalVolumes, name)) {
       refusePlainly(
         `volume ${name} is declared as external, but no host has it: docker volume create ${name}`,
       );

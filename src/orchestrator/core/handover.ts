@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -27,9 +28,9 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
       if (task.serviceId === service.id || task.hasLeftVolumes || !mayRun(view, task)) continue;
       const volume = volumesOfTask(view, task).find(
         name =>
-          names.includes(name) &&
+          isIn(names, name) &&
           hasLeft(view, task, name) &&
-          !own.some(other => volumesOfTask(view, other).includes(name) && ranBeside(other, task)),
+          !own.some(other => isIn(volumesOfTask(view, other), name) && ranBeside(other, task)),
       );
       if (volume !== undefined) return { task, volume };
     }

@@ -72,6 +72,13 @@ for (const list of longLists()) {
   });
 }
 
+t.test("no step grows faster than the volumes that two services share", async t => {
+  const two = { list: KEPT_VOLUMES, replicas: 1, hasTemplates: false, services: 2, isShared: true };
+  const large = await workOf({ ...two, entries: 400 }, stepsSoFar);
+  const small = await workOf({ ...two, entries: 40 }, stepsSoFar);
+  t.same(typeof large === "string" ? [large] : tooFast(large, small, "longest"), []);
+});
+
 t.test("no step grows faster than the number of replicas or services with volumes", async t => {
   const base = { entries: 2, replicas: 1, hasTemplates: true };
   const shapes: readonly (readonly [string, (count: number) => ListRequest])[] = [

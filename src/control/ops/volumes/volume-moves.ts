@@ -1,3 +1,4 @@
+import { isIn } from "../../../base/lookups.ts";
 import type { MoveOffer, MoveView, PlannedMove } from "../../../model/answers/slot-views.ts";
 import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
 import { HOMES_FEATURE } from "../../../model/service/options/data.ts";
@@ -64,7 +65,7 @@ interface MoveOptions {
 
 function sizeOf({ names }: VolumeGroup, report: VolumeReport): DiskAmount {
   const sizes = report.volumes
-    .filter(({ name }) => names.includes(name))
+    .filter(({ name }) => isIn(names, name))
     .map(({ name, size }) => {
       return (
         size ??
@@ -177,7 +178,7 @@ async function moveAll(
   const from = findNode(view, args.ref);
   const groups: VolumeGroup[] = [];
   for (const volume of view.table("volumes").all()) {
-    const isListed = groups.some(({ names }) => names.includes(volume.name));
+    const isListed = groups.some(({ names }) => isIn(names, volume.name));
     if (volume.nodeId !== from.id || !isHome(volume) || isListed) continue;
     const isOwnCopy = homesOf(view, volume.name).length > 1;
     if (isOwnCopy) ctx.warn(`volume ${volume.name} stays: other nodes have their own copies`);
