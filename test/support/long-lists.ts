@@ -200,6 +200,13 @@ const VARIANTS: readonly LongList[] = [
     },
   },
   {
+    name: "paths of the host",
+    fields: texts => {
+      const binds = texts.map((text, i): Mount => ({ ...volume(`/${text}`, i), Type: "bind" }));
+      return mounting({}, binds);
+    },
+  },
+  {
     name: "ports in host mode",
     fields: texts => {
       const Ports = texts.map((text, i) => ({ ...(port(text, i) as Json), PublishMode: "host" }));

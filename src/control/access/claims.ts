@@ -23,7 +23,8 @@ export function checkClaims(
 ): void {
   const { view, person } = asked;
   const { name } = readService(spec);
-  const powers = powersIn(view, spec).filter(power => !powersIn(view, present).includes(power));
+  const held = new Set(powersIn(view, present));
+  const powers = powersIn(view, spec).filter(power => !held.has(power));
   if (powers.length > 0) throw needsAdmin(`service ${name} would get`, powers);
   const had = new Set(claimsOf(present).map(claim => `${claim.kind} ${claim.name}`));
   const added = claimsOf(spec).filter(claim => !had.has(`${claim.kind} ${claim.name}`));
@@ -37,7 +38,9 @@ export function checkClaims(
   const wildcard = namesOf("host name").find(isWildcard);
   if (wildcard !== undefined) throw wildcardOfAdmins(wildcard);
   checkRoutes(asked, namesOf("host name"), least);
-  const shared = namesOf("volume").find(volume => isOfPowerful(view, volume));
+  const volumes = namesOf("volume");
+  const reserved = volumes.length === 0 ? [] : volumesOfPowerful(view);
+  const shared = volumes.find(volume => reserved.some(other => mayBeSame(volume, other)));
   if (shared !== undefined) throw volumeOfAdmins(shared);
 }
 
@@ -69,14 +72,18 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
   }
 }
 
-/** Whether a service with power over its hosts has its files in the volume. Names can be templates. */
-function isOfPowerful(view: StateView, volume: string): boolean {
-  const fixed = (name: string): string => name.split("{{", 1)[0] ?? "";
-  const isSame = (other: string): boolean =>
-    `${volume}${other}`.includes("{{")
-      ? fixed(volume).startsWith(fixed(other)) || fixed(other).startsWith(fixed(volume))
-      : volume === other;
+/** The volumes in which services with power over their hosts have their files. */
+function volumesOfPowerful(view: StateView): readonly string[] {
   return [...visibleServices(view)]
     .filter(({ spec }) => powersOf(spec).length > 0)
-    .some(({ spec }) => claimsOf(spec).some(one => one.kind === "volume" && isSame(one.name)));
+    .flatMap(({ spec }) => claimsOf(spec).filter(({ kind }) => kind === "volume"))
+    .map(({ name }) => name);
+}
+
+/** Names of volumes can be templates. */
+function mayBeSame(volume: string, other: string): boolean {
+  const fixed = (name: string): string => name.split("{{", 1)[0] ?? "";
+  return `${volume}${other}`.includes("{{")
+    ? fixed(volume).startsWith(fixed(other)) || fixed(other).startsWith(fixed(volume))
+    : volume === other;
 }

@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { NamedRequest } from "../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
@@ -48,10 +49,9 @@ export async function chooseHost(
   const fits = (node: Node): boolean =>
     specs.every(spec => readService(spec).placement.meets(node));
   const nodes = view.table("nodes").unordered().filter(fits);
+  const [bound, wasBound] = [boundPaths(specs), boundPaths(present)];
   // Only admins may mount paths of hosts, and learn which exist.
-  const paths = isLimited(ctx.person)
-    ? []
-    : HostPaths.filter(one => boundPaths(specs).includes(one));
+  const paths = isLimited(ctx.person) ? [] : HostPaths.filter(one => isIn(bound, one));
   const earlier = earlierHost(present);
   // A host that was removed may join again, with the data.
   const stays = earlier !== undefined && view.nodesByHostname(earlier).every(fits);
@@ -64,7 +64,7 @@ export async function chooseHost(
   }
   const [known] = stays ? [earlier] : homes;
   const choices = nodes.filter(node => known === undefined || hostnameOf(node) === known);
-  const asked = stays ? paths.filter(path => !boundPaths(present).includes(path)) : paths;
+  const asked = stays ? paths.filter(path => !isIn(wasBound, path)) : paths;
   if (stays && asked.length === 0) return { host: earlier, newPaths: [] };
   if (choices.length === 0)
     refusePlainly(`${names} must run on one host, but none meets all their needs`);
@@ -92,8 +92,8 @@ async function byPaths(
     return { name: hostnameOf(node), id: node.id, present, filled, isUsable: takesTasks(node) };
   });
   const remedy = `Name the host in the file: deploy: {placement: {constraints: [${KEY}==HOST]}}`;
-  for (const path of paths.filter(one => written.includes(one))) {
-    const having = hosts.filter(({ filled }) => filled.includes(path)).map(({ name }) => name);
+  for (const path of paths.filter(one => isIn(written, one))) {
+    const having = hosts.filter(({ filled }) => isIn(filled, path)).map(({ name }) => name);
     if (having.length > 1)
       refusePlainly(`${path} has data on ${having.sort().join(" and ")}. ${remedy}`);
   }
@@ -108,7 +108,7 @@ async function byPaths(
   if (best === undefined || (unheard !== undefined && best.filled.length === 0)) {
     refusePlainly(`${unheard?.name} does not say whether it has ${paths.join(", ")}. ${remedy}`);
   }
-  return { host: best.name, newPaths: paths.filter(path => !best.present.includes(path)) };
+  return { host: best.name, newPaths: paths.filter(path => !isIn(best.present, path)) };
 }
 
 /** Only a deployment creates them. If one is missing later, a disk may not be mounted. */

@@ -1,5 +1,8 @@
 import t from "tap";
+import type { Person } from "../../../src/model/access/person.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { EDGE_ID } from "../../../src/model/state/edge.ts";
+import { refused } from "../../support/control-calls.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { largestAccepted, type WorkByPart, workOf } from "../../support/leader-work.ts";
 import {
@@ -11,6 +14,7 @@ import {
   STATEFUL_VOLUMES,
   specsOf,
 } from "../../support/long-lists.ts";
+import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 import { countSteps, stepsSoFar } from "../../support/work-counter.ts";
 
 /**
@@ -92,4 +96,58 @@ t.test("no step grows faster than the number of replicas or services with volume
     const small = await workOf(requestOf(10), stepsSoFar);
     t.same(typeof large === "string" ? [large] : tooFast(large, small, "longest"), [], name);
   }
+});
+
+const DEPLOYER: Person = { name: "ci", rights: [{ role: "deploy", project: "" }] };
+
+/** Two, and some more because longer lists have longer names. A square would be four. */
+const DOUBLING_MAX = 2.2;
+
+/** Deploys a project twice. Both of its services have the list. */
+async function deploy(list: LongList, entries: number, person: Person | null) {
+  const cluster = new ProjectCluster();
+  const authority = { authority: "", authorityRootPem: "", accountKeyPem: "", accountUrl: "" };
+  const edge = { id: EDGE_ID, ...authority, email: "", constraints: [], thumbprint: "" };
+  cluster.store.put({ op: "create", table: "edge", row: edge });
+  const ingress = { Name: "ingress", Driver: "overlay", Ingress: true };
+  await cluster.call("network.create", { id: cluster.newId(), spec: ingress });
+  cluster.person = person;
+  const specs = specsOf({ list, entries, replicas: 1, hasTemplates: false, services: 2 });
+  const before = stepsSoFar();
+  let answer = "";
+  for (const version of ["1", "2"]) {
+    const Services = specs.map(spec => {
+      const { Name = "", Labels } = projectSpec(spec.Name ?? "", { labels: { version } });
+      return { ...spec, Name, Labels: { ...spec.Labels, ...Labels } };
+    });
+    const OnOneHost = Services.map(({ Name }) => Name);
+    const HostPaths = specs.flatMap(spec => readService(spec).mounts.map(one => one.Source ?? ""));
+    answer = await refused(cluster.up({}, { Services, OnOneHost, HostPaths }));
+  }
+  return { steps: stepsSoFar() - before, isAccepted: answer === "done" };
+}
+
+async function growthOf(list: LongList, person: Person | null) {
+  const small = await deploy(list, 32, person);
+  const medium = await deploy(list, 64, person);
+  const large = await deploy(list, 128, person);
+  // A list above its limit is refused with little work.
+  const [first, second] = [Math.abs(medium.steps - small.steps), large.steps - medium.steps];
+  const isLinear = second <= DOUBLING_MAX * first + STEPS_IGNORED;
+  return { isLinear, isAccepted: small.isAccepted };
+}
+
+t.test("the work of a deployment grows linearly, with the checks of a user's key", async t => {
+  const faster: string[] = [];
+  for (const list of longLists()) {
+    // Some lists are only for admins.
+    for (const person of [DEPLOYER, null]) {
+      const { isLinear, isAccepted } = await growthOf(list, person);
+      // The counter also sees work of the process that does not depend on the request.
+      if (!isLinear && !(await growthOf(list, person)).isLinear)
+        faster.push(`${list.name}, by ${person?.name ?? "an admin"}`);
+      if (isAccepted) break;
+    }
+  }
+  t.same(faster, []);
 });
