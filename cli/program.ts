@@ -34,7 +34,8 @@ export function newContext(
     warn,
     streams: process,
     stdoutIsTty: process.stdout.isTTY === true,
-    columns: process.stdout.columns ?? 80,
+    // A terminal that nobody has given a size, as in CI, reports 0.
+    columns: process.stdout.columns || 80,
     nowMs: () => Date.now(),
     sleep: ms => sleep(realClock, ms),
     signal,

@@ -37,7 +37,7 @@ export class Progress {
     const { stdoutIsTty, streams, columns } = this.#context;
     if (this.#isQuiet || !stdoutIsTty) return;
     // The cursor cannot go back to lines that have left the screen.
-    const shown = lines.slice(0, Math.max(1, (streams.stdout.rows ?? lines.length + 1) - 1));
+    const shown = lines.slice(0, Math.max(1, (streams.stdout.rows || lines.length + 1) - 1));
     const up = this.#drawn > 0 ? `\x1b[${this.#drawn}A` : "";
     const text = shown.map(line => `\x1b[2K${visibleCell(line).slice(0, columns - 1)}\n`);
     this.#context.raw(`${up}${text.join("")}${shown.length < this.#drawn ? "\x1b[J" : ""}`);

@@ -62,6 +62,7 @@ export function formatWrapped(
 
 /** Breaks a text between words, and inside a word that is longer than a line. */
 export function wrapped(text: string, width: number): readonly string[] {
-  const line = new RegExp(`\\S.{0,${Math.max(0, width - 1)}}(?=\\s|$)|\\S.{0,${width - 1}}`, "gu");
+  const more = Math.max(0, width - 1);
+  const line = new RegExp(`\\S.{0,${more}}(?=\\s|$)|\\S.{0,${more}}`, "gu");
   return text.match(line) ?? [];
 }

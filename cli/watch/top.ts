@@ -276,7 +276,7 @@ class Top {
   #draw(): void {
     if (this.#isAway) return;
     const { stdout } = this.#context.streams;
-    const size = { columns: stdout.columns ?? 80, rows: stdout.rows ?? 24 };
+    const size = { columns: stdout.columns || 80, rows: stdout.rows || 24 };
     this.#drawnAtMs = this.#context.nowMs();
     this.#hasNews = false;
     const parts = {
@@ -292,7 +292,7 @@ class Top {
 
   #list(): TopTable {
     const nowMs = this.#context.nowMs();
-    const columns = this.#context.streams.stdout.columns ?? 80;
+    const columns = this.#context.streams.stdout.columns || 80;
     switch (this.#screen.list) {
       case "services":
         return serviceTable(this.#picture, nowMs, this.#usage);

@@ -117,3 +117,8 @@ t.test("--filter selects stacks by name, and refuses what it does not know", asy
   const { error } = await run(socket, null, "stack", "ls", "--filter", "label=a");
   t.match(error, { exitCode: 2, message: "invalid filter 'label=a': use name=" });
 });
+
+t.test("a terminal may be narrower than the indentation", async t => {
+  const table = formatWrapped(["NAME", "ERROR"], [["web.1", "no"]], { at: 1, width: 2 });
+  t.match(table, /^web\.1\n +n\n +o\n$/m);
+});
