@@ -27,7 +27,7 @@ import { type Round, roundText, type Step } from "./core/plan.ts";
 import { DATA_ACTIONS, restoreLost } from "./data-actions.ts";
 import { inject } from "./faults.ts";
 import { leftoversOfProject, leftoversOfWork } from "./leftovers.ts";
-import { checkAtRest, factsOf, problemsOf } from "./observe.ts";
+import { checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
 import { startReceiver } from "./receiver.ts";
 import { deploy, RELEASE_ACTIONS } from "./release-actions.ts";
 import { readSite, Visitors } from "./site.ts";
@@ -212,7 +212,7 @@ export class Life {
     for (const { key, text, detail, command } of problems)
       if (!this.#rest.problems.includes(key))
         world.say(`status: ${text}: ${detail}. Next: ${command}`);
-    const facts = await factsOf(world);
+    const facts = await factsAtRest(world);
     this.#rest = {
       facts,
       problems: problems.map(({ key }) => key),

@@ -4,6 +4,7 @@ import { needsAttention, type Problem } from "../../../src/model/answers/problem
 import type { MoveView, VolumeView } from "../../../src/model/answers/slot-views.ts";
 import type { StackStatus } from "../../../src/model/answers/stack-views.ts";
 import { clusterFault, type NodeView } from "../../lab/cluster.ts";
+import { eventually } from "../../support/eventually.ts";
 import { DATABASES, MOUNTS } from "./checkout.ts";
 import type { Facts } from "./core/history.ts";
 import { askSite } from "./site.ts";
@@ -54,6 +55,18 @@ export async function factsOf(world: World, ...more: readonly Promise<Facts>[]):
   );
   const answers = await Promise.allSettled([...questions, ...more]);
   return Object.assign({}, ...answers.map(one => (one.status === "fulfilled" ? one.value : {})));
+}
+
+/** Two versions serve while an update is paused, so the answer of one task is not a fact. */
+export async function factsAtRest(world: World): Promise<Facts> {
+  const services = await eventually(() => world.get<ApiService[]>("/services"), {
+    what: "the services",
+  });
+  const web = services.find(({ Spec }) => Spec.Name === "shop_web");
+  const facts = await factsOf(world);
+  if (!web?.UpdateStatus?.State?.endsWith("paused")) return facts;
+  const { served: _served, token: _token, ...others } = facts;
+  return others;
 }
 
 export async function problemsOf(world: World): Promise<readonly Problem[]> {
