@@ -7,7 +7,7 @@ const DEFAULT_MUTANT_SEEDS = 300;
 
 export const USAGE = `usage: npm run sim -- [--seed N] [--seeds K] [--ticks M] [--trace]
        npm run sim -- --project [--seed N] [--seeds K] [--trace] [--mutants [--only A,B]]
-       npm run sim -- --mutants [--only A,B] [--suites sim,golden,unit] [--seeds K] [--ticks M]
+       npm run sim -- --mutants [--only A,B] [--suites sim,golden,unit] [--seed N] [--seeds K] [--ticks M]
 
 Clusters of production code on a simulated clock, network and disk (docs/design/simulator.md).
 
@@ -35,6 +35,7 @@ export interface MutantArguments {
   readonly project: boolean;
   readonly only: readonly string[];
   readonly suites: readonly string[];
+  readonly seed: number;
   readonly seeds: number;
   readonly ticks: number;
 }
@@ -64,6 +65,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
   if (values.help) return { kind: "help" };
   const { project } = values;
   const ticks = wholeNumber("--ticks", values.ticks);
+  const seed = wholeNumber("--seed", values.seed);
   if (values.mutants) {
     const seeds = wholeNumber("--seeds", values.seeds ?? String(DEFAULT_MUTANT_SEEDS));
     return {
@@ -71,6 +73,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
       project,
       only: list(values.only),
       suites: list(values.suites),
+      seed,
       seeds,
       ticks,
     };
@@ -78,7 +81,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
   return {
     kind: "seeds",
     project,
-    seed: wholeNumber("--seed", values.seed),
+    seed,
     seeds: wholeNumber("--seeds", values.seeds ?? "1"),
     ticks,
     trace: values.trace,

@@ -18,11 +18,12 @@ t.test("the simulator's command line", async t => {
     ticks: 20,
     trace: true,
   });
-  t.same(parseSimArgs(["--mutants", "--only", "a,b", "--suites", "sim"]), {
+  t.same(parseSimArgs(["--mutants", "--only", "a,b", "--suites", "sim", "--seed", "7"]), {
     kind: "mutants",
     project: false,
     only: ["a", "b"],
     suites: ["sim"],
+    seed: 7,
     seeds: 300,
     ticks: 3_000,
   });
