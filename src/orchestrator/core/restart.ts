@@ -10,6 +10,7 @@ import { portsToAwait } from "./awaited-ports.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { hostLosses, pauseAfterLoss } from "./host-loss.ts";
+import { mayHaveStarted } from "./job-start.ts";
 import { isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import {
@@ -260,10 +261,10 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
 }
 
 /** A project's job, such as a migration, may not bear being stopped half-way. Swarm mode stops others. */
-function outlastsDrain({ service }: ServiceDraft, { status }: Task): boolean {
+function outlastsDrain({ service }: ServiceDraft, task: Task): boolean {
   const { isCompose, isJob, schedule, oneOff } = readService(service.spec);
   const isStep = isCompose && isJob && schedule === null && oneOff === null;
-  return isStep && ["starting", "running"].includes(status.state);
+  return isStep && mayHaveStarted(task);
 }
 
 function staysForFirstRun(

@@ -11,7 +11,7 @@ import { findUsersSecret } from "../../../src/model/service/site-users.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
 import { refused } from "../../support/control-calls.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
-import { aNetwork } from "../../support/rows.ts";
+import { aNetwork, aStatus } from "../../support/rows.ts";
 
 type Services = Record<string, ServiceForm>;
 
@@ -315,6 +315,22 @@ t.test("a job counts from its assignment on, and a drain lets it finish", async 
   cluster.pass(5).busy.clear();
   t.match(await cluster.pass(5).history(), [/^1 compose up, deployed/]);
 });
+
+for (const state of ["assigned", "accepted", "preparing", "ready"] as const) {
+  t.test(`a job may have started while its node's last report is ${state}`, async t => {
+    const cluster = new ProjectCluster();
+    await cluster.up({ migrate: { isJob: true } });
+    cluster.settle();
+    const { id = "", nodeId = "" } = cluster.store.view.table("tasks").unordered()[0] ?? {};
+    cluster.store.put({ op: "taskStatus", id, status: aStatus(state) });
+    t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);
+    cluster.setNode(nodeId, "ready", "drain");
+    cluster.settle();
+    t.equal(cluster.store.view.table("tasks").get(id)?.desiredState, "complete", "after a drain");
+    cluster.store.put({ op: "taskStatus", id, status: aStatus(state, { err: "no space" }) });
+    t.match(await cluster.up({ web: {} }), { release: 2 }, "but not if it cannot");
+  });
+}
 
 t.test("a broken release returns although an external secret has changed meanwhile", async t => {
   const cluster = new ProjectCluster();

@@ -19,7 +19,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { isStep, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { type ReleaseProgress, releaseProgressOf } from "./progress.ts";
-import { isJobRunning } from "./running-jobs.ts";
+import { runsOfJob } from "./running-jobs.ts";
 import { specsToRestore, stepChanges, stepsBackTo } from "./steps.ts";
 
 /**
@@ -151,7 +151,9 @@ function planFailure(
     changes: [patchOf("releases", last, { state: "failed", failure: { ...failure, reason } })],
   });
   if (target === undefined || last.origin !== "compose up") return stays(failure.reason);
-  if (stepsOf(view, last).some(step => isJobRunning(view, step))) return EMPTY_PLAN;
+  // A pull that does not end may be the reason of the failure.
+  const runs = stepsOf(view, last).flatMap(step => runsOfJob(view, step));
+  if (runs.some(({ status }) => status.state !== "preparing")) return EMPTY_PLAN;
   const all = stepsBackTo(view, withOutsideChanges(releases, target), nowMs);
   try {
     for (const { after } of all) if (after !== undefined) checkReferences(view, after);

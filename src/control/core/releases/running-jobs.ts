@@ -1,9 +1,9 @@
 import { SwarmError } from "../../../base/errors.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
-import type { Service } from "../../../model/state/rows.ts";
-import { isTerminal } from "../../../model/state/task-state.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { servicesOfStack } from "./history.ts";
 
@@ -13,21 +13,16 @@ import { servicesOfStack } from "./history.ts";
  */
 
 /** Runs on a schedule are not steps of a release. Nobody waits for a node that is down. */
-export function isJobRunning(view: StateView, service: Service): boolean {
-  if (!readService(service.spec).isJob || isScheduled(service)) return false;
-  return view.tasksOfService(service.id).some(({ desiredState, status, nodeId }) => {
-    // A node reports the start only after a moment.
-    const isUnreported = status.state === "assigned" && status.err === "";
-    const hasProcess =
-      isUnreported || status.pid > 0 || ["starting", "running"].includes(status.state);
-    const isLive = desiredState === "complete" && !isTerminal(status.state);
-    return isLive && hasProcess && !isGone(nodeOf(view, nodeId));
-  });
+export function runsOfJob(view: StateView, service: Service): readonly Task[] {
+  if (!readService(service.spec).isJob || isScheduled(service)) return [];
+  return view
+    .tasksOfService(service.id)
+    .filter(task => mayHaveStarted(task) && !isGone(nodeOf(view, task.nodeId)));
 }
 
 export function runningJobs(view: StateView, stack: string): readonly string[] {
   return servicesOfStack(view, stack)
-    .filter(service => isJobRunning(view, service))
+    .filter(service => runsOfJob(view, service).length > 0)
     .map(({ spec }) => spec.Name);
 }
 

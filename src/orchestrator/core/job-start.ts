@@ -1,0 +1,12 @@
+import type { Task } from "../../model/state/rows.ts";
+import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
+
+/**
+ * Whether ending this task of a job could stop its program half-way. A node reports each step only after a
+ * moment, so a task counts from its assignment on, unless the node has said what keeps it from starting.
+ */
+export function mayHaveStarted({ desiredState, status: { state, err, pid } }: Task): boolean {
+  if (desiredState !== "complete" || isTerminal(state)) return false;
+  if (pid > 0 || compareTaskStates(state, "starting") >= 0) return true;
+  return compareTaskStates(state, "assigned") >= 0 && err === "";
+}
