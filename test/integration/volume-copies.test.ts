@@ -312,3 +312,21 @@ t.test("a damaged or hostile archive changes nothing", { skip }, async t => {
   t.match(await unpack(whole), { state: "done" });
   t.ok(existsSync(join(target(), "g")));
 });
+
+t.test("a copy that was not flushed is compared again", { skip }, async t => {
+  const root = t.testdir({ bin: {} });
+  const { a, b, copy, install } = world(t, root);
+  sh('echo content >"$1/file"; touch -d 2020-01-01 "$1/file"', a.disk.folder("data"));
+  const path = process.env["PATH"];
+  writeFileSync(join(root, "bin/sync"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+  process.env["PATH"] = `${join(root, "bin")}:${path}`;
+  const first = await copy(Date.now()).finally(() => {
+    process.env["PATH"] = path;
+  });
+  t.match(first, { state: "failed", error: /sync/ });
+  // What ext4 leaves of such a file after a power cut.
+  const lose = 'cd "$1"; head -c 8 /dev/zero >file; touch -d 2020-01-01 file';
+  for (const { Mountpoint } of b.disk.volumes.values()) sh(lose, Mountpoint);
+  t.match([await copy(null), await install()], [{ state: "done" }, { state: "done" }]);
+  t.equal(readFileSync(join(b.disk.folder("data"), "file"), "utf8"), "content\n");
+});

@@ -90,12 +90,14 @@ export async function receiveFolder(
   const isLive = flushedAtMs !== null;
   const gaps = isLive ? "any" : "none";
   const options = { stream, signal, env: { RSYNC_CONNECT_PROG: CONNECT } };
-  if (hasList)
-    await update(dir, await FileLists.of(dir, listOfStream(stream, signal), signal), gaps, options);
+  const lists = hasList ? await FileLists.of(dir, listOfStream(stream, signal), signal) : null;
+  if (lists !== null) await update(dir, lists, gaps, options);
   // COMPAT(0.3): its nodes send no list.
   else await fetchInto(dir, { gaps, isSparse: await isEmptyFolder(dir) }, options);
   if (isLive) await prepareNextRound(dir, flushedAtMs, signal);
   await flush(dir, signal);
+  // Until now, a power cut could leave files with the right size and time, but without their data.
+  await lists?.accept();
 }
 
 /** Two folders of this host. */
@@ -113,6 +115,7 @@ export async function copyFolder(
 ): Promise<void> {
   const lists = await FileLists.of(copy.to, listOfFolder(copy.from, true, signal), signal);
   await update(copy.to, lists, gaps, { signal, env: await localSender(copy) });
+  await lists.accept();
 }
 
 /**
@@ -149,6 +152,7 @@ export async function finishCopy(
     await ended;
   }
   await update(to, lists, "none", options);
+  await lists.accept();
 }
 
 async function localSender({ from, runDir }: LocalCopy): Promise<Record<string, string>> {
@@ -173,7 +177,6 @@ async function update(
     isSparse = (gaps === "none" ? added : all) >= HOLE_BYTES_MIN;
   }
   await fetchInto(dir, { gaps, isSparse }, options);
-  await lists.accept();
 }
 
 async function fetchInto(
