@@ -19,11 +19,16 @@ cp -a "$2/data" "$2/docker" /mnt
 umount /mnt
 mv "$1.new" "$1"`;
 
-/** The first two arguments, on the host. A commit of the journal could hide a missing flush. */
+/**
+ * The first two arguments, on the host. A commit of the journal could hide a missing flush. A real host
+ * that loses its page cache returns with another boot id, by which programs learn of it.
+ */
 const MOUNT = `set -e
 mkdir /run/.disk
 mount -o loop,commit=300 "$1" /run/.disk
-for d in data docker; do mount --bind "/run/.disk/$d" "$2/$d"; done`;
+for d in data docker; do mount --bind "/run/.disk/$d" "$2/$d"; done
+cat /proc/sys/kernel/random/uuid >/run/.boot-id
+mount --bind /run/.boot-id /proc/sys/kernel/random/boot_id`;
 
 /**
  * EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH. On any other file system it would stop the
