@@ -3,7 +3,9 @@ import { dirname, relative } from "node:path";
 import { errorMessage } from "../../src/base/errors.ts";
 import { isPrepared, NEWEST_RELEASE } from "../../test/lab/engines.ts";
 import { labObstacles } from "../../test/lab/preflight.ts";
+import { programsUnavailable } from "../../test/lab/programs.ts";
 import { removeProcessLabs } from "../../test/process/test-lab.ts";
+import { s3Unavailable } from "../../test/support/s3-server.ts";
 import { OWNER_VARIABLE, removeLabsOf, testFolder } from "../../test/support/test-labs.ts";
 import { FILES_VARIABLE, NOTHING, type Outcome, outcomeOfFile, outputsOfFiles } from "./outcome.ts";
 import { type Finished, runProgram } from "./program.ts";
@@ -35,6 +37,8 @@ export interface Stage {
 /** Each wait has its own limit, and a slow machine may need long for a whole file. */
 const TAP_TIMEOUT_S = "0";
 const CHAOS_MINUTES = "3";
+/** Of seed 1: a move, two releases, a lost host, a restore and a backup, under three faults. */
+const PROJECT_ROUNDS = "2,5,6,9";
 const FILE_RUNNER = "test/support/run-files.ts";
 /** Limits of the unit test files in one process. A longer file has a process of its own. */
 const MAX_FILES = 10;
@@ -68,7 +72,7 @@ export function allStages(): readonly Stage[] {
     { name: "unit", steps: unitTests(), needsBuild: false },
     { name: "sim", steps: testFiles("sim").map(file => testFile(file)), needsBuild: false },
     { name: "process", steps: testFiles("process").map(file => testFile(file)), needsBuild: true },
-    { name: "chaos", steps: [chaos()], needsBuild: true },
+    { name: "chaos", steps: chaosRuns(), needsBuild: true },
     {
       name: "integration",
       steps: testFiles("integration").map(file => testFile(file)),
@@ -264,15 +268,31 @@ function kernelTests(): Step {
   };
 }
 
-function chaos(): Step {
-  const name = `chaos, ${CHAOS_MINUTES} minutes`;
-  const owner = "chaos";
-  const script = ["--import=tsx", "test/chaos/main.ts", "--minutes", CHAOS_MINUTES];
+function chaosRuns(): readonly Step[] {
+  return [
+    chaos(`chaos, ${CHAOS_MINUTES} minutes`, "chaos", ["--minutes", CHAOS_MINUTES]),
+    chaos(
+      "chaos, a project's life",
+      "project",
+      ["--project", "--rounds", PROJECT_ROUNDS],
+      () => programsUnavailable() ?? s3Unavailable(),
+    ),
+  ];
+}
+
+/** @param lack - what the run needs beside a lab, and this machine does not have. */
+function chaos(
+  name: string,
+  owner: string,
+  flags: readonly string[],
+  lack: () => string | null = () => null,
+): Step {
+  const script = ["--import=tsx", "test/chaos/main.ts", ...flags];
   const step: Step = {
     name,
     files: [],
     run: async signal => {
-      const reason = IS_CI ? "" : labObstacles().join(" ");
+      const reason = (IS_CI ? "" : labObstacles().join(" ")) || (lack() ?? "");
       if (reason !== "") return [leftOut(name, reason)];
       const env = { SWARMD_CHAOS_LAB_DIR: testFolder("lab", owner) };
       return commandWith(env, name, process.execPath, ...script).run(signal);

@@ -21,6 +21,7 @@ t.test("a short run has the fast levels, and each end-to-end file that it names"
 t.test("CI has a fixed set, and each end-to-end file that it names", async t => {
   const whole = levels("check", "unit", "process", "chaos", "integration");
   t.same(stepsOf(select(STAGES, [], true)?.stages), [...whole, ...CI_E2E]);
+  t.same(levels("chaos"), ["chaos, 3 minutes", "chaos, a project's life"]);
 });
 
 t.test("--all runs everything but the virtual machines, and --only whole levels", async t => {
