@@ -1,6 +1,6 @@
 import type { Mutant } from "./catalog.ts";
 
-/** Faults that release 0.3 had, for `--project`. `npm test` only runs the first. */
+/** Faults that release 0.3 had, for `--project`. `npm test` only runs the first; `--seed` takes a `foundBy`. */
 export const PROJECT_MUTANTS: readonly Mutant[] = [
   {
     name: "compose-wait-flag",
