@@ -115,7 +115,8 @@ export class Life {
     const must = (...args: string[]) => world.sound[0].swarmd(args, PATIENT);
     for (const host of world.hosts) void new EngineWatch(host, this.#containers).run(signal);
     await must("edge", "on", "--no-certificates");
-    await must("notify", "add", "ops", await startReceiver(addr, this.#messages, world.say));
+    const receiver = await startReceiver(addr, world.spare.name, this.#messages, world.say);
+    await must("notify", "add", "ops", receiver);
     const { code, output } = await deploy(this.#owner);
     if (code !== 0) throw new Error(`the first deployment has failed:\n${output}`);
     await world.learnVolumes();

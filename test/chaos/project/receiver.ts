@@ -2,17 +2,25 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
-import type { News } from "../../../src/notify/core/news.ts";
+import type { Message } from "../../../src/notify/core/messages.ts";
 import type { Report } from "./core/history.ts";
 
-/** Starts a webhook, which adds to `reports` what it knows after each message. Returns its URL. */
+type Body = Message & { readonly text: string };
+
+/**
+ * Starts a webhook, which adds to `reports` what it knows after each message. Returns its URL.
+ *
+ * @param drill - the host of drills. Its cluster has the same receiver, and problems of its own.
+ */
 export async function startReceiver(
   addr: string,
+  drill: string,
   reports: Report[],
   say: (text: string) => void,
 ): Promise<string> {
   const open = new Set<string>();
-  const hear = ({ begun, ended }: News): void => {
+  const hear = ({ from, text: whole, begun, ended }: Body): void => {
+    if (from === drill) return say(`message of the drill: ${whole.replace(/\s+/g, " ")}`);
     for (const { key, text } of ended) {
       open.delete(key);
       say(`message: resolved: ${text}`);
@@ -26,7 +34,7 @@ export async function startReceiver(
   const server = createServer((request, response) => {
     void json(request)
       .then(
-        news => hear(news as News),
+        body => hear(body as Body),
         () => say("a message has broken off"),
       )
       .finally(() => response.end());
