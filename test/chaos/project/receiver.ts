@@ -20,7 +20,10 @@ export async function startReceiver(
 ): Promise<string> {
   const open = new Set<string>();
   const hear = ({ from, text: whole, begun, ended }: Body): void => {
-    if (from === drill) return say(`message of the drill: ${whole.replace(/\s+/g, " ")}`);
+    if (from === drill) {
+      say(`message of the drill: ${whole.replace(/\s+/g, " ")}`);
+      return;
+    }
     for (const { key, text } of ended) {
       open.delete(key);
       say(`message: resolved: ${text}`);
