@@ -33,6 +33,8 @@ export async function bySimulator(
     const numbers = { "--seed": seed, "--seeds": seeds, "--ticks": ticks };
     const args = [...Object.entries(numbers).flat().map(String), "--until-failure"];
     const { output, timedOut } = await simulator.run(args, { timeoutMs: SIM_TIMEOUT_MS });
+    // A life has a time limit of its own, so only the machine can have been too slow.
+    if (timedOut && project) throw new Error("the search takes too long: try fewer --seeds");
     if (timedOut) return "does not end";
     const last = output.trim().split("\n").at(-1) ?? "";
     if (!last.startsWith("{")) return "ends the simulator";
