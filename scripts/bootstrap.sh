@@ -47,6 +47,7 @@ cfssl golang-cfssl
 haproxy haproxy
 rsync rsync
 mkfs.ext4 e2fsprogs
+mkfs.btrfs btrfs-progs
 restic restic
 sqlite3 sqlite3
 mkfs.xfs xfsprogs

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { dataText, type MoveView } from "../../src/model/answers/slot-views.ts";
+import { dataText, type MoveView, standbyText } from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { backUp, lastText, listBackups } from "../bucket/backups.ts";
 import { restoreVolume } from "../bucket/restore.ts";
@@ -11,6 +11,7 @@ import { timeoutFlag, type WaitFlags } from "../follow.ts";
 import { capitalize, humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { exportVolume, importVolume } from "../volume/archives.ts";
+import { liftGates } from "../volume/gates.ts";
 import { matches, noSuchVolume, onlyOne, placeIn, refOf, type Volume } from "../volume/lookup.ts";
 import { type MoveFlags, moveVolume, progressText, useVolume } from "../volume/moves.ts";
 
@@ -82,7 +83,15 @@ async function list(
     keyOf(a).localeCompare(keyOf(b), "en", { numeric: true }),
   );
   const columns = flags.all ? allColumns(context.nowMs()) : KEPT_COLUMNS;
-  printList(context, inOrder, [...columns, ...(await backupColumns(context))], flags, refOf);
+  const of = (volume: Volume): string => standbyText(volume.standby, context.nowMs());
+  const standby = volumes.some(of) ? [{ name: "Standby", title: "STANDBY", of }] : [];
+  printList(
+    context,
+    inOrder,
+    [...columns, ...standby, ...(await backupColumns(context))],
+    flags,
+    refOf,
+  );
 }
 
 /** A volume that only `ls --all` shows must be named with its node: a script may have meant another. */
@@ -189,10 +198,17 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .action((ref: string) => cancel(context, ref));
   volume
     .command("use")
-    .description("Choose one of several copies of a volume, and restart its services there")
+    .description(
+      "Choose one of several copies of a volume, or its standby, and restart its services there",
+    )
     .argument("<node/volume>")
     .option("-f, --force", FORCE_HELP)
     .action((ref: string, flags) => useVolume(context, ref, flags));
+  volume
+    .command("lift-gate")
+    .description("Let this host's services with a standby answer again, without a quorum")
+    .option("-y, --yes", "do not ask; make sure first that they have not failed over")
+    .action(flags => liftGates(context, flags));
   volume
     .command("backup")
     .description("Back up a kept volume to the bucket now")

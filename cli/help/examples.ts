@@ -62,6 +62,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "volume moves": "swarmd volume moves",
   "volume cancel": "swarmd volume cancel shop_db",
   "volume use": "swarmd volume use m1/shop_db",
+  "volume lift-gate": "swarmd volume lift-gate",
   "volume backup": "swarmd volume backup shop_db",
   "volume restore": "swarmd volume restore shop_db --at 14:00",
   "volume export": "swarmd volume export shop_db > db.tar",

@@ -89,6 +89,7 @@ export function installPackage(path: string): string {
 ${APT}
 if available wireguard-tools; then install wireguard-tools; fi
 if available rsync; then install rsync; fi
+if available btrfs-progs; then install btrfs-progs; fi
 if available restic && ! command -v restic >/dev/null; then install restic; fi
 ${NEWER_RESTIC}
 # swarmd starts the proxy itself when host names are served.

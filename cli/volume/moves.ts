@@ -31,6 +31,7 @@ export function progressText(move: MoveView): string {
   if (phase === "stopping") return `stopping ${services.join(", ") || "its tasks"}`;
   if (phase === "stopped") return kind === "move" ? "copying the rest" : "switching";
   if (kind === "restore") return message || `downloading ${formatBytes(bytes)}`;
+  if (kind === "pool" || kind === "unpool") return message || `copying ${formatBytes(bytes)}`;
   const percent = Math.min(99, Math.floor((100 * copiedBytes) / Math.max(1, bytes)));
   return message || `copying, ${formatBytes(copiedBytes)} of ${formatBytes(bytes)} (${percent} %)`;
 }

@@ -3,6 +3,7 @@ import { bucketFamilies } from "../../src/metrics/core/bucket-families.ts";
 import type { Family } from "../../src/metrics/core/exposition.ts";
 import { nodeFamilies } from "../../src/metrics/core/node-families.ts";
 import { raftFamilies } from "../../src/metrics/core/raft-families.ts";
+import { standbyFamilies } from "../../src/metrics/core/standby-families.ts";
 import { siteFamily, stateFamilies } from "../../src/metrics/core/state-families.ts";
 import { trafficFamilies } from "../../src/metrics/core/traffic-families.ts";
 import type { RaftStatus } from "../../src/raft/core/types.ts";
@@ -32,6 +33,7 @@ function clusterFamilies(): readonly Family[] {
   return [
     ...stateFamilies(store.view),
     siteFamily(store.view, 0),
+    ...standbyFamilies(store.view),
     ...bucketFamilies({ address: "", isPaused: false, backups: [] }),
   ];
 }

@@ -20,7 +20,7 @@ import { writerOf } from "./core/marks.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
 import { failure } from "./restic.ts";
 
-export interface BackupRunDeps extends MoverDeps {
+export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
   readonly cluster: Pick<ClusterBackup, "backUp" | "verify">;
   readonly catalog: Pick<Catalog, "prepare" | "complete" | "expire" | "check">;
 }

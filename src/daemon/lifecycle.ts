@@ -184,6 +184,7 @@ export class Lifecycle implements NodeLifecycle {
   async close({ restarts } = { restarts: false }): Promise<void> {
     await this.#addresses.stop();
     this.#isClosed = true;
+    await this.#running?.node.worker?.openGates();
     if (restarts) await this.#running?.node.worker?.sayRestarting();
     await this.#running?.end("the daemon stops");
   }

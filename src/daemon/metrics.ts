@@ -6,6 +6,7 @@ import type { Family } from "../metrics/core/exposition.ts";
 import { type Health, healthOf } from "../metrics/core/health.ts";
 import { nodeFamilies, type ProcessFacts } from "../metrics/core/node-families.ts";
 import { raftFamilies } from "../metrics/core/raft-families.ts";
+import { standbyFamilies } from "../metrics/core/standby-families.ts";
 import { siteFamily, stateFamilies } from "../metrics/core/state-families.ts";
 import { trafficFamilies } from "../metrics/core/traffic-families.ts";
 import type { StateView } from "../model/state/view.ts";
@@ -113,6 +114,7 @@ export class DaemonMetrics {
       ...record.families(sessions),
       ...this.#counts.of(store.view),
       siteFamily(store.view, Date.now()),
+      ...standbyFamilies(store.view),
       ...bucketFamilies(bucketView(store.view, Date.now(), newDueTimesReader())),
     ];
   }

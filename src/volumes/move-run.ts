@@ -1,7 +1,7 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { Installation } from "../model/node/volume-work.ts";
+import type { Installation, LocalJob } from "../model/node/volume-work.ts";
 import { type Change, isStale, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
 import { bucketOf } from "../model/volumes/backups.ts";
@@ -12,13 +12,19 @@ import { heldTasks, type MoveStep, patchMove } from "../orchestrator/core/move-p
 import { resticRepository } from "../recovery/repositories.ts";
 import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
-import { announceCopies, announceKept, commitChanges, forgetChanges } from "./core/move-end.ts";
+import { announceCopies, commitChanges, forgetChanges, recordKept } from "./core/move-end.ts";
 import { isReplaceable } from "./core/move-plan.ts";
+import { keptName } from "./kept-name.ts";
 import { NodeJobs, type NodeJobsDeps } from "./node-jobs.ts";
 
 export interface MoverDeps extends Omit<NodeJobsDeps, "view"> {
   readonly store: StateStore;
   readonly logger: Logger;
+  /** Sends a round of the standby to that node, and records it. `isLast`: no container may be running. */
+  readonly sendRound: (
+    round: { readonly standbyId: string; readonly toId: string; readonly isLast: boolean },
+    signal: AbortSignal,
+  ) => Promise<void>;
 }
 
 /** A copy that took longer is repeated while the tasks run, so that less is left for their pause. */
@@ -111,9 +117,9 @@ export class MoveRun {
 
   async #copyWhileRunning(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    const { fromId, names, flushedAtMs: stored } = this.#move;
-    const flushedAtMs =
-      stored ?? (await this.#jobs.run(fromId, { action: "flush", names }, signal)).startedAtMs;
+    const { fromId, toId, names, flushedAtMs: stored } = this.#move;
+    const flush = { action: "flush", names } as const;
+    const flushedAtMs = stored ?? (await this.#jobs.run(fromId || toId, flush, signal)).startedAtMs;
     await this.#patch({ flushedAtMs }, signal);
     for (let round = 1; round <= LIVE_ROUNDS_MAX; round += 1) {
       const startMs = clock.monoMs();
@@ -142,7 +148,11 @@ export class MoveRun {
         .submit([{ op: "patch", table: "moves", id: this.#id, fields }], signal)
         .then(() => undefined);
     };
+    const { kind, standbyId, toId, names: all } = this.#move;
+    const isLast = flushedAtMs === null;
+    if (kind === "pool" || kind === "unpool") return this.#copyLocally(isLast, signal);
     const copyAll = async (names: readonly string[]): Promise<void> => {
+      if (standbyId !== undefined) return this.#deps.sendRound({ standbyId, toId, isLast }, signal);
       let sinceMs: number | undefined;
       for (const name of names) {
         const round = { move: this.#move, name, flushedAtMs, sinceMs, onProgress };
@@ -151,9 +161,8 @@ export class MoveRun {
         sinceMs = end.sinceMs;
       }
     };
-    const { names: all } = this.#move;
     // The last copies of all volumes are one moment, so they are repeated together.
-    for (const names of flushedAtMs === null ? [all] : all.map(name => [name])) {
+    for (const names of isLast || standbyId !== undefined ? [all] : all.map(name => [name])) {
       for (let attempt = 1; ; attempt += 1) {
         try {
           await copyAll(names);
@@ -170,29 +179,70 @@ export class MoveRun {
     }
   }
 
-  /** Gives the volumes on the target their new data, unless an earlier leader has had that done. */
-  async #install(signal: AbortSignal): Promise<void> {
-    const { kind, names, backups, needsEmpty = false } = this.#move;
-    const id = `${this.#id}-install`;
-    const { state } = await this.#jobs.ask(this.#toId, { kind: "volume-job", id }, signal);
-    const isCopied = kind === "move" && state === "unknown";
-    if (kind === "restore" && state === "unknown") await this.#announceKept(signal);
-    const volumes = isCopied
-      ? await this.#copyRest(signal)
-      : names.map((name, i) => {
-          const keptAs = backups?.[i]?.keptAs;
-          return { name, labels: {}, needsEmpty, ...(keptAs && { keptAs }) };
-        });
-    await this.#jobs.run(this.#toId, { action: "install", stageId: this.#id, volumes }, signal, id);
+  /** The jobs continue while the leader changes. */
+  async #copyLocally(isLast: boolean, signal: AbortSignal): Promise<void> {
+    const { kind, names, flushedAtMs = 0 } = this.#move;
+    const isPooled = kind === "pool";
+    const job = {
+      action: "pool",
+      stageId: this.#id,
+      names,
+      isPooled,
+      flushedAtMs,
+      isLast,
+    } as const;
+    await this.#jobs.run(this.#toId, job, signal, isLast ? `${this.#id}-install` : undefined);
   }
 
-  async #announceKept(signal: AbortSignal): Promise<void> {
-    const question = { kind: "measure-volumes", names: this.#move.names, waitMs: 0 } as const;
-    const { volumes } = await this.#jobs.ask(this.#toId, question, signal);
-    const filled = this.#move.names.filter(name =>
-      volumes.some(one => one.name === name && !one.isEmpty),
-    );
-    await this.#write(() => announceKept(this.#deps.store.view, this.#move, filled), signal);
+  /** Gives the volumes on the target their new data, unless an earlier leader has had that done. */
+  async #install(signal: AbortSignal): Promise<void> {
+    const { kind } = this.#move;
+    if (kind === "pool" || kind === "unpool") return this.#copy(null, signal);
+    const id = `${this.#id}-install`;
+    const { state } = await this.#jobs.ask(this.#toId, { kind: "volume-job", id }, signal);
+    const job =
+      state === "unknown" ? this.#installJob(await this.#prepareInstall(signal)) : undefined;
+    await this.#jobs.run(this.#toId, job, signal, id);
+  }
+
+  #installJob(volumes: readonly Installation[]): LocalJob {
+    const { id: stageId, standbyId } = this.#move;
+    if (standbyId === undefined) return { action: "install", stageId, volumes };
+    const copy = this.#deps.store.view.table("standbys").get(standbyId)?.copy;
+    if (copy?.nodeId !== this.#toId)
+      throw new SwarmError("failed_precondition", "the standby is on another node now");
+    const promoted = volumes.map(({ name, keptAs }) => ({
+      name,
+      as: name,
+      ...(keptAs && { keptAs }),
+    }));
+    return { action: "promote", stageId, standbyId, round: copy.round, volumes: promoted };
+  }
+
+  /** Present data that must stay is recorded under its new name before it gets it. */
+  async #prepareInstall(signal: AbortSignal): Promise<readonly Installation[]> {
+    const { view } = this.#deps.store;
+    const { kind, names, backups, standbyId = "", needsEmpty = false } = this.#move;
+    if (kind === "move") return this.#copyRest(signal);
+    if (kind === "import") return names.map(name => ({ name, labels: {}, needsEmpty }));
+    const question = { kind: "measure-volumes", names, waitMs: 0 } as const;
+    const { volumes: present } = await this.#jobs.ask(this.#toId, question, signal);
+    const homeId = view.table("standbys").get(standbyId)?.homeId ?? "";
+    const volumes = names.map((name, i) => {
+      const copy = present.find(one => one.name === name && !one.isEmpty);
+      const keptAs = backups?.[i]?.keptAs ?? keptName(name, this.#deps.clock.nowMs());
+      const isOlder = copy !== undefined && isReplaceable(view, homeId, this.#toId, copy);
+      return { name, keptAs, hasData: copy !== undefined, isOlder };
+    });
+    const kept = volumes.filter(({ hasData, isOlder }) => hasData && !isOlder);
+    const records = (): readonly Change[] => [
+      ...kept.map(one => recordKept(view, this.#toId, one)),
+      patchMove(this.#move, { phase: this.#move.phase }),
+    ];
+    await this.#write(records, signal);
+    return volumes.map(({ name, keptAs, isOlder }) => {
+      return { name, labels: {}, needsEmpty, ...(!isOlder && { keptAs }) };
+    });
   }
 
   async #copyRest(signal: AbortSignal): Promise<readonly Installation[]> {

@@ -3,11 +3,12 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { AnswerTo, Question, QuestionName } from "../model/node/questions.ts";
-import type { JobReport, LocalJob } from "../model/node/volume-work.ts";
+import type { JobOnNode, JobReport, LocalJob } from "../model/node/volume-work.ts";
 import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
 
+const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
 /** A node connects again within this time, or is marked as down. */
 const PATIENCE_MS = 60_000;
@@ -62,17 +63,21 @@ export class NodeJobs {
     }
   }
 
-  /** A job with this id that the node knows is not started again. */
+  /** A job with this id that the node knows is not started again. Without `start`, it must know it. */
   async run(
     nodeId: string,
-    start: LocalJob,
+    start: LocalJob | undefined,
     signal: AbortSignal,
     id = this.#deps.ids.newId(),
   ): Promise<JobReport> {
     for (;;) {
-      const report = await this.ask(nodeId, { kind: "volume-job", id, start }, signal);
+      const report = await this.ask(
+        nodeId,
+        { kind: "volume-job", id, ...(start && { start }) },
+        signal,
+      );
       if (report.state === "done") return report;
-      if (report.state !== "running") throw this.#failure(nodeId, report.error);
+      if (report.state !== "running") throw this.#failure(nodeId, report.error || RESTARTED);
     }
   }
 
@@ -81,7 +86,7 @@ export class NodeJobs {
     { move, name, flushedAtMs, sinceMs, onProgress }: Round,
     signal: AbortSignal,
   ): Promise<{ readonly bytes: number; readonly sinceMs: number | undefined }> {
-    const { carrier, ids, view, nodeId: leader } = this.#deps;
+    const { ids, view } = this.#deps;
     const id = ids.newId();
     const lists = (nodeId: string): boolean =>
       view.table("nodes").get(nodeId)?.description?.listsFiles === true;
@@ -96,24 +101,7 @@ export class NodeJobs {
       nodeId: move.toId,
       job: { id, name, action: "receive", stageId: move.id, flushedAtMs, hasList },
     } as const;
-    // All three have a session with this leader before the copy starts, which cannot be asked for twice.
-    const probe = { kind: "volume-job", id } as const;
-    for (const nodeId of [move.fromId, move.toId]) await this.ask(nodeId, probe, signal);
-    const relayId = await this.#relayOf(move, probe, signal);
-    await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
-    const endOn = async (nodeId: string): Promise<JobReport> => {
-      for (;;) {
-        const report = await this.ask(nodeId, probe, signal);
-        const { state, error, bytes } = report;
-        if (state === "done") return report;
-        if (state !== "running") throw this.#failure(nodeId, error || "its daemon has restarted");
-        // The connections of a host that has lost power stay silent.
-        if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
-          throw this.#failure(relayId, "it passed on the data, and is down");
-        }
-        await onProgress(bytes);
-      }
-    };
+    const endOn = await this.connect({ from, to }, onProgress, signal);
     const { bytes } = await endOn(move.toId);
     // Only the source knows whether a container has run meanwhile. COMPAT(0.3): its nodes do not watch.
     if (!isLast || !lists(move.fromId)) return { bytes, sinceMs };
@@ -121,12 +109,39 @@ export class NodeJobs {
     return { bytes, sinceMs: sinceMs ?? startedAtMs };
   }
 
+  /** Starts two jobs with one id at the ends of a tunnel. The result waits for the end of one. */
+  async connect(
+    { from, to }: { readonly from: JobOnNode; readonly to: JobOnNode },
+    onProgress: Round["onProgress"],
+    signal: AbortSignal,
+  ): Promise<(nodeId: string) => Promise<JobReport>> {
+    const { carrier, view, nodeId: leader } = this.#deps;
+    // All three have a session with this leader before the copy starts, which cannot be asked for twice.
+    const probe = { kind: "volume-job", id: from.job.id } as const;
+    for (const nodeId of [from.nodeId, to.nodeId]) await this.ask(nodeId, probe, signal);
+    const relayId = await this.#relayOf({ fromId: from.nodeId, toId: to.nodeId }, probe, signal);
+    await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
+    return async nodeId => {
+      for (;;) {
+        const report = await this.ask(nodeId, probe, signal);
+        const { state, error, bytes } = report;
+        if (state === "done") return report;
+        if (state !== "running") throw this.#failure(nodeId, error || RESTARTED);
+        // The connections of a host that has lost power stay silent.
+        if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
+          throw this.#failure(relayId, "it passed on the data, and is down");
+        }
+        await onProgress(bytes);
+      }
+    };
+  }
+
   /**
    * One of the two nodes if it is a manager. Else a manager that answers at once, because the tasks may
    * be waiting. The leader is the last choice, because it has most to do.
    */
   async #relayOf(
-    { fromId, toId }: VolumeMove,
+    { fromId, toId }: Pick<VolumeMove, "fromId" | "toId">,
     probe: Question<"volume-job">,
     signal: AbortSignal,
   ): Promise<string> {

@@ -1,5 +1,5 @@
+import { Semaphore } from "../base/semaphore.ts";
 import type { StepKind } from "./core/task-machine.ts";
-import { Semaphore } from "./semaphore.ts";
 
 /** Limits of steps that run at the same time, by kind. */
 export type StepSlots = Readonly<Record<StepKind, Semaphore>>;

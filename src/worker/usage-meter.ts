@@ -1,10 +1,10 @@
 import { withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { withDeadline } from "../base/deadline.ts";
+import { Semaphore } from "../base/semaphore.ts";
 import { NS_PER_MS } from "../base/units.ts";
 import type { NodeUsage, Usage } from "../model/node/usage.ts";
 import type { TaskStatus } from "../model/state/rows.ts";
-import { Semaphore } from "./semaphore.ts";
 
 /** The container of a running task, and its first process. */
 export interface RunningContainer extends Pick<TaskStatus, "containerId" | "pid"> {

@@ -24,6 +24,7 @@ import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
+import { NO_POOL } from "../support/no-pool.ts";
 import {
   DESCRIBE_FILES,
   MAKE_BUILD,
@@ -68,6 +69,7 @@ function world(t: Test, root = t.testdir(), hasList = true) {
     const host: HostVolumes = new HostVolumes(options, {
       ...deps,
       bucket: new BucketWork(options, deps),
+      pool: NO_POOL,
     });
     const end = async (id: string, start?: LocalJob): Promise<JobReport> => {
       const report = await host.answers["volume-job"](

@@ -54,7 +54,7 @@ export type Outside = Pick<LeaderDeps, "cluster" | "catalog" | "call"> & {
   readonly catalog: BucketCatalog;
 };
 
-const NO_OUTSIDE: Outside = {
+export const NO_OUTSIDE: Outside = {
   cluster: NO_CLUSTER_BACKUP,
   catalog: NO_CATALOG,
   call: () => Promise.reject(new Error("the simulated cluster has no receivers")),

@@ -72,7 +72,8 @@ export class VolumeJobs {
   /** `isRelayed` tells whether the tunnel still exists. */
   send(job: StreamJob, isRelayed: () => boolean): Sender {
     const { volumes, process } = this.#deps;
-    if (job.action === "send" && job.isLast) this.#checkUnused();
+    if (job.action !== "send") throw new SwarmError("unimplemented", "there are no archives");
+    if (job.isLast) this.#checkUnused();
     const writes = volumes.writesIn(this.#nodeId, job.name);
     this.#jobs.start({
       id: job.id,

@@ -14,7 +14,7 @@ import { aCluster } from "./rows.ts";
 import { SimCluster } from "./sim-cluster.ts";
 
 export interface DataForm {
-  readonly data?: "keep" | "disposable" | "stateful";
+  readonly data?: "keep" | "standby" | "disposable" | "stateful";
   readonly volumes?: readonly string[];
   readonly replicas?: number;
   /** A constraint on the host name, such as `==n1`. */

@@ -1,6 +1,6 @@
 import type { FeedNamed } from "../../src/feed/core/objects.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import { dataText } from "../../src/model/answers/slot-views.ts";
+import { dataText, standbyText } from "../../src/model/answers/slot-views.ts";
 import { byName, bytes } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { Backups } from "./backups.tsx";
@@ -53,6 +53,7 @@ function Names({ title, objects }: NamesProps) {
 
 function Volumes() {
   const { value, error } = useOwnAnswer("GET /swarmd/v1/volumes", { query: { all: true } });
+  const hasStandbys = value?.some(({ standby }) => standby !== undefined);
   return (
     <section>
       <h2>
@@ -69,21 +70,25 @@ function Volumes() {
               <th>Services</th>
               <th>Data</th>
               <th>State</th>
+              {hasStandbys && <th>Standby</th>}
             </tr>
           </thead>
           <tbody>
-            {value.map(({ name, nodeId, hostname, size, users = [], data = "stateful", state }) => (
-              <tr key={`${nodeId} ${name}`}>
-                <td class="first">{name}</td>
-                <td>
-                  <a href={`#/hosts/${nodeId}`}>{hostname}</a>
-                </td>
-                <td>{size ? bytes(size.bytes) : ""}</td>
-                <td>{users.join(", ")}</td>
-                <td>{dataText(data)}</td>
-                <td>{state}</td>
-              </tr>
-            ))}
+            {value.map(
+              ({ name, nodeId, hostname, size, users = [], data = "stateful", state, standby }) => (
+                <tr key={`${nodeId} ${name}`}>
+                  <td class="first">{name}</td>
+                  <td>
+                    <a href={`#/hosts/${nodeId}`}>{hostname}</a>
+                  </td>
+                  <td>{size ? bytes(size.bytes) : ""}</td>
+                  <td>{users.join(", ")}</td>
+                  <td>{dataText(data)}</td>
+                  <td>{state}</td>
+                  {hasStandbys && <td>{standbyText(standby, Date.now())}</td>}
+                </tr>
+              ),
+            )}
           </tbody>
         </table>
       )}

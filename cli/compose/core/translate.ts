@@ -1,8 +1,9 @@
+import { isIn } from "../../../src/base/lookups.ts";
 import {
   STACK_REQUEST_SHAPE,
   type StackRequest,
 } from "../../../src/model/answers/stack-request.ts";
-import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
+import { DATA_LABEL, STANDBY_VALUE, saysKeep } from "../../../src/model/service/options/data.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { decodeJson } from "../../../src/model/validation/decode.ts";
 import { type ApiObject, omitEmpty } from "../../compose-file/core/api-object.ts";
@@ -157,14 +158,24 @@ function volumesOf(
 }
 
 function dataNotes(project: string, file: ComposeFile): Notes["data"] {
-  return servicesOf(file)
-    .filter(([, { deploy }]) => deploy?.labels?.[DATA_LABEL] === "keep")
+  const all = servicesOf(file)
+    .filter(([, { deploy }]) => saysKeep(deploy?.labels))
     .map(([service, one]) => {
       const names = localVolumes(file, one).map(({ source = "" }) =>
         volumeName(project, file, source),
       );
-      return { service, volumes: [...new Set(names)] };
+      const hasStandby = one.deploy?.labels?.[DATA_LABEL] === STANDBY_VALUE;
+      return { service, volumes: [...new Set(names)], hasStandby };
     });
+  // Services that share a volume fail over together.
+  const following = new Set(all.filter(({ hasStandby }) => hasStandby));
+  for (const { volumes } of following) {
+    for (const other of all)
+      if (other.volumes.some(name => isIn(volumes, name))) following.add(other);
+  }
+  return all
+    .filter(one => !following.has(one))
+    .map(({ service, volumes }) => ({ service, volumes }));
 }
 
 /**

@@ -5,7 +5,7 @@ import { isRefusal } from "../../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../../src/model/api/raw-spec.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { changeLine } from "../../../src/model/service/change-words.ts";
-import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
+import { saysKeep } from "../../../src/model/service/options/data.ts";
 import { addressesAt, portsByReach } from "../../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -388,7 +388,7 @@ class Deployment {
     });
     // The other users of a kept volume must find it kept, or they would make it on any node.
     const isFirst = ({ known, after }: PlannedChange): boolean =>
-      known === undefined && after.Labels?.[DATA_LABEL] === "keep";
+      known === undefined && saysKeep(after.Labels);
     return inOrderOfPorts(changes.sort((a, b) => Number(isFirst(b)) - Number(isFirst(a))));
   }
 

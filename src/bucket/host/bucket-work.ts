@@ -29,7 +29,14 @@ import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
 import type { PauseDeps } from "./pause.ts";
-import { keepShadowCopies, type Moment, needRoom, ShadowCopies } from "./shadow-copies.ts";
+import {
+  keepShadowCopies,
+  type Moment,
+  needRoom,
+  removeShadowCopy,
+  ShadowCopies,
+  type VolumeSnapshot,
+} from "./shadow-copies.ts";
 
 const ANSWER_LIMIT_MS = 12_000;
 /** restic refuses an empty one before it connects. */
@@ -47,6 +54,10 @@ export interface BucketWorkOptions {
 export interface BucketWorkDeps {
   readonly engine: Engine;
   readonly clock: Clock;
+  /** Absent: the node has no pool. `snapshot` returns null for volumes that are not in it. */
+  readonly pool?: {
+    snapshot(names: readonly string[], signal: AbortSignal): Promise<VolumeSnapshot | null>;
+  };
 }
 
 /** What a node does with the bucket. It gets the keys with each order, and stores none. */
@@ -67,7 +78,7 @@ export class BucketWork implements BucketWorker {
     },
   };
   readonly #cacheDir: string;
-  readonly #deps: PauseDeps;
+  readonly #deps: PauseDeps & BucketWorkDeps;
   readonly #shadowCopies: ShadowCopies;
   readonly #stages: Stages;
 
@@ -91,13 +102,16 @@ export class BucketWork implements BucketWorker {
       );
     }
     const names = volumes.map(({ name }) => name);
+    const atMs = this.#deps.clock.nowMs();
+    const snapshot = await this.#deps.pool?.snapshot(names, signal);
     try {
-      return await this.#upload(
-        job,
-        await this.#shadowCopies.take(names, job.pauseLimitMs, signal),
-        signal,
-      );
+      for (const name of snapshot ? names : []) await removeShadowCopy(this.#deps.engine, name);
+      const moment = snapshot
+        ? { folders: snapshot.folders, atMs, pauseMs: 0 }
+        : await this.#shadowCopies.take(names, job.pauseLimitMs, signal);
+      return await this.#upload(job, moment, signal);
     } finally {
+      await snapshot?.remove();
       await this.#shadowCopies.release(names);
     }
   }

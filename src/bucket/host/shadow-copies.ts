@@ -47,6 +47,19 @@ export interface Moment {
   readonly pauseMs: number;
 }
 
+/** Volumes in the pool need no shadow copy. */
+export interface VolumeSnapshot {
+  /** In the order of the names. */
+  readonly folders: readonly string[];
+  remove(): Promise<void>;
+}
+
+export async function removeShadowCopy(engine: Engine, name: string): Promise<void> {
+  // Also after a job that was canceled.
+  const docker = engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
+  await orNull(docker.getVolume(shadowCopyName(name)).remove());
+}
+
 export class ShadowCopies {
   readonly #runDir: string;
   readonly #deps: PauseDeps;
@@ -76,10 +89,8 @@ export class ShadowCopies {
    * disk's free space unchecked, with each block that a service overwrites.
    */
   async release(names: readonly string[]): Promise<void> {
-    // Also after a job that was canceled.
-    const docker = this.#deps.engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
     for (const name of names) {
-      if (this.#cloned.delete(name)) await orNull(docker.getVolume(shadowCopyName(name)).remove());
+      if (this.#cloned.delete(name)) await removeShadowCopy(this.#deps.engine, name);
     }
   }
 

@@ -29,6 +29,7 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { standbyNotes } from "../../standby/core/plan-notes.ts";
 import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { checkOperation } from "../access/rules.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
@@ -105,6 +106,7 @@ export async function deployProject(
   await dryRun.submit(writes);
   const ofServices = servicesOfStack(dryRun.view, stack).flatMap(one => [
     ...volumeWarnings(dryRun.view, one),
+    ...standbyNotes(dryRun.view, one),
     ...usersWarnings(dryRun.view, one.spec),
     ...affinityWarnings(dryRun.view, one.spec),
   ]);

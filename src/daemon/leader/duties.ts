@@ -17,6 +17,7 @@ import { runAutoscaler } from "../../orchestrator/autoscaler.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
 import type { Stalls } from "../../orchestrator/stalls.ts";
 import type { RaftNode } from "../../raft/ports.ts";
+import { Standbys } from "../../standby/duty.ts";
 import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
@@ -109,7 +110,9 @@ export class LeaderDuties {
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
     group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
-    group.start("moves", inner => runMoves(volumes, inner));
+    const standbys = new Standbys(volumes);
+    group.start("standbys", inner => standbys.run(inner));
+    group.start("moves", inner => runMoves({ ...volumes, sendRound: standbys.sendRound }, inner));
     const { cluster, catalog } = this.#deps;
     const backups = new Backups({ ...volumes, cluster, catalog });
     group.start("backups", inner => backups.run(inner));

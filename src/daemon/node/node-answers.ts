@@ -7,6 +7,7 @@ import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { ImageStore } from "../../images/store.ts";
 import type { Answerers, Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
+import type { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
 import { inspectHostPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
@@ -27,6 +28,7 @@ export interface NodeAnswersDeps {
   readonly executor: Pick<DockerExecutor, "findMissing" | "getImage">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
+  readonly standbys: Pick<NodeStandbys, "answers">;
   readonly bucket: Pick<BucketWork, "answers">;
   readonly pulled: Pick<PulledImages, "answers">;
   readonly keptLogs: Pick<KeptLogs, "answers">;
@@ -45,6 +47,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
   return answerBy({
     ...deps.dataPath.answers,
     ...deps.volumes.answers,
+    ...deps.standbys.answers,
     ...deps.pulled.answers,
     ...deps.keptLogs.answers,
     ...deps.bucket.answers,

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { errorMessage } from "../../base/errors.ts";
 import type { AgentPort } from "../../model/node/assignment.ts";
 import type { Disk } from "../../model/state/disk.ts";
+import type { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import { fullestDisk, steadied } from "../../worker/disk-meter.ts";
 import { PulledImages, type PulledImagesDeps } from "../../worker/docker/pulled-images.ts";
 import { KeptLogs } from "../../worker/logs/kept-logs.ts";
@@ -29,11 +30,11 @@ export class NodeDisk {
     this.keptLogs = new KeptLogs(join(dir, "logs"), { ...deps, diskBytes });
   }
 
-  /** Adds the disk to the node's description. */
-  describing(agent: AgentPort): AgentPort {
+  /** Adds the disk to the node's description, and what the host lacks for a pool on it. */
+  describing(agent: AgentPort, standbys: Pick<NodeStandbys, "describe">): AgentPort {
     return {
       describe: async () => {
-        const description = await agent.describe();
+        const description = { ...(await agent.describe()), ...(await standbys.describe()) };
         this.#reported = steadied(this.#reported, await this.#measure());
         return { ...description, ...(this.#reported && { disk: this.#reported }) };
       },

@@ -26,6 +26,7 @@ import { Overlay } from "../../overlay/overlay.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
 import { DispatcherClient } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
 import { fromGrpcError } from "../../rpc/status.ts";
+import { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import type { HostCommands } from "../../system/host-commands.ts";
 import { maxOpenFiles } from "../../system/open-files.ts";
 import { TunnelDialer } from "../../tunnel/dialer.ts";
@@ -101,6 +102,7 @@ export class WorkerSide {
   readonly #edge: EdgeProxy;
   readonly #tunnels: TunnelDialer;
   readonly #volumes: HostVolumes;
+  readonly #standbys: NodeStandbys;
   readonly #projectFiles: ProjectFiles;
   readonly #disk: NodeDisk;
   readonly #makeBridge: (signal: AbortSignal) => Promise<void>;
@@ -125,6 +127,12 @@ export class WorkerSide {
       onChange,
     });
     const { pulled, keptLogs } = this.#disk;
+    const runDir = join(options.runDir, "volumes");
+    const standbys = new NodeStandbys(
+      { runDir, gatesDir: join(workerDirOf(options.dataDir), "gates") },
+      { ...deps, ids: new RngIdSource(rng), perform: (...job) => this.#volumes.perform(...job) },
+    );
+    this.#standbys = standbys;
     const executor: DockerExecutor = new DockerExecutor(
       { clusterId },
       {
@@ -134,6 +142,7 @@ export class WorkerSide {
         pulled,
         keptLogs,
         projectFiles: this.#projectFiles,
+        standbys,
         networks: dataPath,
         clock,
         logger,
@@ -175,10 +184,12 @@ export class WorkerSide {
       },
     );
     const containers = new ContainerReach({ clusterId }, { engine, logger });
-    const runDir = join(options.runDir, "volumes");
     const cacheDir = bucketCacheOf(options.dataDir);
-    const bucket = new BucketWork({ runDir, cacheDir, engineSocket: engine.socketPath }, deps);
-    this.#volumes = new HostVolumes({ nodeId, runDir }, { ...deps, bucket });
+    const bucket = new BucketWork(
+      { runDir, cacheDir, engineSocket: engine.socketPath },
+      { ...deps, pool: standbys },
+    );
+    this.#volumes = new HostVolumes({ nodeId, runDir }, { ...deps, bucket, pool: standbys });
     this.#tunnels = new TunnelDialer({
       dial: ({ addr, nodeId: manager }) => deps.clients.tunnel(addr, { nodeId: manager }),
       reach: (target, signal) =>
@@ -190,7 +201,7 @@ export class WorkerSide {
       { nodeId, addr: options.addr, process: new RngIdSource(rng).newId() },
       {
         agent: withEdge(
-          withSettings(this.#disk.describing(this.#agent), deps, options),
+          withSettings(this.#disk.describing(this.#agent, standbys), deps, options),
           this.#edge,
         ),
         outbox,
@@ -198,6 +209,7 @@ export class WorkerSide {
           clock,
           engine: deps.engine,
           volumes: this.#volumes,
+          standbys,
           bucket,
           executor,
           pulled,
@@ -302,6 +314,7 @@ export class WorkerSide {
       await this.#session.whenOpen(inner);
       await this.#volumes.run(inner);
     });
+    group.start("pool", inner => this.#standbys.run(inner));
     group.start("project files", inner => this.#projectFiles.run(inner));
     group.start("kept logs", inner => this.#disk.keptLogs.run(inner));
     group.start("edge", inner => this.#edge.run(inner));
@@ -319,6 +332,11 @@ export class WorkerSide {
       this.#tunnels.close();
       await group.close();
     }
+  }
+
+  /** Before the daemon ends: the gates of standbys would close without it. */
+  openGates(): Promise<void> {
+    return this.#standbys.stop();
   }
 
   /** Tells the leader that this daemon ends and starts again soon. */

@@ -32,6 +32,7 @@ export type ProblemKind =
   | "release"
   | "run"
   | "data"
+  | "standby"
   | "port"
   | "site"
   | "expiry"

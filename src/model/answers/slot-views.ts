@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../base/units.ts";
 import type { VolumeSize } from "../node/volume-work.ts";
 import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
 
@@ -15,6 +16,27 @@ export interface VolumeView {
    * started elsewhere without it.
    */
   readonly state: "in use" | "left" | "left behind";
+  readonly standby?: StandbyView;
+}
+
+/** The copy of a volume on another node. */
+export interface StandbyView {
+  /** Empty until the first copy has arrived. */
+  readonly hostname: string;
+  /** The time of its data. */
+  readonly atMs: number;
+  /** Whether the volume fails over by itself. */
+  readonly isArmed: boolean;
+  /** When it last failed over, and the time of the data with which it continued. */
+  readonly failover?: { readonly atMs: number; readonly dataAtMs: number };
+}
+
+/** Such as `m2, 4 s behind`. Empty for a volume without a standby. */
+export function standbyText(standby: StandbyView | undefined, nowMs: number): string {
+  if (standby === undefined) return "";
+  if (standby.hostname === "") return "none yet";
+  const seconds = Math.max(0, Math.round((nowMs - standby.atMs) / MS_PER_S));
+  return `${standby.hostname}, ${seconds} s behind${standby.isArmed ? "" : ", not armed"}`;
 }
 
 /** A row of the list of all volumes. */

@@ -113,6 +113,9 @@ export function readNodeDescription(value: unknown): NodeDescription {
     }),
     ...(fields["isEngineLost"] === true && { isEngineLost: true }),
     ...(fields["needsReboot"] === true && { needsReboot: true }),
+    ...(typeof fields["standbyLack"] === "string" && {
+      standbyLack: boundedText(fields["standbyLack"]),
+    }),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
     ...diskOf(fields["disk"]),

@@ -22,6 +22,13 @@ import {
   type PathVolumeAnswer,
   type PathVolumeQuestion,
 } from "./path-volumes.ts";
+import {
+  decodeGateReport,
+  decodePoolReport,
+  type GateOrder,
+  type GateReport,
+  type PoolReport,
+} from "./standby-work.ts";
 import type { ConnectQuestion } from "./tunnel.ts";
 import {
   decodeNodeUsage,
@@ -130,6 +137,16 @@ const KINDS = {
   "relay-volume": kind<{ readonly from: JobOnNode; readonly to: JobOnNode }, Nothing>({
     timeoutMs: 20_000,
     decode: nothing,
+  }),
+  /** The state of the gate of these volumes, after the order if there is one. */
+  gate: kind<{ readonly names: readonly string[]; readonly order?: GateOrder }, GateReport>({
+    timeoutMs: 5_000,
+    decode: decodeGateReport,
+  }),
+  /** What the node's pool has of a standby, and of these volumes. */
+  pool: kind<{ readonly standbyId: string; readonly names: readonly string[] }, PoolReport>({
+    timeoutMs: 15_000,
+    decode: decodePoolReport,
   }),
   /** The node removes the containers of ended tasks that keep the volume. */
   "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),

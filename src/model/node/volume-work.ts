@@ -6,6 +6,7 @@ import {
   type BucketJob,
   decodeBackupResult,
 } from "./backup-work.ts";
+import type { RoundJob, StandbyJob } from "./standby-work.ts";
 
 /** What managers ask nodes about their volumes, and order them to do (docs/design/volumes.md). */
 
@@ -106,7 +107,7 @@ export function decodeVolumeReport(value: unknown): VolumeReport {
  * Work at the end of a tunnel. New data goes into a stage, a hidden volume that belongs to `stageId`
  * and the name. `isLast`: no container may be running on the volume.
  */
-export type StreamJob = { readonly id: string; readonly name: string } & (
+export type CopyJob = { readonly id: string; readonly name: string } & (
   | {
       readonly action: "send";
       readonly isLast: boolean;
@@ -128,6 +129,8 @@ export type StreamJob = { readonly id: string; readonly name: string } & (
   | { readonly action: "import"; readonly stageId: string }
 );
 
+export type StreamJob = CopyJob | RoundJob;
+
 /** A volume that gets the data of its stage. */
 export interface Installation {
   readonly name: string;
@@ -142,6 +145,9 @@ export interface Installation {
 /** Work without a tunnel. */
 export type LocalJob =
   | BucketJob
+  | StandbyJob
+  /** The volume gets another name. */
+  | { readonly action: "set-aside"; readonly name: string; readonly keptAs: string }
   | { readonly action: "flush"; readonly names: readonly string[] }
   | {
       readonly action: "install";

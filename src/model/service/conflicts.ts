@@ -10,5 +10,6 @@ export type ConflictKind =
   | "host names"
   | "addresses"
   | "volumes"
+  | "standbys"
   | "affinity"
   | "start order";

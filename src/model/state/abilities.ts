@@ -27,6 +27,8 @@ const ABILITY_FLAGS = [
   "listsFiles",
   // Exports files of a backup.
   "exportsBackups",
+  // Knows pools, rounds and gates.
+  "keepsStandbys",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

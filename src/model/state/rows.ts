@@ -19,6 +19,7 @@ import type { Disk } from "./disk.ts";
 import type { Receiver } from "./receiver-rows.ts";
 import type { Release } from "./release-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
+import type { Standby } from "./standby-rows.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
 
@@ -85,6 +86,8 @@ export interface NodeDescription extends Abilities {
   readonly isEngineLost?: true;
   /** An installed update of the host takes effect only after a reboot. */
   readonly needsReboot?: true;
+  /** What the host lacks for standbys, with the remedy. */
+  readonly standbyLack?: string;
   /** It is reported again when its use has changed by one percent. Absent: unknown. */
   readonly disk?: Disk;
   /** Absent if the node has no overlay networks. */
@@ -436,6 +439,8 @@ export interface Task extends RowMeta {
   readonly knownVolumes?: readonly string[];
   /** Names of kept volumes on this node. The task is rejected if one is missing. Absent: none. */
   readonly requiredVolumes?: readonly string[];
+  /** The volumes that fail over together with its own, sorted. Absent: they have no standby. */
+  readonly standbyVolumes?: readonly string[];
   /** Whether its node has ceased to be the home of a volume since the task got the node. */
   readonly hasLeftVolumes?: true;
   /**
@@ -684,6 +689,7 @@ export interface Tables {
   readonly receivers: Receiver;
   readonly access: AccessEntry;
   readonly releases: Release;
+  readonly standbys: Standby;
 }
 
 export type TableName = keyof Tables;
@@ -708,4 +714,5 @@ export const TABLE_NAMES: readonly TableName[] = [
   "bucket",
   "backups",
   "releases",
+  "standbys",
 ];

@@ -54,10 +54,13 @@ export type MovePhase = "copying" | "stopping" | "stopped" | "done" | "failed";
 /** Volumes that get a new home, or new data, while their tasks stop (docs/design/volumes.md). */
 export interface VolumeMove extends RowMeta {
   /**
-   * The data comes from node `fromId` (`move`), is there already (`use`), was uploaded (`import`), or
-   * comes from the bucket (`restore`).
+   * The data comes from node `fromId` (`move`), is there already (`use`), was uploaded (`import`), comes
+   * from the bucket (`restore`), or is the standby's (`failover`). `pool` and `unpool` copy it into the
+   * node's pool and out of it.
    */
-  readonly kind: "move" | "use" | "import" | "restore";
+  readonly kind: "move" | "use" | "import" | "restore" | "failover" | "pool" | "unpool";
+  /** Of a failover, and of a move to the node with the standby's copy. */
+  readonly standbyId?: string;
   /** Of a restore, for each name: its snapshot's id and length, and the volume that gets the present data. */
   readonly backups?: readonly {
     readonly snapshot: string;

@@ -20,3 +20,10 @@ export function parseDurationMs(text: string): number | null {
   }
   return Number.isSafeInteger(Math.round(total)) ? Math.round(total) : null;
 }
+
+/** Such as `14:02:10 UTC`. */
+export function timeOfDay(epochMs: number): string {
+  const seconds = Math.floor(epochMs / 1_000);
+  const parts = [Math.floor(seconds / 3_600) % 24, Math.floor(seconds / 60) % 60, seconds % 60];
+  return `${parts.map(part => String(part).padStart(2, "0")).join(":")} UTC`;
+}

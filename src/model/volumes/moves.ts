@@ -6,6 +6,9 @@ import { type StateView, specOfTask } from "../state/view.ts";
 import type { VolumeMove } from "../state/volume-rows.ts";
 import { namesOfSlot, withCompanions } from "./users.ts";
 
+/** The records of one move change in one transaction. */
+export const MOVED_AT_ONCE_MAX = 50;
+
 /** Whether the move has not ended. */
 export function isUnderWay({ phase }: VolumeMove): boolean {
   return phase !== "done" && phase !== "failed";

@@ -52,7 +52,10 @@ function allKeys(view: StateView): readonly string[] {
 
 function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   const { table, before, after } = event;
-  if (table === "services") return before?.spec === after?.spec ? [] : keysOfService(view, event);
+  if (table === "services") {
+    const isSame = before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete;
+    return isSame ? [] : keysOfService(view, event);
+  }
   if (table === "tasks") return keysOfTask(view, before, after);
   if (table === "volumes") return servicesOfVolumes(view, [(after ?? before)?.name ?? ""]);
   // The last manager may have been upgraded or removed.

@@ -60,6 +60,8 @@ export function imageOfNewGroup(
     nodes: row => nodeInNewGroup(row as Node, founder.nodeId),
     volumes: row => restored.volume(row as SlotVolume),
     moves: row => restored.move(row as VolumeMove),
+    // The old group may have opened the gate since.
+    standbys: row => ({ ...row, isArmed: false }),
     ...(group.isRestored && {
       tasks: row => restored.task(row as Task),
       cluster: row => ({ ...row, bucketWriter: nowMs }),

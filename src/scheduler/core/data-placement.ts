@@ -7,8 +7,9 @@ import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { awaitsRestore, isAwaited } from "../../model/volumes/backups.ts";
 import { isHome, recordOn } from "../../model/volumes/homes.ts";
-import { holdOn } from "../../model/volumes/moves.ts";
+import { holdOn, MOVED_AT_ONCE_MAX } from "../../model/volumes/moves.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
+import { standbyGroups } from "../../model/volumes/standbys.ts";
 import { doubtText, isInDoubt } from "../../model/volumes/trust.ts";
 import type { VolumeGroup } from "../../model/volumes/users.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
@@ -21,7 +22,10 @@ import { demandOfGroup } from "./pair-demand.ts";
 import { filtersOf, type TaskGroup } from "./survey.ts";
 
 /** What the task must know about its volumes on the chosen node. */
-export type VolumeFacts = Pick<Task, "knownVolumes" | "requiredVolumes" | "volumeNote">;
+export type VolumeFacts = Pick<
+  Task,
+  "knownVolumes" | "requiredVolumes" | "standbyVolumes" | "volumeNote"
+>;
 
 export type DataDecision =
   | { readonly info: NodeInfo; readonly facts: VolumeFacts }
@@ -38,6 +42,7 @@ export interface DataPlacementDeps {
 export class DataPlacement {
   readonly #deps: DataPlacementDeps;
   readonly #needs: DataNeeds;
+  #standbys: ReturnType<typeof standbyGroups> | undefined;
   #lastWanted: { group: TaskGroup; volumes: VolumeGroup; wanted: TaskGroup } | null = null;
 
   constructor(deps: DataPlacementDeps) {
@@ -74,12 +79,21 @@ export class DataPlacement {
       return isThere(name) && (task.stateful !== true || isAwaited(view, name));
     });
     const known = task.stateful === true ? [] : need.plain.filter(isThere);
+    const standbyVolumes = this.#standbyVolumes(need);
     const facts = {
+      ...(standbyVolumes !== undefined && { standbyVolumes }),
       ...(required.length > 0 && { requiredVolumes: required }),
       ...(known.length > 0 && { knownVolumes: known }),
       ...(volumeNote !== "" && { volumeNote }),
     };
     return { info: place, facts };
+  }
+
+  #standbyVolumes({ kept: [name] }: DataNeed): readonly string[] | undefined {
+    if (name === undefined) return undefined;
+    this.#standbys ??= standbyGroups(this.#deps.view);
+    const names = this.#standbys.get(name);
+    return names !== undefined && names.length <= MOVED_AT_ONCE_MAX ? names : undefined;
   }
 
   /** The task can run only on this node. */

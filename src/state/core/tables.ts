@@ -26,6 +26,7 @@ import type {
   Task,
 } from "../../model/state/rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
+import type { Standby } from "../../model/state/standby-rows.ts";
 import type { StateView, TableView } from "../../model/state/view.ts";
 import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
 import { mountedNames } from "../../model/volumes/users.ts";
@@ -221,6 +222,7 @@ function newTables(): TableSet {
     receivers: new Table<Receiver>(),
     access: new Table<AccessEntry>(),
     releases: new Table<Release>(),
+    standbys: new Table<Standby>(),
   };
 }
 

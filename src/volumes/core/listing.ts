@@ -8,6 +8,8 @@ import type { VolumeFields } from "../../model/state/volume-rows.ts";
 import { hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
 import { AS_HOME, AS_LEFT, readVolume } from "../../model/volumes/read-volume.ts";
 import { isTie, slotVolumeId, tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
+import { standbyView } from "../../model/volumes/standby-view.ts";
+import { standbysOf } from "../../model/volumes/standbys.ts";
 import { isKept, isRemote, mountedNames, usersOf } from "../../model/volumes/users.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 
@@ -37,7 +39,11 @@ function viewOf(view: StateView, volume: VolumeFields): VolumeView {
   const record = readVolume(volume);
   const isBehind = record.state === "left" && record.owner === "plain";
   const state = isInUse(view, volume) ? "in use" : isBehind ? "left behind" : "left";
-  return { name, nodeId, hostname: hostOfVolume(view, volume), service, slot, state };
+  const row = isHome(volume)
+    ? standbysOf(view, [name]).find(one => one.homeId === nodeId)
+    : undefined;
+  const standby = row && { standby: standbyView(view, row) };
+  return { name, nodeId, hostname: hostOfVolume(view, volume), service, slot, state, ...standby };
 }
 
 /** The volumes of stateful services and the kept ones. Scripts remove those that are left. */

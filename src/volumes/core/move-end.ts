@@ -13,6 +13,7 @@ import {
 import { isHeldBy } from "../../model/volumes/moves.ts";
 import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
+import { standbysAfter } from "../../model/volumes/standbys.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -23,7 +24,11 @@ import { occupiesNode } from "../../scheduler/core/node-info.ts";
 /** The records at the end of a move. */
 
 /** The record of the volume on the move's target, with the owner that it has now. */
-function targetRecord(view: StateView, { fromId, toId }: VolumeMove, name: string): VolumeFields {
+function targetRecord(
+  view: StateView,
+  { fromId, toId }: Pick<VolumeMove, "fromId" | "toId">,
+  name: string,
+): VolumeFields {
   const place = { id: slotVolumeId(toId, name), name, nodeId: toId, ...AS_HOME };
   const known = recordOn(view, fromId, name) ?? homesOf(view, name)[0];
   if (known !== undefined) {
@@ -54,19 +59,15 @@ export function announceCopies(view: StateView, move: VolumeMove): readonly Chan
   return [...changes, patchMove(move, { phase: move.phase })];
 }
 
-/** Records the volumes that get the present data in a restore, as left. `names` have such data. */
-export function announceKept(
+/** Records the node's volume `keptAs` as left. It gets data of volume `name`. */
+export function recordKept(
   view: StateView,
-  move: VolumeMove,
-  names: readonly string[],
-): readonly Change[] {
-  const records = names.map(name => {
-    const keptAs = move.backups?.[move.names.indexOf(name)]?.keptAs ?? "";
-    const { serviceName, slot, nodeId } = targetRecord(view, move, name);
-    const place = { id: slotVolumeId(nodeId, keptAs), name: keptAs, nodeId };
-    return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...AS_LEFT });
-  });
-  return [...records, patchMove(move, { phase: move.phase })];
+  nodeId: string,
+  { name, keptAs }: { readonly name: string; readonly keptAs: string },
+): Change {
+  const { serviceName, slot } = targetRecord(view, { fromId: "", toId: nodeId }, name);
+  const place = { id: slotVolumeId(nodeId, keptAs), name: keptAs, nodeId };
+  return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...AS_LEFT });
 }
 
 /** Whether the move gives up the copy on this node. Replicas on other nodes keep their own. */
@@ -97,6 +98,8 @@ function endSilentTasks(
 
 /** The one transaction after which the target is the home. */
 export function commitChanges(view: StateView, move: VolumeMove): readonly Change[] {
+  const done = [...standbysAfter(view, move), patchMove(move, { phase: "done", message: "" })];
+  if (move.kind === "pool" || move.kind === "unpool") return done;
   const isCopy = move.kind === "move";
   const former = move.names
     .flatMap(name => homesOf(view, name))
@@ -112,5 +115,5 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
   });
   const backups = isCopy ? [] : newGeneration(view, move.names, move.updatedAtMs);
   const ends = move.kind === "restore" ? endSilentTasks(view, move, former) : [];
-  return [...ends, ...left, ...homes, ...backups, patchMove(move, { phase: "done", message: "" })];
+  return [...ends, ...left, ...homes, ...backups, ...done];
 }

@@ -7,7 +7,8 @@ import { formatBytes } from "../../model/service/resources.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { homesOf, isHome, lineageOn, recordOn } from "../../model/volumes/homes.ts";
-import { isUnderWay, moveOf } from "../../model/volumes/moves.ts";
+import { isUnderWay, MOVED_AT_ONCE_MAX, moveOf } from "../../model/volumes/moves.ts";
+import { standbyOn } from "../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import {
   groupOf,
@@ -25,8 +26,6 @@ import { Survey } from "../../scheduler/core/survey.ts";
 
 /** Whether volumes can move, and where to. All of this is decided before anything stops. */
 
-/** The records of one move change in one transaction. */
-const MOVED_AT_ONCE_MAX = 50;
 /** The target must have room for growth during the copy, and for its other work. */
 const GROWTH = 1.1;
 const SPARE_BYTES = 64 * MIB;
@@ -126,7 +125,12 @@ export class MoveTargets {
       candidates.map(node => [node.id, this.#objection(node, group, demand, size)]),
     );
     const unfit = this.#cluster.ids.filter(id => objections.get(id) !== "");
-    const lastResorts = new Map(unfit.map(id => [id, 1]));
+    // A standby has the data already.
+    const standby = candidates.find(({ id }) => {
+      return objections.get(id) === "" && standbyOn(this.#view, id, group.names) !== undefined;
+    });
+    const avoided = standby ? this.#cluster.ids.filter(id => id !== standby.id) : unfit;
+    const lastResorts = new Map(avoided.map(id => [id, 1]));
     const survey = new Survey({ serviceId: "", demand, lastResorts }, this.#cluster);
     survey.advance(Number.POSITIVE_INFINITY);
     const node = survey.choose(group.names.join())?.node;
@@ -172,14 +176,15 @@ export class MoveTargets {
       0,
     );
     const { bytes, files } = this.#withPromised(node.id, size);
+    const hasCopy = standbyOn(this.#view, node.id, names) !== undefined;
     return (
       obstacleNow(this.#view, names, report) ||
-      lackOfRoom(host, { bytes: bytes + coming, files }, report.room)
+      (hasCopy ? "" : lackOfRoom(host, { bytes: bytes + coming, files }, report.room))
     );
   }
 }
 
-function demandOfUsers(group: VolumeGroup): Demand {
+export function demandOfUsers(group: VolumeGroup): Demand {
   const first = group.users[0]?.service.spec;
   return {
     ...demandOfGroup(group, first === undefined ? NO_DEMAND : demandOf(first)),

@@ -2,6 +2,7 @@ import { opendir } from "node:fs/promises";
 import { getSystemErrorMap } from "node:util";
 import { SwarmError } from "../../base/errors.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { dataFolderOf } from "../../engine/pool-links.ts";
 import { type EngineVolume, inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { ProgramEnd } from "./programs.ts";
 
@@ -24,10 +25,19 @@ export async function listVolumes(
 
 /** The folder of a volume. Throws if it does not exist, or if its data is elsewhere. */
 export async function folderOf(engine: Engine, name: string, signal: AbortSignal): Promise<string> {
+  return dataFolderOf(await plainVolume(engine, name, signal));
+}
+
+/** A volume whose data is simply in its folder. */
+export async function plainVolume(
+  engine: Engine,
+  name: string,
+  signal: AbortSignal,
+): Promise<EngineVolume> {
   const volume = await inspectVolume(engine, name, signal);
   if (volume === null) throw new SwarmError("not_found", `volume ${name} does not exist`);
   const obstacle = obstacleOf(volume);
-  if (obstacle === "") return volume.Mountpoint;
+  if (obstacle === "") return volume;
   throw new SwarmError("failed_precondition", `swarmd cannot copy volume ${name}: ${obstacle}`);
 }
 

@@ -12,13 +12,14 @@ import type {
   UpkeepJob,
 } from "../../model/node/backup-work.ts";
 import type { Answerers, Question } from "../../model/node/questions.ts";
+import type { RoundJob, StandbyJob } from "../../model/node/standby-work.ts";
 import type { TunnelTarget } from "../../model/node/tunnel.ts";
-import type { JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
+import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
 import type { TunnelEnd } from "../../tunnel/dialer.ts";
 import { joinStreams } from "../../tunnel/stream.ts";
 import { findVolumes } from "./find.ts";
 import { checkUnused, type Engine, folderOf } from "./folders.ts";
-import { Jobs } from "./jobs.ts";
+import { type JobOrder, Jobs } from "./jobs.ts";
 import { writeMarks } from "./marks.ts";
 import { VolumeMeter } from "./measure.ts";
 import { removeVolume } from "./removal.ts";
@@ -40,8 +41,15 @@ export interface BucketWorker {
   maintain(job: UpkeepJob, signal: AbortSignal): Promise<void>;
 }
 
+/** Does the jobs that use the pool. */
+export interface PoolWorker {
+  work(job: StandbyJob, signal: AbortSignal): Promise<void>;
+  transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void>;
+}
+
 export interface HostVolumesDeps {
   readonly bucket: BucketWorker;
+  readonly pool: PoolWorker;
   readonly engine: Engine;
   /** Only a manager can do this. */
   readonly openTunnel: (
@@ -115,35 +123,66 @@ export class HostVolumes {
     }
   }
 
+  /** Does a job that the node needs itself. */
+  async perform(id: string, job: LocalJob, signal: AbortSignal): Promise<void> {
+    this.#start(id, job);
+    for (;;) {
+      const { state, error } = await this.#jobs.report(id, signal);
+      if (state === "done") return;
+      if (state !== "running") throw new SwarmError("failed_precondition", error);
+    }
+  }
+
   /** Prepares a job at the end of a tunnel. Rejects with an error for the user. */
   async reach(job: StreamJob, signal: AbortSignal): Promise<TunnelEnd> {
+    if (!("round" in job)) return this.#reachCopy(job, signal);
+    const isSource = job.action === "send-round";
+    const join = (stream: Duplex): void =>
+      this.#startAt(stream, { id: job.id, stageId: job.standbyId, isSource }, inner =>
+        this.#deps.pool.transfer(job, stream, inner),
+      );
+    return { join, abandon: () => undefined };
+  }
+
+  #startAt(
+    stream: Duplex,
+    { id, stageId, isSource }: Pick<JobOrder, "id" | "stageId"> & { readonly isSource: boolean },
+    work: JobOrder["run"],
+  ): void {
+    const run: JobOrder["run"] = async (signal, startedAtMs) => {
+      try {
+        await work(signal, startedAtMs);
+        // The other side may still have to read the last bytes of a source.
+        if (!isSource) stream.destroy();
+      } catch (error) {
+        stream.destroy();
+        throw error;
+      }
+    };
+    this.#jobs.start({
+      id,
+      stageId,
+      isInterruptible: true,
+      bytes: countBytes(stream, isSource),
+      run,
+    });
+  }
+
+  async #reachCopy(job: CopyJob, signal: AbortSignal): Promise<TunnelEnd> {
     const { engine } = this.#deps;
     const readsVolume = job.action === "send" || job.action === "export";
     const isSource = readsVolume || job.action === "export-backup";
     const source = readsVolume ? await folderOf(engine, job.name, signal) : "";
     if (job.action === "send" && job.isLast)
       await checkUnused(engine, job.unused?.names ?? [job.name], signal);
+    const order = { id: job.id, stageId: "stageId" in job ? job.stageId : "", isSource };
     const join = (stream: Duplex): void =>
-      this.#jobs.start({
-        id: job.id,
-        stageId: "stageId" in job ? job.stageId : "",
-        isInterruptible: true,
-        bytes: countBytes(stream, isSource),
-        run: async (inner, startedAtMs) => {
-          try {
-            if (job.action === "send")
-              await this.#send(job, { dir: source, stream, signal: inner });
-            else if (job.action === "export")
-              await exportFolder({ dir: source, stream, signal: inner }, startedAtMs);
-            else if (job.action === "export-backup") await this.#exportBackup(job, stream, inner);
-            else await this.#fill(job, stream, inner);
-            // The other side may still have to read the last bytes of a source.
-            if (!isSource) stream.destroy();
-          } catch (error) {
-            stream.destroy();
-            throw error;
-          }
-        },
+      this.#startAt(stream, order, (inner, startedAtMs) => {
+        const transfer = { dir: source, stream, signal: inner };
+        if (job.action === "send") return this.#send(job, transfer);
+        if (job.action === "export") return exportFolder(transfer, startedAtMs);
+        if (job.action === "export-backup") return this.#exportBackup(job, stream, inner);
+        return this.#fill(job, stream, inner);
       });
     return { join, abandon: () => undefined };
   }
@@ -210,7 +249,7 @@ export class HostVolumes {
       id,
       stageId: "stageId" in job ? job.stageId : usesShadowCopies ? SHADOW_COPIES : "",
       // The stage of a restore that was canceled is discarded.
-      isInterruptible: job.action === "restore",
+      isInterruptible: job.action === "restore" || (job.action === "pool" && !job.isLast),
       result: () => result,
       run: async signal => {
         if (job.action === "backup") result = await this.#deps.bucket.backUp(job, signal);
@@ -232,6 +271,11 @@ export class HostVolumes {
     } else if (job.action === "restore") {
       await this.#deps.bucket.restore(job, signal);
       for (const { name } of job.volumes) this.#complete.add(`${job.stageId}/${name}`);
+    } else if (job.action === "set-aside") {
+      await this.#stages.setAside(job.name, job.keptAs, signal);
+      await removeVolume({ kind: "remove-volume", name: job.name }, this.#deps, signal);
+    } else if (job.action === "pool" || "standbyId" in job) {
+      await this.#deps.pool.work(job, signal);
     } else if (job.action !== "discard") {
       await this.#deps.bucket.maintain(job, signal);
     } else {

@@ -5,6 +5,8 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { remembered } from "../../base/lookups.ts";
+import { Semaphore } from "../../base/semaphore.ts";
+import { dataFolderOf } from "../../engine/pool-links.ts";
 import { type EngineVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type {
@@ -14,7 +16,6 @@ import type {
   VolumeSize,
 } from "../../model/node/volume-work.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
-import { Semaphore } from "../../worker/semaphore.ts";
 import {
   type Engine,
   hasMetChanges,
@@ -64,12 +65,12 @@ export class VolumeMeter {
       ]);
       const others = running.filter(({ labels }) => labels[CLUSTER_LABEL] === undefined);
       const volumes = found.map(async (volume): Promise<MeasuredVolume> => {
-        const { Name: name, Labels, Mountpoint } = volume;
+        const { Name: name, Labels } = volume;
         const users = others.filter(container => container.volumes.includes(name));
         const content = await contentOf(volume);
         const isMeasured = content.obstacle === "" && waitMs > 0;
         const size = isMeasured
-          ? await Promise.race([this.#sizeOf(Mountpoint), late.promise])
+          ? await Promise.race([this.#sizeOf(await dataFolderOf(volume)), late.promise])
           : null;
         return {
           name,
@@ -130,7 +131,10 @@ async function contentOf(
 ): Promise<Pick<MeasuredVolume, "obstacle" | "isEmpty">> {
   const obstacle = obstacleOf(volume);
   try {
-    return { obstacle, isEmpty: obstacle === "" && (await isEmptyFolder(volume.Mountpoint)) };
+    return {
+      obstacle,
+      isEmpty: obstacle === "" && (await isEmptyFolder(await dataFolderOf(volume))),
+    };
   } catch (error) {
     return {
       obstacle: `swarmd cannot read its directory (${errorMessage(error)})`,

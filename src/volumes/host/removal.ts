@@ -1,5 +1,7 @@
 import { type Clock, sleep } from "../../base/clock.ts";
-import { isSwarmError, orNull } from "../../base/errors.ts";
+import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { poolPlaceOf, removePooledData } from "../../engine/pool-links.ts";
+import { inspectVolume } from "../../engine/volumes.ts";
 import type { Question } from "../../model/node/questions.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
@@ -20,6 +22,7 @@ export async function removeVolume(
   const untilMs = clock.monoMs() + IN_USE_TIMEOUT_MS;
   for (;;) {
     try {
+      await removeFromPool(engine, name, signal);
       await engine.docker(signal).getVolume(encodeURIComponent(name)).remove();
       return {};
     } catch (error) {
@@ -30,6 +33,17 @@ export async function removeVolume(
       await sleep(clock, IN_USE_POLL_MS, signal);
     }
   }
+}
+
+/** The Engine cannot protect this data, so it goes only if no container has the volume. */
+async function removeFromPool(engine: Engine, name: string, signal: AbortSignal): Promise<void> {
+  const volume = await inspectVolume(engine, name, signal);
+  const place = volume && (await poolPlaceOf(volume));
+  if (place === null) return;
+  const filters = { volume: [name] };
+  const [user] = await engine.docker(signal).listContainers({ all: true, filters });
+  if (user === undefined) return removePooledData(place);
+  throw new SwarmError("already_exists", `remove ${name}: volume is in use - [${user.Id}]`);
 }
 
 /** The tasks stay in the history, and a job that has completed does not run again. */

@@ -100,6 +100,17 @@ export interface DockerExecutorOptions {
   readonly clusterId: string;
 }
 
+/** Surrounds the steps of a task whose volumes have a standby. `names` fail over together. */
+export interface TaskStandbys {
+  /** May remove the container, and create it again. */
+  create(
+    names: readonly string[],
+    steps: { create(): Promise<CreatedContainer>; remove(containerId: string): Promise<void> },
+    signal: AbortSignal,
+  ): Promise<CreatedContainer>;
+  start(names: readonly string[], start: () => Promise<void>, signal: AbortSignal): Promise<void>;
+}
+
 export interface DockerExecutorDeps {
   readonly engine: DockerEngine;
   /** Absent: one of its own. */
@@ -107,6 +118,8 @@ export interface DockerExecutorDeps {
   readonly files: TaskFileStore;
   /** Absent: no task mounts files of a project. */
   readonly projectFiles?: Pick<ProjectFiles, "prepare" | "fill" | "finish">;
+  /** Absent: no volume has a standby. */
+  readonly standbys?: TaskStandbys;
   readonly networks: TaskNetworks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -132,6 +145,7 @@ export class DockerExecutor implements Executor {
   readonly #info: EngineInfo;
   readonly #files: TaskFileStore;
   readonly #projectFiles: DockerExecutorDeps["projectFiles"];
+  readonly #standbys: TaskStandbys | undefined;
   readonly #networks: TaskNetworks;
   readonly #requirements: HostRequirements;
   readonly #clock: Clock;
@@ -153,6 +167,7 @@ export class DockerExecutor implements Executor {
     this.#info = deps.info ?? new EngineInfo(deps);
     this.#files = deps.files;
     this.#projectFiles = deps.projectFiles;
+    this.#standbys = deps.standbys;
     this.#networks = deps.networks;
     this.#requirements = new HostRequirements(deps.describeNow ?? (() => Promise.resolve()));
     this.#clock = deps.clock;
@@ -273,7 +288,17 @@ export class DockerExecutor implements Executor {
     return [resolverFile(resolver, { isDeaf, isReadOnly: container.ReadOnly === true })];
   }
 
-  async create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
+  create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
+    const { id, standbyVolumes } = work.assigned.task;
+    const create = (): Promise<CreatedContainer> => this.#createFor(work, signal);
+    const remove = (containerId: string): Promise<void> => this.remove(containerId, id, signal);
+    return (
+      (standbyVolumes && this.#standbys?.create(standbyVolumes, { create, remove }, signal)) ??
+      create()
+    );
+  }
+
+  async #createFor(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
     const { task, logLimitBytes = DEFAULT_LOG_LIMIT_BYTES } = work.assigned;
     await this.#checkFeatures(work, signal);
     await this.#requirements.check(requirementsOf(work));
@@ -379,7 +404,13 @@ export class DockerExecutor implements Executor {
     }
   }
 
-  async start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
+  start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
+    const { standbyVolumes } = work.assigned.task;
+    const start = (): Promise<void> => this.#start(containerId, work, signal);
+    return (standbyVolumes && this.#standbys?.start(standbyVolumes, start, signal)) ?? start();
+  }
+
+  async #start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
     if (!this.#complete.delete(containerId)) {
       // The Engine or swarmd may have gone while the container was made.
       const prepared = await this.#prepare(work, signal);

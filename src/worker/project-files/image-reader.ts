@@ -5,13 +5,13 @@ import { finished, PassThrough, type Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { extract, type Headers } from "tar-stream";
 import { errorMessage, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { Turns } from "../../base/turns.ts";
 import { MIB } from "../../base/units.ts";
 import { createContainer } from "../../engine/create-container.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { ImageAnswer } from "../../images/content.ts";
 import { idleContainer } from "../../images/holds.ts";
 import { type FileOwner, ownerOf } from "../core/file-owner.ts";
-import { Turns } from "./turns.ts";
 
 const LABEL = "swarmd.reads-image";
 const NAME_DIGITS = 24;

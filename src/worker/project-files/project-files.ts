@@ -1,7 +1,9 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { Turns } from "../../base/turns.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { dataFolderOf } from "../../engine/pool-links.ts";
 import { inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Mount } from "../../model/api/service-spec.ts";
 import type { Answerers } from "../../model/node/questions.ts";
@@ -18,7 +20,6 @@ import { ImageReader } from "./image-reader.ts";
 import { linkMountedFile, mountedFileOf, reserveMountedFile } from "./mounted-file.ts";
 import { RunCopies } from "./run-copies.ts";
 import { bind, runMounts } from "./run-mounts.ts";
-import { Turns } from "./turns.ts";
 import { UnpackedImages } from "./unpacked-images.ts";
 import { adoptVolume, type Filling, fillVolume, previewFill } from "./volume-fill.ts";
 import { isOutOfReach, VolumeReports } from "./volume-reports.ts";
@@ -169,7 +170,7 @@ export class ProjectFiles {
   ): Promise<void> {
     const volume = await inspectVolume(this.#deps.engine, mount.Source ?? "", signal);
     if (volume === null || obstacleOf(volume) !== "") return;
-    const [dir, path] = [volume.Mountpoint, subpathOf(mount)];
+    const [dir, path] = [await dataFolderOf(volume), subpathOf(mount)];
     const labels = mount.VolumeOptions?.Labels ?? {};
     const access = accessOf(marksOf(labels, 1)[0]?.access);
     const user =
@@ -225,7 +226,7 @@ export class ProjectFiles {
   async #directoryOf(name: string, signal: AbortSignal): Promise<string> {
     const volume = await inspectVolume(this.#deps.engine, name, signal);
     const obstacle = volume === null ? "it was removed" : obstacleOf(volume);
-    if (volume !== null && obstacle === "") return volume.Mountpoint;
+    if (volume !== null && obstacle === "") return dataFolderOf(volume);
     const text = `volume ${name} cannot get the project's files: ${obstacle}`;
     throw new SwarmError("failed_precondition", text);
   }

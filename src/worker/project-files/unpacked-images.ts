@@ -1,6 +1,7 @@
 import { lstat, mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { orMissing } from "../../base/errors.ts";
+import { Turns } from "../../base/turns.ts";
 import { syncDir } from "../../files/durable.ts";
 import type { FileEntry } from "../../model/node/file-entry.ts";
 import { nameOnNode } from "../../model/service/options/cluster-image.ts";
@@ -9,7 +10,6 @@ import type { FileTree } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
 import type { ImageReader } from "./image-reader.ts";
 import { createFile, hashOf, PRIVATE_DIRECTORY } from "./new-files.ts";
-import { Turns } from "./turns.ts";
 import { ROOT, unpack } from "./unpack.ts";
 
 const NAME_DIGITS = 32;

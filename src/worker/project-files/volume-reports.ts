@@ -1,6 +1,7 @@
 import { errnoOf } from "../../base/errors.ts";
 import { KIB } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { dataFolderOf } from "../../engine/pool-links.ts";
 import { inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 import {
   PATH_STATES_MAX,
@@ -33,7 +34,7 @@ export class VolumeReports {
     const volume = await inspectVolume(this.#engine, question.name, signal);
     const none = { content: [], total: 0 };
     if (volume === null) return { ...none, facts: null };
-    const { Mountpoint: dir, Labels } = volume;
+    const [dir, { Labels }] = [await dataFolderOf(volume), volume];
     const data: PathVolumeFacts = { path: Labels?.[PATH_LABEL] ?? "", holds: "data", data: [] };
     if (obstacleOf(volume) !== "") return { ...none, facts: data };
     const read = async (root: Directory): Promise<PathVolumeAnswer> => {

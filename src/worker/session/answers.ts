@@ -3,6 +3,7 @@ import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import {
   type Answerers,
   type NodeQuestion,
@@ -11,7 +12,6 @@ import {
   type QuestionName,
 } from "../../model/node/questions.ts";
 import type { Answer, Ask } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
-import { Semaphore } from "../semaphore.ts";
 
 /** Answers questions of managers. Throws errors that the manager shows. */
 export type AnswerSource = (question: NodeQuestion, signal: AbortSignal) => Promise<object>;

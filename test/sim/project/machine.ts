@@ -15,6 +15,7 @@ import { answerBy } from "../../../src/worker/session/answers.ts";
 import { SessionClient } from "../../../src/worker/session/client.ts";
 import { StatusOutbox } from "../../../src/worker/session/status-outbox.ts";
 import { MemoryLocalStore } from "../../support/memory-local-store.ts";
+import { NO_POOL } from "../../support/no-pool.ts";
 import { GatedExecutor } from "../gated-executor.ts";
 import type { ManagerHost } from "../host.ts";
 import type { DaemonParts, Outside, SimManager } from "../manager.ts";
@@ -114,7 +115,7 @@ export class Machine implements DaemonParts {
     const bucket = new BucketWork(paths, { ...basics, engine });
     const work = new HostVolumes(
       { ...paths, nodeId },
-      { ...basics, engine, bucket, openTunnel: this.#openTunnel.bind(this) },
+      { ...basics, engine, bucket, pool: NO_POOL, openTunnel: this.#openTunnel.bind(this) },
     );
     this.#work = work;
     const outbox = new StatusOutbox();

@@ -17,7 +17,11 @@ interface Volume extends EngineVolume {
 }
 
 export const DISK_BYTES = 2 ** 40;
-const REASONS = { ENOENT: "no such file or directory", ENOSPC: "no space left on device" };
+const REASONS = {
+  EINVAL: "invalid argument",
+  ENOENT: "no such file or directory",
+  ENOSPC: "no space left on device",
+};
 
 export function fileError(code: keyof typeof REASONS, path: string): Error {
   return Object.assign(new Error(`${code}: ${REASONS[code]}, ${path}`), { code });

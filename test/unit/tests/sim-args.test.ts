@@ -5,6 +5,7 @@ t.test("the simulator's command line", async t => {
   t.same(parseSimArgs([]), {
     kind: "seeds",
     project: false,
+    standby: false,
     seed: 1,
     seeds: 1,
     ticks: 3_000,
@@ -21,6 +22,7 @@ t.test("the simulator's command line", async t => {
   t.same(parseSimArgs(["--mutants", "--only", "a,b", "--suites", "sim", "--seed", "7"]), {
     kind: "mutants",
     project: false,
+    standby: false,
     only: ["a", "b"],
     suites: ["sim"],
     seed: 7,

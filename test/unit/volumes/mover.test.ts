@@ -44,7 +44,15 @@ function aStoppedMove(t: Test, names = ["data"]) {
     t.teardown(() => term.abort());
     const { store, clock } = sim;
     const deps = { store, clock, ids: new RngIdSource(sim.rng), logger: silentLogger };
-    runMoves({ ...deps, carrier: { ask }, nodeId: LEADER }, term.signal).catch(() => undefined);
+    runMoves(
+      {
+        ...deps,
+        sendRound: () => Promise.reject(new Error("there is no standby")),
+        carrier: { ask },
+        nodeId: LEADER,
+      },
+      term.signal,
+    ).catch(() => undefined);
     await advanceUntil(
       clock,
       () => !store.view.table("moves").unordered().some(isUnderWay),

@@ -7,8 +7,10 @@ import { never } from "../../support/control-calls.ts";
 
 t.test("a volume is removed although the agent removes its container at the same time", async t => {
   const answers = [refusalError(409, "volume is in use"), null];
+  const volume = { Name: "data", Driver: "local", Mountpoint: t.testdir() };
   const docker = {
     getVolume: () => ({
+      inspect: async () => volume,
       remove: async () => {
         const error = answers.shift();
         if (error) throw error;

@@ -19,6 +19,7 @@ import { checkImagePlatform } from "./image-platform.ts";
 import { checkPayloads } from "./payloads.ts";
 import { checkReferences } from "./references.ts";
 import { checkSharedVolumes, checkSlotVolumes } from "./slot-volumes.ts";
+import { checkStandby } from "./standbys.ts";
 import { checkStartOrder } from "./start-order.ts";
 
 /** A spec that is about to be written. */
@@ -47,6 +48,7 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
     checkSlotVolumes(view, spec, id);
     checkSharedVolumes(view, { id, spec }, present);
   },
+  standbys: (view, { id, spec, present }) => checkStandby(view, { id, spec }, present),
   affinity: (view, { id, spec, present }) => checkAffinity(view, { id, spec }, present),
   "start order": (view, { id, spec, isRollback }) => {
     // A rollback does not wait for other services.

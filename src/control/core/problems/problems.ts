@@ -11,6 +11,7 @@ import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
+import { standbyProblems, withLiveStandby } from "./standbys.ts";
 import { oldCopyProblems } from "./volumes.ts";
 
 /** What the replicated state does not contain. */
@@ -28,15 +29,18 @@ const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 /** All that needs attention in the cluster, the most urgent first (docs/notifications.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
   const { nowMs, sites, backups, certificates } = facts;
+  const spared = withLiveStandby(view);
+  const restorable = backups.filter(({ name }) => !spared.has(name));
   const ofServices = serviceProblems(view, nowMs).map(problem => {
     const isOwn = (volume: string): boolean =>
       usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
-    return problem.cause === "down" ? withRestore(problem, backups, isOwn) : problem;
+    return problem.cause === "down" ? withRestore(problem, restorable, isOwn) : problem;
   });
   return [
-    ...hostProblems(view, facts, ofServices),
+    ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
     ...networkProblems(view),
     ...oldCopyProblems(view),
+    ...standbyProblems(view, nowMs),
     ...ofServices,
     ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),

@@ -13,6 +13,7 @@ import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
 import { lackOfRoom, MoveTargets, obstacleNow } from "../../../volumes/core/move-plan.ts";
+import { keptName } from "../../../volumes/kept-name.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import type { OperationContext } from "../../context.ts";
@@ -31,8 +32,6 @@ import { patchBackups, theBucket } from "./bucket.ts";
 
 const TIMEOUT_MS = 120_000;
 const CONNECT_MS = 60_000;
-/** Docker's limit for names, less the suffix of `keptName`. */
-const KEPT_NAME_CHARS = 230;
 
 interface RestoreArgs {
   readonly id: string;
@@ -95,12 +94,6 @@ async function targetOf(ctx: OperationContext, args: RestoreArgs, size: DiskAmou
   const reports = await reportsOf(ctx, candidates, [], 0);
   const node = new MoveTargets(view, "", reports).take(group, size, candidates);
   return typeof node === "string" ? refuse(`no node can take volume ${args.name}: ${node}`) : node;
-}
-
-/** Such as `shop_db.before-20260102-150405`, in UTC. */
-function keptName(name: string, nowMs: number): string {
-  const stamp = new Date(nowMs).toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
-  return `${name.slice(0, KEPT_NAME_CHARS)}.before-${stamp}`;
 }
 
 function checkTarget(view: StateView, node: Node, report: VolumeReport, size: DiskAmount): void {

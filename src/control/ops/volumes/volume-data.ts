@@ -4,10 +4,16 @@ import { QUESTIONS } from "../../../model/node/questions.ts";
 import type { JobReport, MeasuredVolume } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Node, Task } from "../../../model/state/rows.ts";
+import type { Standby } from "../../../model/state/standby-rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
-import { tasksMounting } from "../../../model/volumes/homes.ts";
+import { timeOfDay } from "../../../model/text/durations.ts";
+import { homesOf, tasksMounting } from "../../../model/volumes/homes.ts";
+import { moveOf } from "../../../model/volumes/moves.ts";
+import { readVolume } from "../../../model/volumes/read-volume.ts";
+import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
+import { doubtAbout } from "../../../model/volumes/trust.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../../orchestrator/core/slot-release.ts";
@@ -15,7 +21,7 @@ import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { obstacleNow } from "../../../volumes/core/move-plan.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
-import { askerOf, type OperationContext } from "../../context.ts";
+import { againIfStale, askerOf, type OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
@@ -98,7 +104,16 @@ export async function startSwitch(
   const ends = silentTasks(view, row.names, node).map(task =>
     givenUp(task, "its volume got another node while this one was down", nowMs),
   );
-  await ctx.submit([...ends, { op: "create", table: "moves", row }]);
+  // Each round of a standby writes its row, and so does a failover.
+  await againIfStale(() => {
+    const busy = row.names.find(name => moveOf(view, name) !== undefined);
+    if (busy !== undefined) refuse(`volume ${busy} is being moved: see swarmd volume moves`);
+    return ctx.submit([
+      ...fenceStandbys(view, row.names),
+      ...ends,
+      { op: "create", table: "moves", row },
+    ]);
+  });
   for (const text of splitWarnings(view, row.names, node)) ctx.warn(text);
   return { ...offerOf(view, row), id: row.id };
 }
@@ -114,6 +129,29 @@ function existing(
   throw rpcError("not_found", `node ${nodeHostname(view, node.id)} has no volume ${name}`);
 }
 
+/** A person's failover. The writes since the last round stay on the home. */
+function promote(
+  ctx: OperationContext,
+  node: Node,
+  { id: standbyId, names, homeId, copy, isHomeEmpty }: Standby,
+  { id, name, force }: SwitchArgs,
+): Promise<MoveOffer & { readonly id: string }> {
+  const { view } = ctx;
+  const [host, home] = [nodeHostname(view, node.id), nodeHostname(view, homeId)];
+  if (homesOf(view, name).some(one => readVolume(one).trust === "unverified"))
+    refuse(doubtAbout(view, name));
+  if (!force && !isHomeEmpty && !isGone(nodeOf(view, homeId))) {
+    refuse(
+      `node ${host} has the standby of volume ${name}, which lacks the last writes on node ${home}: ` +
+        `run swarmd volume move ${name} ${host}, or add --force to continue without them`,
+    );
+  }
+  checkSwitch(view, node, names, force);
+  const time = timeOfDay(copy?.atMs ?? 0);
+  ctx.warn(`${names.join(", ")} will have the data of ${time}: later writes stay on node ${home}`);
+  return startSwitch(ctx, node, { id, kind: "failover", standbyId, names });
+}
+
 /** The other volumes of its users come along if the node has them, because they belong together. */
 async function useVolume(
   ctx: OperationContext,
@@ -122,6 +160,11 @@ async function useVolume(
   const { view } = ctx;
   checkManagers(view);
   const node = findNode(view, args.node);
+  const standby = standbyOn(view, node.id, [args.name]);
+  // After a restore of the state, that node may have become the home since.
+  const isNewer = homesOf(view, args.name).some(home => readVolume(home).newerOn === node.id);
+  if (standby !== undefined && !isNewer)
+    return ctx.exclusive(["volumes"], () => promote(ctx, node, standby, args));
   const report = await reportOf(ctx, node, groupOf(view, [args.name], () => true).names);
   existing(view, node, args.name, report.volumes);
   const isThere = (name: string): boolean =>

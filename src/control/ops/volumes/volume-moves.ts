@@ -10,6 +10,7 @@ import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
 import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { lastCopyMs, moveOf } from "../../../model/volumes/moves.ts";
+import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
 import { usersOf, type VolumeGroup } from "../../../model/volumes/users.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
@@ -97,7 +98,7 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
   const source = await reportOf(ctx, from, names, MEASURE_WAIT_MS);
   if (!source.hasRsync) refuse(rsyncAdvice(host));
   const reports = await reportsOf(ctx, candidates, names, 0);
-  return ctx.exclusive(["volumes"], async () => {
+  const start = async (): Promise<readonly PlannedMove[]> => {
     const targets = new MoveTargets(view, from.id, reports);
     const moves = groups.flatMap((group, i) => {
       const cannot = `volume ${group.names[0]} cannot leave node ${host}`;
@@ -109,6 +110,7 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
       const size = obstacle || obstacleNow(view, group.names, source) || sizeOf(group, source);
       const to = typeof size === "string" ? size : targets.take(group, size, candidates);
       if (typeof to === "string" || typeof size === "string") return refuse(`${cannot}: ${to}`);
+      const standbyId = standbyOn(view, to.id, group.names)?.id;
       const row: MoveFields = {
         id: i === 0 ? moving.id : `${moving.id}${i}`,
         kind: "move",
@@ -120,11 +122,13 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
         copiedBytes: 0,
         message: "",
         ...(drains && { drains }),
+        ...(standbyId && { standbyId }),
       };
       return { row, size };
     });
     const changes = moves.map(({ row }): Change => ({ op: "create", table: "moves", row }));
-    if (!moving.isPlan && changes.length > 0) await ctx.submit(changes);
+    if (!moving.isPlan && changes.length > 0)
+      await ctx.submit([...fenceStandbys(view, names), ...changes]);
     return moves.map(({ row, size }) => {
       const offer = offerOf(view, row);
       const there = answered(reports).get(row.toId)?.volumes ?? [];
@@ -132,11 +136,13 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
         ...offer,
         services: offer.services.filter(name => runsOn(view, name, from)),
         id: moving.isPlan ? "" : row.id,
-        lastCopyMs: lastCopyMs(size),
+        lastCopyMs: row.standbyId === undefined ? lastCopyMs(size) : 0,
         replaced: row.names.filter(name => there.some(one => one.name === name && !one.isEmpty)),
       };
     });
-  });
+  };
+  // Each round of a standby writes its row.
+  return ctx.exclusive(["volumes"], () => againIfStale(start));
 }
 
 interface MoveVolumeArgs extends MoveOptions {

@@ -7,6 +7,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import { keepsData, mountedNames } from "../../../model/volumes/users.ts";
+import { standbyNotes } from "../../../standby/core/plan-notes.ts";
 import { allVolumes } from "../../../volumes/core/listing.ts";
 import { copiesWarning, volumeWarnings } from "../../../volumes/core/warnings.ts";
 import { askerOf, type OperationContext } from "../../context.ts";
@@ -112,7 +113,7 @@ export async function dataWarnings(
   const names =
     service === undefined ? [] : [...mountedNames(service).keys()].slice(0, COMPARED_MAX);
   if (service === undefined || names.length === 0) return {};
-  const warnings = [...volumeWarnings(ctx.view, service)];
+  const warnings = [...volumeWarnings(ctx.view, service), ...standbyNotes(ctx.view, service)];
   if (keepsData(service) && readService(before).data !== "keep" && ctx.asker !== null) {
     const reports = await reportsOf(ctx, readyNodes(ctx), names, WARNING_WAIT_MS);
     const volumes = allVolumes(ctx.view, answered(reports));

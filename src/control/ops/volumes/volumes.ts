@@ -19,6 +19,7 @@ import {
   tasksMounting,
 } from "../../../model/volumes/homes.ts";
 import { moveOf } from "../../../model/volumes/moves.ts";
+import { withoutStandby } from "../../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../../model/volumes/trust.ts";
 import { isKept, keepsData, mountedNames } from "../../../model/volumes/users.ts";
 import { holdOf, releaseChanges } from "../../../orchestrator/core/slot-release.ts";
@@ -177,7 +178,9 @@ async function removeVolume(
     await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name }, ctx.signal);
   }
   if (volume === undefined) return {};
-  const givenUp = isHome(volume) ? giveUpData(view, [name], ctx.nowMs) : [];
+  const givenUp = isHome(volume)
+    ? [...giveUpData(view, [name], ctx.nowMs), ...withoutStandby(view, name)]
+    : [];
   await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }, ...givenUp]);
   return {};
 }

@@ -20,6 +20,7 @@ import { PUBLISH_ADDRESSES } from "./publish-address.ts";
 import { RESTART_BACKOFF } from "./restart-backoff.ts";
 import { SCALE } from "./scale.ts";
 import { SCHEDULE } from "./schedule.ts";
+import { STANDBY } from "./standby.ts";
 import { START_ORDER } from "./start-order.ts";
 import { START_IN_ORDER, STATEFUL } from "./stateful.ts";
 import { STRATEGY } from "./strategy.ts";
@@ -42,6 +43,7 @@ const OPTIONS = {
   stateful: STATEFUL,
   startsInOrder: START_IN_ORDER,
   data: DATA,
+  hasStandby: STANDBY,
   backup: BACKUP,
   schedule: SCHEDULE,
   restartBackoffMs: RESTART_BACKOFF,

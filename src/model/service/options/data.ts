@@ -6,6 +6,12 @@ import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from
 import { isStateful } from "./stateful.ts";
 
 export const DATA_LABEL = "swarmd.data";
+export const STANDBY_VALUE = "standby";
+
+/** Whether the label makes the tasks wait for their data. `standby` is `keep` and more. */
+export function saysKeep(labels: Labels = {}): boolean {
+  return labels[DATA_LABEL] === "keep" || labels[DATA_LABEL] === STANDBY_VALUE;
+}
 
 /** An earlier release would start the tasks anywhere, and list their volumes as left. */
 export const HOMES_FEATURE = "homes of volumes";
@@ -20,7 +26,7 @@ export type DataRule = "keep" | "prefer" | "disposable";
 
 function ruleIn(labels: Labels): DataRule {
   const value = labels[DATA_LABEL];
-  if (value === "keep" || isStateful(labels)) return "keep";
+  if (saysKeep(labels) || isStateful(labels)) return "keep";
   return value === "disposable" ? value : "prefer";
 }
 
@@ -32,10 +38,11 @@ export const DATA: ServiceOption<DataRule> = {
   labels: [
     {
       key: DATA_LABEL,
-      ...oneOf("keep", "disposable"),
+      ...oneOf("keep", STANDBY_VALUE, "disposable"),
       effect:
-        "Tasks run only on the node that has their local volumes, and wait for it (keep), or run " +
-        "anywhere (disposable). Default: they prefer that node.",
+        "Tasks run only on the node that has their local volumes, and wait for it (keep) or fail " +
+        "over to a copy on another node (standby). Or they run anywhere (disposable). Default: they " +
+        "prefer that node.",
     },
   ],
   read: ruleIn,
@@ -44,9 +51,9 @@ export const DATA: ServiceOption<DataRule> = {
     if (value === "disposable" && service.stateful) {
       throw refusal(`label ${DATA_LABEL}=disposable: a stateful service always keeps its data`);
     }
-    const unsteady = value === "keep" ? unsteadyVolume(service) : null;
+    const unsteady = saysKeep(service.labels) ? unsteadyVolume(service) : null;
     if (unsteady === null) return;
-    throw refusal(`label ${DATA_LABEL}=keep: volume ${unsteady} has another name in each task`);
+    throw refusal(`label ${DATA_LABEL}=${value}: volume ${unsteady} has another name in each task`);
   },
   features: [
     {

@@ -3,7 +3,7 @@ import { refusal } from "../../api/validate-errors.ts";
 import type { MetricSource } from "../../node/usage.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import { readTarget } from "./checks.ts";
-import { DATA_LABEL } from "./data.ts";
+import { saysKeep } from "./data.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
 import {
   type CheckedService,
@@ -88,7 +88,7 @@ function reasonAgainst(service: CheckedService, { goals }: Scale): string {
   if (mode !== "replicated") return `the service must be replicated, and its mode is ${mode}`;
   if (schedule !== null) return "the service cannot have a schedule";
   if (main !== null) return `a companion follows service ${main}: set the label there`;
-  if (stateful || labels[DATA_LABEL] === "keep") {
+  if (stateful || saysKeep(labels)) {
     return "the service keeps data, which new replicas would lack and removed ones would leave behind";
   }
   if (FIXED_ADDRESSES.read(labels, service).length > 0)

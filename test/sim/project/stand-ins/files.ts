@@ -28,6 +28,11 @@ export async function stat(path: string) {
 
 export const lstat = stat;
 
+/** No volume is in a pool. */
+export async function readlink(path: string): Promise<string> {
+  throw fileError("EINVAL", path);
+}
+
 export async function statfs(path: string) {
   return { bavail: machineOf(path).volumes.freeBytes, bsize: 1, files: 0, ffree: 0 };
 }

@@ -13,8 +13,8 @@ interface StandIn {
 const STAND_INS: Readonly<Record<string, StandIn>> = {
   "node:fs/promises": {
     by: "files",
-    names: "lstat, opendir, readFile, rm, stat, statfs, writeFile",
-    users: /^src\/(volumes|bucket)\/host\//,
+    names: "lstat, opendir, readFile, readlink, rm, stat, statfs, writeFile",
+    users: /^src\/((volumes|bucket)\/host\/|engine\/pool-links)/,
   },
   "src/files/durable.ts": { by: "files", names: "flush, syncDir, writeFile as replaceFile" },
   "src/volumes/host/folders.ts": { by: "files", names: "exchangeFolders" },

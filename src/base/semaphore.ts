@@ -1,4 +1,4 @@
-import { assert, SwarmError } from "../base/errors.ts";
+import { assert, SwarmError } from "./errors.ts";
 
 /** More waiting callers than this mean a leak. */
 const WAITERS_LIMIT = 100_000;

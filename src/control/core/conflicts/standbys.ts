@@ -1,0 +1,34 @@
+import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { STANDBY_LABEL } from "../../../model/service/options/standby.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { MOVED_AT_ONCE_MAX } from "../../../model/volumes/moves.ts";
+import { type Mounting, mountedNames } from "../../../model/volumes/users.ts";
+import { lackOf } from "../../../standby/core/places.ts";
+import { rpcError } from "../errors.ts";
+import { visibleServices } from "../lookup.ts";
+
+/** Each costs the leader a question every second, and a round every ten. */
+const STANDBYS_MAX = 50;
+
+/** Refuses a new standby while a node is too old for it, or a node that may run it lacks something. */
+export function checkStandby(view: StateView, { id, spec }: Mounting, present?: ServiceSpec): void {
+  if (mountedNames({ id, spec }).size > MOVED_AT_ONCE_MAX)
+    refuse(`at most ${MOVED_AT_ONCE_MAX} volumes fail over together`);
+  if (readService(present).hasStandby) return;
+  const others = [...visibleServices(view)].filter(one => readService(one.spec).hasStandby);
+  if (others.length >= STANDBYS_MAX)
+    refuse(`at most ${STANDBYS_MAX} services of a cluster can have it`);
+  const { placement } = readService(spec);
+  for (const node of view.table("nodes").all()) {
+    const lack = node.description === null ? "" : lackOf(node);
+    const isOlder = node.description?.keepsStandbys !== true;
+    if (lack === "" || !(isOlder || placement.meets(node))) continue;
+    const remedy = isOlder ? "" : ". Fix that, or keep the service off the node with a constraint";
+    refuse(lack + remedy);
+  }
+}
+
+function refuse(reason: string): never {
+  throw rpcError("failed_precondition", `label ${STANDBY_LABEL}: ${reason}`);
+}

@@ -1,0 +1,117 @@
+import { MS_PER_MINUTE, MS_PER_S, NS_PER_S } from "../../../base/units.ts";
+import type { Problem } from "../../../model/answers/problem.ts";
+import type { Failover, Standby } from "../../../model/state/standby-rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { timeOfDay } from "../../../model/text/durations.ts";
+import { formatDuration } from "../../../model/text/quantities.ts";
+import { isHome, recordOn } from "../../../model/volumes/homes.ts";
+import { moveOf } from "../../../model/volumes/moves.ts";
+import { currentStandbys, hostOf } from "../../../model/volumes/standby-view.ts";
+import { LEASE_MS } from "../../../model/volumes/standbys.ts";
+import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
+import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { REST_AFTER_FAILOVER_MS } from "../../../standby/core/arming.ts";
+import { Places } from "../../../standby/core/places.ts";
+
+/** An older copy needs attention. */
+const BEHIND_MS = MS_PER_MINUTE;
+const COMMON = { kind: "standby", command: "swarmd volume ls", link: "#/storage" } as const;
+
+type Finding = Pick<Problem, "level" | "text" | "detail"> & Partial<Problem>;
+
+export function standbyProblems(view: StateView, nowMs: number): readonly Problem[] {
+  return currentStandbys(view).flatMap(row => {
+    const common = { ...COMMON, owner: row.names[0] ?? "" };
+    const isLost = isGone(nodeOf(view, row.homeId)) || (row.isHomeEmpty && row.copy !== null);
+    const state = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
+    const failover = row.failover && ofFailover(view, row.failover, nowMs);
+    return [
+      ...(state ? [{ ...common, key: `standby/${row.id}`, ...state }] : []),
+      ...(failover
+        ? [{ ...common, key: `failover/${row.id}/${row.failover?.atMs}`, ...failover }]
+        : []),
+    ];
+  });
+}
+
+/** The volumes that a standby can bring back. It has newer data than a backup, so no restore is advised. */
+export function withLiveStandby(view: StateView): ReadonlySet<string> {
+  const rows = currentStandbys(view).filter(
+    ({ copy }) => !isGone(nodeOf(view, copy?.nodeId ?? "")),
+  );
+  return new Set(rows.flatMap(({ names }) => names));
+}
+
+/** One name stands for all. */
+function titleOf({ names: [first = "", ...others] }: Pick<Standby, "names">): string {
+  return others.length === 0 ? first : `${first} (and ${others.length} more)`;
+}
+
+function ofCopy(view: StateView, row: Standby, nowMs: number): Finding {
+  const { copy, reason, isArmed } = row;
+  const name = titleOf(row);
+  if (copy === null) {
+    if (reason !== "") return { level: "warning", text: `${name} has no standby`, detail: reason };
+    return {
+      level: "note",
+      text: `${name} has no standby yet`,
+      detail: "the first copy is being made",
+    };
+  }
+  const ageMs = Math.max(0, nowMs - copy.atMs);
+  const age = formatDuration(Math.round(ageMs / MS_PER_S) * NS_PER_S);
+  const where = `its standby on ${hostOf(view, copy.nodeId)} is ${age} behind`;
+  if (isArmed) {
+    const detail = `${where}, and at most ${LEASE_MS / MS_PER_S} s of writes are lost`;
+    return { level: "note", text: `${name} fails over by itself`, detail };
+  }
+  const level = ageMs > BEHIND_MS ? "warning" : "note";
+  const text = `${name} cannot fail over by itself: ${where}`;
+  return { level, text, detail: reason };
+}
+
+function ofLostHome(view: StateView, row: Standby): Finding | null {
+  const { copy, names, isArmed } = row;
+  if (copy === null) return null;
+  const [name, host, home] = [titleOf(row), hostOf(view, copy.nodeId), hostOf(view, row.homeId)];
+  const objection = new Places(view, names).objection(copy.nodeId);
+  const data = `the standby on ${host} has the data of ${timeOfDay(copy.atMs)}`;
+  const command = `swarmd volume use --force ${host}/${names[0]}`;
+  if (row.isHomeEmpty) {
+    const text = `Node ${home} has lost the data of ${name}`;
+    return { level: "urgent", text, detail: `${row.reason}; ${data}`, command };
+  }
+  if (names.some(one => moveOf(view, one)) || (isArmed && objection === ""))
+    return { level: "note", text: `${name} is about to fail over`, detail: data };
+  const why = objection || row.reason || "its standby was not armed";
+  return {
+    level: "urgent",
+    text: `${name} waits for node ${home}, and does not fail over by itself`,
+    detail: `${why}; ${data}. Make sure first that ${home} is off`,
+    command,
+  };
+}
+
+/** It lasts until the user has removed the old home's data. */
+function ofFailover(view: StateView, failover: Failover, nowMs: number): Finding | null {
+  const { fromId, keptAs, atMs, dataAtMs } = failover;
+  const [from, to] = [hostOf(view, fromId), hostOf(view, failover.toId)];
+  const kept = (keptAs ?? failover.names).filter(name => {
+    const record = recordOn(view, fromId, name);
+    return record !== undefined && !isHome(record);
+  });
+  // Whoever has removed the old home knows that it is lost.
+  const isRecent =
+    elapsedMs(nowMs, atMs) < REST_AFTER_FAILOVER_MS && nodeOf(view, fromId) !== undefined;
+  if (kept.length === 0 && !(isRecent && keptAs === undefined)) return null;
+  const refs = kept.map(name => `${from}/${name}`);
+  return {
+    level: isRecent ? "warning" : "note",
+    text: `${titleOf(failover)} failed over to ${to} with the data of ${timeOfDay(dataAtMs)}`,
+    detail:
+      keptAs === undefined
+        ? `newer data stays on node ${from}`
+        : `newer data is kept in ${refs.join(", ")}: export what you need, then remove it`,
+    command: keptAs === undefined ? "swarmd volume ls --all" : `swarmd volume rm ${refs.join(" ")}`,
+  };
+}

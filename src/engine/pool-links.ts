@@ -1,0 +1,69 @@
+import { readlink, rm, stat } from "node:fs/promises";
+import { dirname, join, relative } from "node:path";
+import { orMissing, SwarmError } from "../base/errors.ts";
+import type { EngineVolume } from "./volumes.ts";
+
+/**
+ * The folder `_data` of a volume with a standby is a link into the node's pool. Without the pool, the
+ * Engine refuses its containers instead of starting them empty (docs/design/standby.md).
+ */
+
+/** Not below the Engine's root: the Engine may mount over that, and unmounts it when it stops. */
+const MOUNT_SUFFIX = "-pool";
+
+export interface PoolPaths {
+  readonly file: string;
+  readonly mount: string;
+}
+
+export function poolPathsOf(engineRoot: string): PoolPaths {
+  return { file: join(engineRoot, "swarmd-pool.img"), mount: engineRoot + MOUNT_SUFFIX };
+}
+
+export async function isMountPoint(path: string): Promise<boolean> {
+  const found = await orMissing(stat(path), ["ENOENT", "EACCES"]);
+  return found !== null && found.dev !== (await stat(dirname(path))).dev;
+}
+
+export interface PoolPlace {
+  /** The path of the subvolume, which the volumes of one standby share. */
+  readonly subvolume: string;
+  /** The name of the volume's folder in it, which contains `_data`. */
+  readonly folder: string;
+}
+
+const PLACE = /^(data-\w+)\/(\w+)\/_data$/;
+
+export function dataPathOf({ subvolume, folder }: PoolPlace): string {
+  return join(subvolume, folder, "_data");
+}
+
+/** Null if the volume is not in the pool. Links that users have made lead elsewhere. */
+export async function poolPlaceOf({ Driver, Mountpoint }: EngineVolume): Promise<PoolPlace | null> {
+  if (Driver !== "local") return null;
+  const target = await orMissing(readlink(Mountpoint), ["EINVAL", "ENOENT", "EACCES"]);
+  const { mount } = poolPathsOf(join(Mountpoint, "../../.."));
+  const [, subvolume, folder] = (target !== null && PLACE.exec(relative(mount, target))) || [];
+  return subvolume && folder ? { subvolume: join(mount, subvolume), folder } : null;
+}
+
+/** The folder with the volume's data. Programs such as `find` would not follow the link. */
+export async function dataFolderOf(volume: EngineVolume): Promise<string> {
+  const place = await poolPlaceOf(volume);
+  if (place === null) return volume.Mountpoint;
+  const path = dataPathOf(place);
+  if ((await orMissing(stat(path))) !== null) return path;
+  const text = `the data of volume ${volume.Name} is in the node's pool, but ${path} is missing`;
+  throw new SwarmError("failed_precondition", text);
+}
+
+/** Precedes the removal of a volume: the Engine refuses to remove data outside its own folders. */
+export async function removePooledData(place: PoolPlace): Promise<void> {
+  const { file, mount } = poolPathsOf(dirname(place.subvolume).slice(0, -MOUNT_SUFFIX.length));
+  if (!(await isMountPoint(mount)) && (await orMissing(stat(file))) !== null)
+    throw new SwarmError(
+      "failed_precondition",
+      `the volume's data is in ${file}, which is not mounted`,
+    );
+  await rm(dirname(dataPathOf(place)), { recursive: true, force: true });
+}

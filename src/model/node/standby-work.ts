@@ -1,0 +1,117 @@
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+
+/** What the leader asks nodes about standbys, and orders them to do (docs/design/standby.md). */
+
+/** Marks a moment on the node. The leader gets it before a commit, and returns it afterwards. */
+export interface Ticket {
+  /** Changes when the daemon restarts. */
+  readonly process: string;
+  /** How often a gate of the node was limited until then. */
+  readonly limits: number;
+  /** On the node's monotonic clock. */
+  readonly atMs: number;
+}
+
+/**
+ * - `limit` precedes the commit of an armed round: all containers get a gate that closes by itself.
+ * - `renew` follows that commit: the gate stays open for a lease after the ticket.
+ * - `open` follows a commit that is not armed: the gate goes.
+ */
+export interface GateOrder {
+  readonly action: "limit" | "renew" | "open";
+  readonly ticket: Ticket;
+}
+
+export interface GateReport {
+  readonly ticket: Ticket;
+  readonly isLimited: boolean;
+  /** The lease ends soon, a container waits for its start, or the daemon for its end. */
+  readonly mustOpen: boolean;
+  /** Why the order was not carried out; empty if it was. */
+  readonly refusal: string;
+}
+
+export function decodeGateReport(value: unknown): GateReport | null {
+  const { ticket, isLimited, mustOpen, refusal } = fieldsOf(value);
+  const { process, limits, atMs } = fieldsOf(ticket);
+  if (typeof isLimited !== "boolean") return null;
+  return {
+    ticket: { process: boundedText(process), limits: countOf(limits), atMs: countOf(atMs) },
+    isLimited,
+    mustOpen: mustOpen === true,
+    refusal: boundedText(refusal),
+  };
+}
+
+export interface PoolReport {
+  /** The ids of the standby's complete snapshots on the node. */
+  readonly rounds: readonly string[];
+  /** How many of the volumes are in the pool. `all`: also in one subvolume, as a snapshot needs it. */
+  readonly pooled: "all" | "some" | "none";
+  /** Why the node lacks the data of one of them; empty if it has all. */
+  readonly lack: string;
+}
+
+const ROUNDS_MAX = 100;
+const ID = /^\w{1,64}$/;
+
+export function decodePoolReport(value: unknown): PoolReport | null {
+  const { rounds, pooled, lack } = fieldsOf(value);
+  if (pooled !== "all" && pooled !== "some" && pooled !== "none") return null;
+  const idOf = (one: unknown): string | null => ID.exec(boundedText(one))?.[0] ?? null;
+  return { rounds: itemsOf(rounds, ROUNDS_MAX, idOf), pooled, lack: boundedText(lack) };
+}
+
+/** The two ends of a round. */
+export type RoundJob = {
+  readonly id: string;
+  readonly standbyId: string;
+  readonly round: string;
+} & (
+  | {
+      readonly action: "send-round";
+      readonly names: readonly string[];
+      /** An earlier round that both nodes have, or empty. */
+      readonly parent: string;
+      /** No container may be running on the volumes. */
+      readonly isLast: boolean;
+    }
+  /** `bytes`: the room that it is known to need. */
+  | { readonly action: "receive-round"; readonly bytes: number }
+);
+
+/** Copies the volumes into one subvolume of the pool, or out of the pool. */
+export interface PoolJob {
+  readonly action: "pool";
+  readonly stageId: string;
+  readonly names: readonly string[];
+  readonly isPooled: boolean;
+  /** When the volumes were flushed, on the node's clock. */
+  readonly flushedAtMs: number;
+  /** No container runs, and the copies replace the volumes. */
+  readonly isLast: boolean;
+}
+
+/** Gives volumes the data of a snapshot, or of a later one. Volume `as` gets the data of `name`. */
+export interface PromoteJob {
+  readonly action: "promote";
+  readonly stageId: string;
+  readonly standbyId: string;
+  readonly round: string;
+  /** Present data goes to `keptAs`. Without that, it is replaced. */
+  readonly volumes: readonly {
+    readonly name: string;
+    readonly as: string;
+    readonly keptAs?: string;
+  }[];
+}
+
+export type StandbyJob =
+  | PoolJob
+  | PromoteJob
+  /** Also removes the incomplete ones. */
+  | {
+      readonly action: "drop-rounds";
+      readonly standbyId: string;
+      readonly rounds: readonly string[];
+    };

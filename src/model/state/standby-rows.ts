@@ -1,0 +1,43 @@
+import type { RowMeta } from "./row-meta.ts";
+
+/** A snapshot of all volumes of a standby, which another node has on its disk. */
+export interface StandbyCopy {
+  readonly nodeId: string;
+  /** The id of the round that made it. */
+  readonly round: string;
+  /** The snapshot has all that was written before this time of the leader. */
+  readonly atMs: number;
+}
+
+export interface Failover {
+  readonly atMs: number;
+  /** `atMs` of the copy that became the home. */
+  readonly dataAtMs: number;
+  /** The old home. It has the later writes. */
+  readonly fromId: string;
+  readonly toId: string;
+  readonly names: readonly string[];
+  /** The names of the volumes on the old home, once that node has returned. */
+  readonly keptAs?: readonly string[];
+}
+
+/** Volumes that belong together, and their copy on another node (docs/design/standby.md). */
+export interface Standby extends RowMeta {
+  /** Sorted. */
+  readonly names: readonly string[];
+  readonly homeId: string;
+  readonly copy: StandbyCopy | null;
+  /** The other nodes that may have snapshots. */
+  readonly nodeIds: readonly string[];
+  /** The home's gate closes within a lease after this row was written. So the leader may promote the copy. */
+  readonly isArmed: boolean;
+  /** Why the last round has failed, or was not armed. Empty if there is no lasting reason. */
+  readonly reason: string;
+  readonly failover?: Failover;
+  /** The home has lacked the data of a volume since the last round. No later round may replace the copy. */
+  readonly isHomeEmpty?: boolean;
+  /** The specs for which a move into or out of the pool has begun, and has not succeeded. */
+  readonly triedFor?: string;
+}
+
+export type StandbyFields = Omit<Standby, "version" | "createdAtMs" | "updatedAtMs">;

@@ -1,0 +1,25 @@
+import type { StandbyView } from "../answers/slot-views.ts";
+import { hostnameOf } from "../state/rows.ts";
+import type { Standby } from "../state/standby-rows.ts";
+import type { StateView } from "../state/view.ts";
+import { isCurrent } from "./standbys.ts";
+
+/** A standby as users see it. */
+
+export function hostOf(view: StateView, nodeId: string): string {
+  const node = view.table("nodes").get(nodeId);
+  return (node && hostnameOf(node)) || nodeId;
+}
+
+export function standbyView(view: StateView, { copy, isArmed, failover }: Standby): StandbyView {
+  return {
+    hostname: copy ? hostOf(view, copy.nodeId) : "",
+    atMs: copy?.atMs ?? 0,
+    isArmed,
+    ...(failover && { failover: { atMs: failover.atMs, dataAtMs: failover.dataAtMs } }),
+  };
+}
+
+export function currentStandbys(view: StateView): readonly Standby[] {
+  return [...view.table("standbys").all()].filter(row => isCurrent(view, row));
+}

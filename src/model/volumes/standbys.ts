@@ -1,0 +1,98 @@
+import { isIn } from "../../base/lookups.ts";
+import { readService } from "../service/read-service.ts";
+import { type Change, patchOf } from "../state/change.ts";
+import type { Standby } from "../state/standby-rows.ts";
+import type { StateView } from "../state/view.ts";
+import type { VolumeMove } from "../state/volume-rows.ts";
+import { homesOf } from "./homes.ts";
+import { groupOf, isKept, mountedNames } from "./users.ts";
+
+/** Which volumes have a standby, and what a move means for it (docs/design/standby.md). */
+
+/** The time between two rounds. */
+export const ROUND_MS = 10_000;
+/** The gate of an armed home closes this long after the start of the last recorded round. */
+export const LEASE_MS = 30_000;
+
+/** By name of a volume that shall have a standby: all that fail over with it, sorted. */
+export function standbyGroups(view: StateView): ReadonlyMap<string, readonly string[]> {
+  const groups = new Map<string, readonly string[]>();
+  for (const service of view.table("services").unordered()) {
+    if (service.pendingDelete || !readService(service.spec).hasStandby) continue;
+    const start = [...mountedNames(service).keys()].filter(name => isKept(view, name));
+    if (start.every(name => groups.has(name))) continue;
+    const names = groupOf(view, start, name => isKept(view, name)).names.toSorted();
+    for (const name of names) groups.set(name, names);
+  }
+  return groups;
+}
+
+/** Those of the volumes that have their only home on the node. */
+export function namesAtHome(
+  view: StateView,
+  nodeId: string,
+  names: readonly string[],
+): readonly string[] {
+  return names.filter(name => {
+    const [home, other] = homesOf(view, name);
+    return home?.nodeId === nodeId && other === undefined;
+  });
+}
+
+/** False after the volumes were removed, or have got another home without their standby. */
+export function isCurrent(view: StateView, { homeId, names }: Standby): boolean {
+  return namesAtHome(view, homeId, names).length > 0;
+}
+
+/** The current standbys of these volumes. */
+export function standbysOf(view: StateView, names: readonly string[]): readonly Standby[] {
+  const all = [...view.table("standbys").all()];
+  return all.filter(row => row.names.some(name => isIn(names, name)) && isCurrent(view, row));
+}
+
+/** The standby that has a copy of all these volumes on the node. */
+export function standbyOn(
+  view: StateView,
+  nodeId: string,
+  names: readonly string[],
+): Standby | undefined {
+  return standbysOf(view, names).find(row => {
+    return row.copy?.nodeId === nodeId && names.every(name => isIn(row.names, name));
+  });
+}
+
+/** Belongs to the start of a move. A write that was decided before the move then fails. */
+export function fenceStandbys(view: StateView, names: readonly string[]): readonly Change[] {
+  return standbysOf(view, names).map(row => patchOf("standbys", row, {}));
+}
+
+/** Belongs to the removal of a home by a user. Only this gives up a copy whose home is gone. */
+export function withoutStandby(view: StateView, name: string): readonly Change[] {
+  return standbysOf(view, [name]).map(({ id, names: all }) => {
+    const names = all.filter(one => one !== name);
+    const fields = { names, isHomeEmpty: false, ...(names.length === 0 && { copy: null }) };
+    return { op: "patch", table: "standbys", id, fields };
+  });
+}
+
+/** Belongs to the end of a move: no copy from before it may be promoted by itself. */
+export function standbysAfter(view: StateView, move: VolumeMove): readonly Change[] {
+  return standbysOf(view, move.names).map(row => {
+    const off = { isArmed: false, reason: "", triedFor: "" };
+    if (row.id !== move.standbyId || row.copy === null) return patchOf("standbys", row, off);
+    const { homeId: fromId, names, copy } = row;
+    const nodeIds = [...row.nodeIds.filter(id => id !== move.toId), fromId];
+    const turned = { ...off, homeId: move.toId, nodeIds, isHomeEmpty: false };
+    // The old home still has the snapshot that it has sent.
+    if (move.kind === "move")
+      return patchOf("standbys", row, { ...turned, copy: { ...copy, nodeId: fromId } });
+    const failover = {
+      atMs: move.updatedAtMs,
+      dataAtMs: copy.atMs,
+      fromId,
+      toId: move.toId,
+      names,
+    };
+    return patchOf("standbys", row, { ...turned, copy: null, failover });
+  });
+}

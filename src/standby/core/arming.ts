@@ -1,0 +1,100 @@
+import { deepEqual } from "../../base/deep-equal.ts";
+import { MS_PER_HOUR } from "../../base/units.ts";
+import { type Change, patchOf } from "../../model/state/change.ts";
+import type { Node } from "../../model/state/rows.ts";
+import type { Standby } from "../../model/state/standby-rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import type { MoveFields } from "../../model/state/volume-rows.ts";
+import { tasksMounting } from "../../model/volumes/homes.ts";
+import { isHolding, moveOf } from "../../model/volumes/moves.ts";
+import { LEASE_MS, standbysOf } from "../../model/volumes/standbys.ts";
+import { doubtAbout } from "../../model/volumes/trust.ts";
+import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { givenUp } from "../../orchestrator/core/slot-release.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { Places } from "./places.ts";
+import { purposeOf } from "./purpose.ts";
+
+/** When a standby may be armed, and when the leader promotes it (docs/design/standby.md). */
+
+/** The lease, and a margin for clocks that run at different speeds. */
+export const PROMOTE_AFTER_MS = LEASE_MS + 5_000;
+/** A service that brings its host down must not take the next one too. */
+export const REST_AFTER_FAILOVER_MS = MS_PER_HOUR;
+const MANAGERS_MIN = 3;
+
+export const FEW_MANAGERS = `the cluster has fewer than ${MANAGERS_MIN} managers`;
+
+export function hasFewManagers(view: StateView): boolean {
+  return view.table("members").size < MANAGERS_MIN;
+}
+
+function isPresent(node: Node | undefined): boolean {
+  // `unknown`: a new leader has not heard it yet.
+  return !isGone(node) && node?.status.restarts !== true;
+}
+
+/** Why the standby must not be armed, as far as the state tells. Empty if it may. */
+export function whyNotArmed(view: StateView, row: Standby, nowMs: number): string {
+  if (hasFewManagers(view)) return FEW_MANAGERS;
+  if (row.failover && elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS)
+    return "it has failed over within the last hour";
+  // The next loss would silence the services, and nobody could promote the copy.
+  const members = view.table("members").unordered();
+  const present = members.filter(({ nodeId }) => isPresent(nodeOf(view, nodeId)));
+  if (present.length - 1 <= members.length / 2) return "the cluster cannot lose another manager";
+  if (isGone(nodeOf(view, row.copy?.nodeId ?? ""))) return "its standby is down";
+  // The Engine may still start a container after its node has given up waiting for that.
+  const tasks = tasksMounting(view, row.homeId, row.names);
+  if (tasks.some(({ status }) => status.state === "starting")) return "a container is starting";
+  return mismatchOf(view, row);
+}
+
+function mismatchOf(view: StateView, row: Standby): string {
+  const { state, names } = purposeOf(view, row);
+  if (state !== "wanted") return "no service asks for it";
+  const isWhole = deepEqual(names, row.names) && standbysOf(view, names).length === 1;
+  return isWhole ? "" : "its services have other volumes now";
+}
+
+/** Whether another node may become the home without the consent of this one. Its gate then stays as it is. */
+export function isInQuestion(view: StateView, { names, homeId }: Standby): boolean {
+  return names.some(name => {
+    const move = moveOf(view, name);
+    const isLeaving = move && move.kind !== "move" && isHolding(move) && move.toId !== homeId;
+    return isLeaving || doubtAbout(view, name) !== "";
+  });
+}
+
+/**
+ * The start of a failover; empty if a person must decide. The caller knows that the home does not
+ * answer, and that the row's round was recorded `PROMOTE_AFTER_MS` ago.
+ */
+export function promotion(
+  view: StateView,
+  row: Standby,
+  { moveId, nowMs }: { readonly moveId: string; readonly nowMs: number },
+): readonly Change[] {
+  const { id, names, homeId, copy, isArmed } = row;
+  if (!isArmed || copy === null) return [];
+  if (mismatchOf(view, row) !== "" || names.some(name => moveOf(view, name))) return [];
+  if (new Places(view, names).objection(copy.nodeId) !== "") return [];
+  const move: MoveFields = {
+    id: moveId,
+    kind: "failover",
+    standbyId: id,
+    names,
+    fromId: "",
+    toId: copy.nodeId,
+    phase: "stopping",
+    bytes: 0,
+    copiedBytes: 0,
+    message: "",
+  };
+  const ends = tasksMounting(view, homeId, names)
+    .filter(occupiesNode)
+    .map(task => givenUp(task, "its volume failed over while this node did not answer", nowMs));
+  // The row stays armed until the move is done, so one that fails is tried again.
+  return [patchOf("standbys", row, {}), ...ends, { op: "create", table: "moves", row: move }];
+}

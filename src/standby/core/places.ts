@@ -1,0 +1,66 @@
+import { runsOlder } from "../../model/state/abilities.ts";
+import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import type { Standby } from "../../model/state/standby-rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { groupOf } from "../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { ClusterTracker } from "../../scheduler/core/cluster-info.ts";
+import { dataRefusal } from "../../scheduler/core/data-placement.ts";
+import type { Demand } from "../../scheduler/core/demand.ts";
+import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
+import { isInterrupted } from "../../scheduler/core/filters.ts";
+import { demandOfUsers } from "../../volumes/core/move-plan.ts";
+
+/** Why the host can be neither a home with a standby nor a standby. Empty if it can. */
+export function lackOf(node: Node): string {
+  const who = `node ${hostnameOf(node) || node.id}`;
+  const { keepsStandbys, standbyLack } = node.description ?? {};
+  if (keepsStandbys !== true) return runsOlder(who);
+  return standbyLack === undefined ? "" : `${who} cannot keep a standby: ${standbyLack}`;
+}
+
+/** The nodes that could take over the services of some volumes. */
+export class Places {
+  readonly #view: StateView;
+  readonly #demand: Demand;
+  readonly #cluster = new ClusterTracker();
+
+  constructor(view: StateView, names: readonly string[]) {
+    this.#view = view;
+    this.#demand = demandOfUsers(groupOf(view, names, () => false));
+    this.#cluster.reset();
+    this.#cluster.read(view, Number.POSITIVE_INFINITY);
+  }
+
+  /** Why the node could not take over now. Empty if it could. */
+  objection(nodeId: string): string {
+    const info = this.#cluster.get(nodeId);
+    if (info === undefined) return `node ${nodeId} was removed`;
+    const host = hostnameOf(info.node) || nodeId;
+    if (isGone(info.node)) return `node ${host} is down`;
+    const why = dataRefusal({ serviceId: "", demand: this.#demand }, info);
+    return (
+      lackOf(info.node) || (why ? `node ${host} cannot run the tasks (${nodeUnsuitable(why)})` : "")
+    );
+  }
+
+  /** The other nodes, the best first. A change of the node costs a whole copy. */
+  ranked({
+    homeId,
+    copy,
+    failover,
+  }: Pick<Standby, "homeId" | "copy" | "failover">): readonly Node[] {
+    const rankOf = ({ id }: Node): number =>
+      2 * Number(id === failover?.fromId) + Number(id === copy?.nodeId);
+    const freeOf = ({ description }: Node): number => description?.disk?.freeBytes ?? 0;
+    const others = [...this.#view.table("nodes").all()].filter(({ id }) => id !== homeId);
+    return others.sort((a, b) => rankOf(b) - rankOf(a) || freeOf(b) - freeOf(a));
+  }
+
+  /** Whether the node will probably be back in a moment. */
+  isAwayBriefly(nodeId: string): boolean {
+    const node = nodeOf(this.#view, nodeId);
+    if (node === undefined || isGone(node) || node.spec.Availability !== "active") return false;
+    return node.status.state !== "ready" || isInterrupted(node);
+  }
+}

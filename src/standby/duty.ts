@@ -1,0 +1,135 @@
+import { aborted, TaskGroup } from "../base/async.ts";
+import { sleep } from "../base/clock.ts";
+import { errorMessage, isSwarmError, toSwarmError } from "../base/errors.ts";
+import { remembered } from "../base/lookups.ts";
+import { shortened } from "../base/text.ts";
+import { isStale, patchOf } from "../model/state/change.ts";
+import { ROUND_MS } from "../model/volumes/standbys.ts";
+import { onChanges } from "../state/on-changes.ts";
+import type { MoverDeps } from "../volumes/move-run.ts";
+import { missingStandbys } from "./core/purpose.ts";
+import { Lease, type StandbyDeps, standbyRow } from "./lease.ts";
+import { Rounds } from "./rounds.ts";
+import { Upkeep } from "./upkeep.ts";
+
+/** A container's start waits about this long for the gate. */
+const CHECK_MS = 1_000;
+const REASON_CHARS = 500;
+
+interface Run {
+  readonly lease: Lease;
+  readonly rounds: Rounds;
+  readonly ended: AbortController;
+  isStarted: boolean;
+}
+
+/** Runs on the leader. It gives volumes their standbys, and keeps each going (docs/design/standby.md). */
+export class Standbys {
+  readonly #deps: StandbyDeps;
+  readonly #runs = new Map<string, Run>();
+
+  constructor(deps: StandbyDeps) {
+    this.#deps = deps;
+  }
+
+  readonly sendRound: MoverDeps["sendRound"] = ({ standbyId, toId, isLast }, signal) => {
+    const { names } = standbyRow(this.#deps, standbyId);
+    return this.#runOf(standbyId).rounds.send({ toId, names, isLast }, signal);
+  };
+
+  /** Works until the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, ids } = this.#deps;
+    const group = new TaskGroup(signal);
+    const step = async (inner: AbortSignal): Promise<null> => {
+      const rows = store.view.table("standbys");
+      for (const [id, { ended }] of this.#runs) {
+        if (rows.get(id) !== undefined) continue;
+        ended.abort();
+        this.#runs.delete(id);
+      }
+      for (const { id } of rows.all()) this.#start(id, group);
+      for (const missing of missingStandbys(store.view)) {
+        const row = {
+          id: ids.newId(),
+          ...missing,
+          copy: null,
+          nodeIds: [],
+          isArmed: false,
+          reason: "",
+        };
+        await store.submit([{ op: "create", table: "standbys", row }], inner);
+      }
+      return null;
+    };
+    const tables = ["standbys", "services", "volumes"] as const;
+    const duty = { tables, failure: "cannot create a standby", step };
+    group.start("standbys", inner => onChanges(duty, this.#deps, inner));
+    await Promise.race([group.done, aborted(signal)]).finally(() => group.close());
+  }
+
+  #runOf(id: string): Run {
+    return remembered(this.#runs, id, () => {
+      const lease = new Lease(id, this.#deps);
+      const rounds = new Rounds(id, { ...this.#deps, lease });
+      return { lease, rounds, ended: new AbortController(), isStarted: false };
+    });
+  }
+
+  #start(id: string, group: TaskGroup): void {
+    const run = this.#runOf(id);
+    if (run.isStarted) return;
+    run.isStarted = true;
+    const upkeep = new Upkeep(id, { ...this.#deps, ...run });
+    const signal = AbortSignal.any([group.signal, run.ended.signal]);
+    const step = (): Promise<void> =>
+      upkeep.step(signal).catch(async (error: unknown) => {
+        if (!isPassing(error)) await this.#recordReason(id, errorMessage(error), signal);
+        throw error;
+      });
+    const loops = [
+      {
+        what: "check the gate of a standby",
+        everyMs: CHECK_MS,
+        work: () => run.lease.check(signal),
+      },
+      { what: "update a standby", everyMs: ROUND_MS, work: step },
+      { what: "clean up after a standby", everyMs: ROUND_MS, work: () => upkeep.tidy(signal) },
+    ];
+    for (const loop of loops) group.start("standby", () => this.#repeat(id, loop, signal));
+  }
+
+  async #repeat(
+    id: string,
+    { what, everyMs, work }: { what: string; everyMs: number; work: () => Promise<void> },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, clock, logger } = this.#deps;
+    for (let trouble = ""; !signal.aborted; ) {
+      const startMs = clock.monoMs();
+      const error = await work().then(() => null, toSwarmError);
+      if (signal.aborted) return;
+      if (error !== null && error.message !== trouble && !isPassing(error)) {
+        const volumes = store.view.table("standbys").get(id)?.names;
+        logger.info(`cannot ${what}`, { volumes, error: error.message });
+      }
+      trouble = error?.message ?? "";
+      // A failed round is repeated soon, so that the lease need not end for it.
+      const waitMs = error === null ? everyMs - (clock.monoMs() - startMs) : everyMs / 4;
+      // It rejects only if the signal aborts, which ends the loop.
+      await sleep(clock, Math.max(0, waitMs), signal).catch(() => undefined);
+    }
+  }
+
+  async #recordReason(id: string, text: string, signal: AbortSignal): Promise<void> {
+    const row = standbyRow(this.#deps, id);
+    const reason = shortened(text, REASON_CHARS);
+    if (row.reason !== reason)
+      await this.#deps.store.submit([patchOf("standbys", row, { reason })], signal);
+  }
+}
+
+/** Another write came first. */
+function isPassing(error: unknown): boolean {
+  return isStale(error) || isSwarmError(error, "canceled");
+}

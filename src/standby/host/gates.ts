@@ -1,0 +1,205 @@
+import { newDeferred, withSignal } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
+import { withDeadline } from "../../base/deadline.ts";
+import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { Semaphore } from "../../base/semaphore.ts";
+import { MS_PER_S } from "../../base/units.ts";
+import type { Question } from "../../model/node/questions.ts";
+import type { GateOrder, GateReport, Ticket } from "../../model/node/standby-work.ts";
+import { LEASE_MS, ROUND_MS } from "../../model/volumes/standbys.ts";
+
+/** With less than this left of its lease, the home asks to be disarmed. */
+const MARGIN_MS = 10_000;
+/** How long a container's start, or the daemon's end, waits for that. */
+const OPEN_WAIT_MS = 10_000;
+/** If no leader has asked about a volume for so long, it has another home, or nobody can open its gate. */
+const FORGOTTEN_MS = 2 * LEASE_MS;
+const LATE = `a round took more than ${ROUND_MS / MS_PER_S} s`;
+
+/** A running container that mounts one of the volumes. */
+export interface Writer {
+  readonly id: string;
+  readonly pid: number;
+  /** Why no gate can silence it; empty if one can. */
+  readonly obstacle: string;
+}
+
+/** The rules in the kernel, and what the node's disk says about them. */
+export interface GateRules {
+  writersOf(names: readonly string[], signal: AbortSignal): Promise<readonly Writer[]>;
+  /** The writers can send nothing after that time of the monotonic clock. Null: without a limit. */
+  set(writers: readonly Writer[], untilMs: number | null, signal: AbortSignal): Promise<void>;
+  /** The volumes whose gates were limited when the last daemon ended. */
+  load(): Promise<readonly string[]>;
+  save(names: readonly string[], isLimited: boolean): Promise<void>;
+}
+
+interface Gate {
+  untilMs: number;
+  askedAtMs: number;
+  /** The value of `#limits` after it was last limited. */
+  limits: number;
+  /** Null after a restart of the daemon. */
+  writers: readonly Writer[] | null;
+}
+
+/**
+ * The gates of the volumes that have their home on this node. While the leader may take a standby for
+ * armed, every writer has a gate that closes by itself (docs/design/standby.md).
+ */
+export class Gates {
+  readonly #process: string;
+  readonly #deps: { readonly rules: GateRules; readonly clock: Clock };
+  readonly #alone = new Semaphore({ slots: 1 });
+  /** By volume. One that is missing is open. */
+  readonly #gates = new Map<string, Gate>();
+  /** The volumes of each container that is starting, or waits for that. */
+  readonly #starts = new Set<{ readonly names: readonly string[] }>();
+  #loading: Promise<void> | undefined;
+  #limits = 0;
+  #isStopping = false;
+  #opened = newDeferred<void>();
+
+  /** @param process - differs for each start of the daemon. */
+  constructor(process: string, deps: { readonly rules: GateRules; readonly clock: Clock }) {
+    this.#process = process;
+    this.#deps = deps;
+  }
+
+  async answer({ names, order }: Question<"gate">, signal: AbortSignal): Promise<GateReport> {
+    await this.#load();
+    const refusal = order
+      ? await this.#alone.use(signal, () => this.#obey(names, order, signal))
+      : "";
+    const atMs = Math.floor(this.#deps.clock.monoMs());
+    for (const gate of this.#of(names)) gate.askedAtMs = atMs;
+    const ticket = { process: this.#process, limits: this.#limits, atMs };
+    const isLimited = this.#of(names).length > 0;
+    return { ticket, isLimited, mustOpen: isLimited && this.#objection(names) !== "", refusal };
+  }
+
+  /** A new container has no gate, so it starts only while the standby is not armed. */
+  async whileOpen(
+    names: readonly string[],
+    start: () => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const entry = { names };
+    this.#starts.add(entry);
+    try {
+      if (await this.#untilOpen(() => this.#of(names).length === 0, signal)) return await start();
+      throw new SwarmError(
+        "unavailable",
+        "the leader has not paused the failover for this start yet",
+      );
+    } finally {
+      this.#starts.delete(entry);
+    }
+  }
+
+  /** Before the daemon ends. Returns false if gates will close without it. */
+  openForGood(): Promise<boolean> {
+    this.#isStopping = true;
+    const sinceMs = this.#deps.clock.monoMs() - FORGOTTEN_MS;
+    const isOpen = (): boolean => [...this.#gates.values()].every(one => one.askedAtMs < sinceMs);
+    return this.#untilOpen(isOpen, new AbortController().signal);
+  }
+
+  async #untilOpen(isOpen: () => boolean, signal: AbortSignal): Promise<boolean> {
+    await this.#load();
+    try {
+      await withDeadline(this.#deps.clock, "the gate", OPEN_WAIT_MS, signal, async inner => {
+        while (!isOpen()) await withSignal(this.#opened.promise, inner);
+      });
+      return true;
+    } catch (error) {
+      if (isSwarmError(error, "deadline_exceeded")) return false;
+      throw error;
+    }
+  }
+
+  #load(): Promise<void> {
+    this.#loading ??= this.#deps.rules.load().then(names => {
+      const askedAtMs = this.#deps.clock.monoMs();
+      for (const name of names)
+        this.#gates.set(name, { untilMs: 0, askedAtMs, limits: 0, writers: null });
+    });
+    return this.#loading;
+  }
+
+  #of(names: readonly string[]): readonly Gate[] {
+    return names.flatMap(name => this.#gates.get(name) ?? []);
+  }
+
+  /** Why the volumes must not be armed now. Empty if they may. */
+  #objection(names: readonly string[]): string {
+    if (this.#isStopping) return "the daemon of its node is stopping";
+    const isStarting = [...this.#starts].some(one => one.names.some(name => names.includes(name)));
+    if (isStarting) return "a container is starting";
+    const soonMs = this.#deps.clock.monoMs() + MARGIN_MS;
+    return this.#of(names).some(({ untilMs }) => untilMs < soonMs) ? LATE : "";
+  }
+
+  async #obey(
+    names: readonly string[],
+    { action, ticket }: GateOrder,
+    signal: AbortSignal,
+  ): Promise<string> {
+    if (ticket.process !== this.#process) return "the daemon of its node has restarted";
+    if (action === "limit") return this.#limit(names, ticket, signal);
+    const { rules } = this.#deps;
+    const gates = this.#of(names);
+    const isKnown = gates.every(({ writers }) => writers !== null);
+    // Without asking the Engine, which may be away while its containers run.
+    const known = [...new Set(gates.flatMap(({ writers }) => writers ?? []))];
+    if (action === "renew") {
+      const untilMs = ticket.atMs + LEASE_MS;
+      if (!isKnown || gates.some(gate => gate.untilMs >= untilMs)) return "";
+      await rules.set(known, untilMs, signal);
+      for (const gate of gates) gate.untilMs = untilMs;
+      return "";
+    }
+    // The commit that this order follows may be older than one that has armed the standby.
+    if (gates.some(({ limits }) => limits > ticket.limits)) return "the gate was limited meanwhile";
+    await rules.set(isKnown ? known : await rules.writersOf(names, signal), null, signal);
+    await rules.save(names, false);
+    for (const name of names) this.#gates.delete(name);
+    this.#opened.resolve();
+    this.#opened = newDeferred();
+    return "";
+  }
+
+  async #limit(names: readonly string[], ticket: Ticket, signal: AbortSignal): Promise<string> {
+    const { rules, clock } = this.#deps;
+    const added = names.filter(name => !this.#gates.has(name));
+    if (added.length > 0) {
+      // The next round would come too late, too.
+      if (clock.monoMs() - ticket.atMs > ROUND_MS) return LATE;
+      const obstacle = obstacleOf(await rules.writersOf(names, signal));
+      if (obstacle !== "") return obstacle;
+    }
+    const objection = this.#objection(names);
+    if (objection !== "") return objection;
+    // From here on no container starts, so the list of writers will be complete.
+    this.#limits += 1;
+    const untilMs = Math.min(ticket.atMs + LEASE_MS, ...this.#of(names).map(one => one.untilMs));
+    const writersBefore = this.#of(names).flatMap(({ writers }) => writers ?? []);
+    const gate = {
+      untilMs,
+      askedAtMs: clock.monoMs(),
+      limits: this.#limits,
+      writers: [...new Set(writersBefore)],
+    };
+    for (const name of names) this.#gates.set(name, gate);
+    if (added.length > 0) await rules.save(added, true);
+    const writers = await rules.writersOf(names, signal);
+    if (obstacleOf(writers) !== "") return obstacleOf(writers);
+    gate.writers = [...writers];
+    await rules.set(writers, untilMs, signal);
+    return "";
+  }
+}
+
+function obstacleOf(writers: readonly Writer[]): string {
+  return writers.find(({ obstacle }) => obstacle !== "")?.obstacle ?? "";
+}

@@ -1,0 +1,124 @@
+import { mkdir, readdir, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { orMissing, SwarmError } from "../../base/errors.ts";
+import type { IdSource } from "../../base/ids.ts";
+import { dataPathOf, type PoolPlace, poolPlaceOf } from "../../engine/pool-links.ts";
+import type { EngineVolume } from "../../engine/volumes.ts";
+import { flush } from "../../files/durable.ts";
+import type { PoolJob, PoolReport } from "../../model/node/standby-work.ts";
+import { folderOf, isEmptyFolder, listVolumes } from "../../volumes/host/folders.ts";
+import { bytesOf } from "../../volumes/host/measure.ts";
+import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
+import { Stages } from "../../volumes/host/stages.ts";
+import { type UserWatch, watchUsers } from "../../volumes/host/volume-users.ts";
+import { btrfs, type Pool, type PoolDeps } from "./pool.ts";
+
+export interface PoolingDeps extends PoolDeps {
+  readonly pool: Pool;
+  readonly ids: IdSource;
+}
+
+export interface PlacedVolume {
+  readonly volume: EngineVolume;
+  readonly place: PoolPlace | null;
+}
+
+/** Those of the volumes that exist, by name. */
+export async function placesOf(
+  { engine }: Pick<PoolDeps, "engine">,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly PlacedVolume[]> {
+  const volumes = await listVolumes(engine, names, signal);
+  const sorted = volumes.toSorted((a, b) => (a.Name < b.Name ? -1 : 1));
+  return Promise.all(sorted.map(async volume => ({ volume, place: await poolPlaceOf(volume) })));
+}
+
+/** The subvolume in which the volumes gather. Undefined if none is in the pool. */
+export function subvolumeOf(volumes: readonly PlacedVolume[]): string | undefined {
+  return volumes.find(({ place }) => place !== null)?.place?.subvolume;
+}
+
+/** The names of the volumes that are not in that subvolume. */
+export function straysOf(volumes: readonly PlacedVolume[]): readonly string[] {
+  const subvolume = subvolumeOf(volumes);
+  const strays = volumes.filter(({ place }) => place === null || place.subvolume !== subvolume);
+  return strays.map(({ volume }) => volume.Name);
+}
+
+export function pooledPart(volumes: readonly PlacedVolume[]): PoolReport["pooled"] {
+  if (subvolumeOf(volumes) === undefined) return "none";
+  return straysOf(volumes).length === 0 ? "all" : "some";
+}
+
+/** Copies volumes into the pool or out of it. Like a move, it fills stages and exchanges them. */
+export class Pooling {
+  readonly #runDir: string;
+  readonly #deps: PoolingDeps;
+  readonly #stages: Stages;
+
+  constructor(runDir: string, deps: PoolingDeps) {
+    this.#runDir = runDir;
+    this.#deps = deps;
+    this.#stages = new Stages(deps.engine);
+  }
+
+  async work(job: PoolJob, signal: AbortSignal): Promise<void> {
+    const { pool, ids } = this.#deps;
+    await pool.find(signal);
+    const volumes = await placesOf(this.#deps, job.names, signal);
+    if (!job.isPooled) {
+      const pooled = volumes.flatMap(({ volume, place }) => (place === null ? [] : volume.Name));
+      return this.#copy(job, pooled, signal);
+    }
+    const strays = straysOf(volumes);
+    await pool.use(async mount => {
+      const subvolume = subvolumeOf(volumes) ?? join(mount, `data-${job.stageId}`);
+      let bytes = 0;
+      for (const name of strays) {
+        const wanted = { subvolume, folder: ids.newId() };
+        const place = await this.#stages.link(job.stageId, name, wanted, signal);
+        if ((await orMissing(stat(place.subvolume))) === null)
+          await btrfs(["subvolume", "create", place.subvolume], signal);
+        const isNew = (await mkdir(dataPathOf(place), { recursive: true })) !== undefined;
+        if (isNew) bytes += await bytesOf(await folderOf(this.#deps.engine, name, signal), signal);
+      }
+      await pool.reserve(bytes, signal);
+      await this.#copy(job, strays, signal);
+    }, signal);
+  }
+
+  async #copy(job: PoolJob, names: readonly string[], signal: AbortSignal): Promise<void> {
+    const { stageId, flushedAtMs, isLast } = job;
+    const copyAll = async (): Promise<void> => {
+      for (const name of names) {
+        const from = await folderOf(this.#deps.engine, name, signal);
+        const to = await this.#stages.open(stageId, name, signal);
+        const copy = { from, to, runDir: this.#runDir };
+        if (!isLast || (await isEmptyFolder(to))) await copyFolder(copy, "any", signal);
+        // An empty stage was filled just now, and without any writer.
+        if (!isLast) await prepareNextRound(to, flushedAtMs, signal);
+        else await finishCopy(copy, flushedAtMs, signal);
+        if (isLast && job.isPooled) await removeSiblings(to);
+        await flush(to, signal);
+      }
+    };
+    if (!isLast || names.length === 0) return copyAll();
+    const copyAlone = async ({ users: [user], check }: UserWatch): Promise<void> => {
+      if (user !== undefined)
+        throw new SwarmError("failed_precondition", `container ${user.name} was started`);
+      await copyAll();
+      await check(Number.POSITIVE_INFINITY);
+    };
+    await watchUsers({ names }, copyAlone, this.#deps, signal);
+    const volumes = names.map(name => ({ name, labels: {}, needsEmpty: false }));
+    await this.#stages.install(stageId, volumes, signal);
+  }
+}
+
+/** The lists of the copy would be in every snapshot. */
+async function removeSiblings(dir: string): Promise<void> {
+  for (const name of await readdir(dirname(dir))) {
+    if (name !== "_data") await rm(join(dirname(dir), name), { recursive: true });
+  }
+}

@@ -1,0 +1,197 @@
+import { constants } from "node:fs";
+import { access, lstat, readdir, readFile, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Duplex } from "node:stream";
+import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
+import { MIB } from "../../base/units.ts";
+import { dataFolderOf } from "../../engine/pool-links.ts";
+import { flush, replaceFile } from "../../files/durable.ts";
+import { boundedText, fieldsOf, jsonOf, textMapOf } from "../../model/api/untrusted.ts";
+import type { PromoteJob, RoundJob } from "../../model/node/standby-work.ts";
+import { checkUnused } from "../../volumes/host/folders.ts";
+import { failureOf, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
+import { Stages } from "../../volumes/host/stages.ts";
+import { btrfs, removeSubvolume } from "./pool.ts";
+import { type PlacedVolume, type PoolingDeps, placesOf, straysOf, subvolumeOf } from "./pooling.ts";
+
+const LABELS_MAX = 100;
+
+/** The stream comes from another node. It can reach nothing but the snapshots of its own standby. */
+const RECEIVE = 'mount --bind "$0" "$0" && exec btrfs receive -e --chroot "$0" <&3';
+
+/** Sends, receives and promotes the snapshots of standbys. Those of one are in `rounds-ID`. */
+export class Snapshots {
+  readonly #deps: PoolingDeps;
+  readonly #stages: Stages;
+
+  constructor(deps: PoolingDeps) {
+    this.#deps = deps;
+    this.#stages = new Stages(deps.engine);
+  }
+
+  /** The ids of the complete ones. */
+  async list(standbyId: string, signal: AbortSignal): Promise<readonly string[]> {
+    const complete: string[] = [];
+    for (const [round, path] of await this.#all(standbyId, signal))
+      if (await isComplete(path)) complete.push(round);
+    return complete;
+  }
+
+  /** Removes these, and the incomplete ones, which are never recorded. */
+  async drop(standbyId: string, rounds: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const [round, path] of await this.#all(standbyId, signal))
+      if (rounds.includes(round) || !(await isComplete(path))) await removeSubvolume(path, signal);
+  }
+
+  transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void> {
+    return this.#deps.pool.use(async mount => {
+      const dir = roundsIn(mount, job.standbyId);
+      if ((await orMissing(stat(dir))) === null) await btrfs(["subvolume", "create", dir], signal);
+      // Left by rounds that have failed. A home needs only the parent, because it has the data itself.
+      for (const [round, path] of await this.#all(job.standbyId, signal)) {
+        const isNeeded =
+          job.action === "send-round" ? round === job.parent : await isComplete(path);
+        if (!isNeeded) await removeSubvolume(path, signal);
+      }
+      const command =
+        job.action === "send-round"
+          ? await this.#prepareSend(job, dir, signal)
+          : await this.#prepareReceive(job.bytes, dir, signal);
+      const end = await runProgram([...WITH_DAEMON, ...command], { stream, signal });
+      const said = end.stderr.replace(/^(At subvol|At snapshot|Chroot to) .*\n/gm, "");
+      if (end.code !== 0) throw failureOf("btrfs", { ...end, stderr: said });
+      if (job.action === "send-round") return;
+      if (!(await isComplete(join(dir, job.round))))
+        throw new SwarmError("failed_precondition", "the snapshot has not arrived");
+      await flush(dir, signal);
+    }, signal);
+  }
+
+  /** The snapshot stays as it is, so a promotion that fails can be repeated. */
+  async promote(job: PromoteJob, signal: AbortSignal): Promise<void> {
+    const { pool, ids } = this.#deps;
+    const { stageId, standbyId } = job;
+    const snapshot = await this.#atLeast(standbyId, job.round, signal);
+    if (snapshot === undefined)
+      throw new SwarmError("not_found", "the standby's copy is missing in the node's pool");
+    await this.#stages.discard(id => id === stageId, signal);
+    await pool.use(async mount => {
+      const subvolume = join(mount, `data-${ids.newId()}`);
+      const volumes = [];
+      for (const { name, as, keptAs } of job.volumes) {
+        const { folder, labels } = await readEntry(snapshot, standbyId, name);
+        await this.#stages.link(stageId, as, { subvolume, folder }, signal);
+        volumes.push({ name: as, folder, labels, needsEmpty: false, ...(keptAs && { keptAs }) });
+      }
+      await btrfs(["subvolume", "snapshot", snapshot, subvolume], signal);
+      for (const name of await readdir(subvolume)) {
+        const isUsed = volumes.some(({ folder }) => folder === name);
+        if (!isUsed) await rm(join(subvolume, name), { recursive: true });
+      }
+      await this.#stages.install(stageId, volumes, signal);
+    }, signal);
+  }
+
+  async #prepareSend(
+    { standbyId, round, parent, names, isLast }: Extract<RoundJob, { action: "send-round" }>,
+    dir: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    const volumes = await placesOf(this.#deps, names, signal);
+    const subvolume = subvolumeOf(volumes);
+    if (subvolume === undefined || volumes.length < names.length || straysOf(volumes).length > 0)
+      throw new SwarmError("failed_precondition", "not all volumes are in the pool");
+    for (const { volume } of volumes) await dataFolderOf(volume);
+    if (isLast) await checkUnused(this.#deps.engine, names, signal);
+    await writeManifest(manifestIn(subvolume, standbyId), volumes);
+    await btrfs(["subvolume", "snapshot", "-r", subvolume, join(dir, round)], signal);
+    const base = parent === "" ? [] : ["-p", join(dir, parent)];
+    return ["sh", "-c", 'exec btrfs send "$@" >&3', "sh", ...base, join(dir, round)];
+  }
+
+  async #prepareReceive(
+    bytes: number,
+    dir: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    await this.#deps.pool.reserve(bytes, signal);
+    return ["unshare", "--mount", "sh", "-c", RECEIVE, dir];
+  }
+
+  /** A state that was restored names a round that later ones have replaced. */
+  async #atLeast(
+    standbyId: string,
+    round: string,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const complete: { readonly path: string; readonly number: number }[] = [];
+    for (const [id, path] of await this.#all(standbyId, signal)) {
+      if (!(await isComplete(path))) continue;
+      if (id === round) return path;
+      complete.push({
+        path,
+        number: Number(await outputOf(["btrfs", "inspect-internal", "rootid", path], signal)),
+      });
+    }
+    // btrfs numbers its subvolumes in the order of their creation.
+    return complete.sort((a, b) => b.number - a.number)[0]?.path;
+  }
+
+  /** Their paths, by id. */
+  async #all(standbyId: string, signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
+    const mount = await this.#deps.pool.find(signal);
+    if (mount === null) return new Map();
+    const dir = roundsIn(mount, standbyId);
+    const entries = (await orMissing(readdir(dir, { withFileTypes: true }))) ?? [];
+    const folders = entries.filter(entry => entry.isDirectory());
+    return new Map(folders.map(({ name }) => [name, join(dir, name)]));
+  }
+}
+
+function roundsIn(mount: string, standbyId: string): string {
+  return join(mount, `rounds-${standbyId}`);
+}
+
+/** `btrfs receive` makes a snapshot read-only at its very end. */
+async function isComplete(path: string): Promise<boolean> {
+  try {
+    await access(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    if (errnoOf(error) === "EROFS" || errnoOf(error) === "ENOENT")
+      return errnoOf(error) === "EROFS";
+    throw error;
+  }
+}
+
+/** It tells the standby which folder each volume has, and its labels. */
+function manifestIn(subvolume: string, standbyId: string): string {
+  return join(subvolume, `volumes-${standbyId}.json`);
+}
+
+async function writeManifest(path: string, volumes: readonly PlacedVolume[]): Promise<void> {
+  const entries = volumes.map(({ volume, place }) => {
+    return [volume.Name, { folder: place?.folder, labels: volume.Labels ?? {} }];
+  });
+  const text = JSON.stringify(Object.fromEntries(entries));
+  if ((await orMissing(readFile(path, "utf8"))) !== text) await replaceFile(path, text);
+}
+
+/** Another node has written the snapshot, so no link in it is followed. */
+async function readEntry(
+  snapshot: string,
+  standbyId: string,
+  name: string,
+): Promise<{ readonly folder: string; readonly labels: Readonly<Record<string, string>> }> {
+  const path = manifestIn(snapshot, standbyId);
+  const file = await orMissing(lstat(path));
+  const text = file?.isFile() && file.size < MIB ? await readFile(path, "utf8") : "{}";
+  const entry = fieldsOf(fieldsOf(jsonOf(text))[name]);
+  const folder = boundedText(entry["folder"]);
+  const data = join(snapshot, folder, "_data");
+  const isFolder = async (one: string): Promise<boolean> =>
+    (await orMissing(lstat(one)))?.isDirectory() === true;
+  if (/^\w+$/.test(folder) && (await isFolder(dirname(data))) && (await isFolder(data)))
+    return { folder, labels: textMapOf(entry["labels"], LABELS_MAX) };
+  throw new SwarmError("not_found", `the standby's copy does not have volume ${name}`);
+}

@@ -1,0 +1,178 @@
+import type { Clock } from "../base/clock.ts";
+import { deepEqual } from "../base/deep-equal.ts";
+import { SwarmError } from "../base/errors.ts";
+import type { IdSource } from "../base/ids.ts";
+import type { Logger } from "../base/logger.ts";
+import { Semaphore } from "../base/semaphore.ts";
+import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import type { GateOrder, GateReport, Ticket } from "../model/node/standby-work.ts";
+import { patchOf } from "../model/state/change.ts";
+import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
+import { isCurrent } from "../model/volumes/standbys.ts";
+import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
+import type { StateStore } from "../state/ports.ts";
+import { isInQuestion, PROMOTE_AFTER_MS, promotion, whyNotArmed } from "./core/arming.ts";
+import { Places } from "./core/places.ts";
+
+/** A home that can send but not receive connects again and again, so it is not marked as down for long. */
+const NO_ANSWER_MS = 15_000;
+
+export interface StandbyDeps {
+  readonly store: StateStore;
+  readonly carrier: QuestionCarrier;
+  readonly clock: Clock;
+  readonly ids: IdSource;
+  readonly logger: Logger;
+  /** The leader's own node. */
+  readonly nodeId: string;
+}
+
+/** A round that has arrived on the standby's disk. */
+export interface ArrivedRound {
+  readonly homeId: string;
+  readonly names: readonly string[];
+  readonly copy: StandbyCopy;
+  /** From before the snapshot. */
+  readonly ticket: Ticket;
+}
+
+export function standbyRow({ store }: Pick<StandbyDeps, "store">, id: string): Standby {
+  const row = store.view.table("standbys").get(id);
+  if (row === undefined) throw new SwarmError("not_found", "the standby was removed");
+  return row;
+}
+
+/**
+ * The leader's side of one standby's gate: it arms, disarms and promotes. Each write requires the version
+ * of the row that it was decided on. docs/design/standby.md says why two gates are never open.
+ */
+export class Lease {
+  readonly #id: string;
+  readonly #deps: StandbyDeps;
+  /** Without it, `check` would open the gate that `record` has just limited. */
+  readonly #alone = new Semaphore({ slots: 1 });
+  /** When this leader first saw the recorded round. It was committed before. */
+  #seen = { round: "", atMs: 0 };
+  /** Since when the home has answered no question. */
+  #failingSinceMs: number | null = null;
+
+  constructor(id: string, deps: StandbyDeps) {
+    this.#id = id;
+    this.#deps = deps;
+  }
+
+  async ticket(signal: AbortSignal): Promise<Ticket> {
+    return (await this.#ask(this.#row, undefined, signal)).ticket;
+  }
+
+  /** Commits the round, and renews the home's lease with it if the standby may be armed. */
+  record({ homeId, names, copy, ticket }: ArrivedRound, signal: AbortSignal): Promise<void> {
+    return this.#alone.use(signal, async () => {
+      const { store, clock } = this.#deps;
+      if (!deepEqual(names, this.#row.names)) await this.#disarm(signal);
+      const row = this.#row;
+      if (row.homeId !== homeId || !this.#isSettled(row))
+        throw new SwarmError("canceled", "the volumes are getting another home");
+      const next = { ...row, names, copy };
+      const obstacle =
+        whyNotArmed(store.view, next, clock.nowMs()) ||
+        new Places(store.view, names).objection(copy.nodeId);
+      // Also with an obstacle: a home that has died meanwhile must stay armed.
+      const order = obstacle === "" ? ({ action: "limit", ticket } as const) : undefined;
+      const gate = await this.#ask(next, order, signal);
+      const reason = obstacle || gate.refusal;
+      const isArmed = reason === "";
+      await store.submit([patchOf("standbys", row, { names, copy, isArmed, reason })], signal);
+      this.#sinceRound();
+      if (isArmed) await this.#ask(next, { action: "renew", ticket }, signal);
+      else if (gate.isLimited)
+        await this.#ask(next, { action: "open", ticket: gate.ticket }, signal);
+    });
+  }
+
+  /** Promotes the copy of a home that is lost. Disarms a home that answers, if it would fall silent. */
+  check(signal: AbortSignal): Promise<void> {
+    return this.#alone.use(signal, async () => {
+      const { store, clock } = this.#deps;
+      const row = this.#row;
+      const sinceMs = this.#sinceRound();
+      if (!this.#isSettled(row)) return;
+      const mayPromote = sinceMs >= PROMOTE_AFTER_MS;
+      if (isGone(nodeOf(store.view, row.homeId)))
+        return mayPromote ? this.#promote(row, signal) : undefined;
+      const gate = await this.#ask(row, undefined, signal).catch(async (error: unknown) => {
+        this.#failingSinceMs ??= clock.monoMs();
+        if (mayPromote && clock.monoMs() - this.#failingSinceMs >= NO_ANSWER_MS)
+          await this.#promote(row, signal);
+        throw error;
+      });
+      this.#failingSinceMs = null;
+      const reason = row.isArmed ? whyNotArmed(store.view, row, clock.nowMs()) : "";
+      const isFine = gate.isLimited ? row.isArmed && !gate.mustOpen && reason === "" : !row.isArmed;
+      if (!isFine) await this.#open(row, gate, reason, signal);
+    });
+  }
+
+  /** Afterwards the standby is not armed, and the gate is open. */
+  disarm(signal: AbortSignal): Promise<void> {
+    return this.#alone.use(signal, () => this.#disarm(signal));
+  }
+
+  get #row(): Standby {
+    return standbyRow(this.#deps, this.#id);
+  }
+
+  #isSettled(row: Standby): boolean {
+    const { view } = this.#deps.store;
+    return isCurrent(view, row) && !isInQuestion(view, row);
+  }
+
+  #sinceRound(): number {
+    const [round, nowMs] = [this.#row.copy?.round ?? "", this.#deps.clock.monoMs()];
+    if (round !== this.#seen.round) this.#seen = { round, atMs: nowMs };
+    return nowMs - this.#seen.atMs;
+  }
+
+  async #disarm(signal: AbortSignal): Promise<void> {
+    const row = this.#row;
+    if (!this.#isSettled(row))
+      throw new SwarmError("canceled", "the volumes are getting another home");
+    const gate = await this.#ask(row, undefined, signal);
+    if (gate.isLimited || row.isArmed) await this.#open(row, gate, "", signal);
+  }
+
+  /** It commits even if the row is not armed, so that an earlier leader's arming can no longer succeed. */
+  async #open(
+    row: Standby,
+    { ticket }: GateReport,
+    reason: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const fields = { isArmed: false, ...(reason !== "" && { reason }) };
+    await this.#deps.store.submit([patchOf("standbys", row, fields)], signal);
+    const { refusal } = await this.#ask(row, { action: "open", ticket }, signal);
+    if (refusal !== "") throw new SwarmError("unavailable", refusal);
+  }
+
+  async #promote(row: Standby, signal: AbortSignal): Promise<void> {
+    const { store, clock, ids, logger } = this.#deps;
+    const changes = promotion(store.view, row, { moveId: ids.newId(), nowMs: clock.nowMs() });
+    if (changes.length === 0) return;
+    await store.submit(changes, signal);
+    // If this one fails, the next waits as long.
+    this.#seen.atMs = clock.monoMs();
+    logger.warn("volumes fail over to their standby", {
+      volumes: row.names,
+      node: row.copy?.nodeId,
+    });
+  }
+
+  #ask(
+    { homeId, names }: Standby,
+    order: GateOrder | undefined,
+    signal: AbortSignal,
+  ): Promise<GateReport> {
+    const question = { kind: "gate", names, ...(order && { order }) } as const;
+    return askNode(this.#deps.carrier, homeId, question, signal);
+  }
+}

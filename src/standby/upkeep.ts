@@ -1,0 +1,272 @@
+import { SwarmError } from "../base/errors.ts";
+import { type Change, patchOf } from "../model/state/change.ts";
+import { hostnameOf, type Task } from "../model/state/rows.ts";
+import { stackOf } from "../model/state/stack-names.ts";
+import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
+import { compareTaskStates } from "../model/state/task-state.ts";
+import type { MoveFields } from "../model/state/volume-rows.ts";
+import { isHome, recordOn, tasksMounting } from "../model/volumes/homes.ts";
+import { isHolding, MOVED_AT_ONCE_MAX, moveOf } from "../model/volumes/moves.ts";
+import { usersOf } from "../model/volumes/users.ts";
+import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
+import { isUpdating } from "../orchestrator/core/update.ts";
+import { occupiesNode } from "../scheduler/core/node-info.ts";
+import { recordKept } from "../volumes/core/move-end.ts";
+import { lackOfRoom, obstacleNow } from "../volumes/core/move-plan.ts";
+import { keptName } from "../volumes/kept-name.ts";
+import { NodeJobs } from "../volumes/node-jobs.ts";
+import { isInQuestion } from "./core/arming.ts";
+import { lackOf } from "./core/places.ts";
+import { purposeOf } from "./core/purpose.ts";
+import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
+import type { Rounds } from "./rounds.ts";
+
+const MEASURE_WAIT_MS = 10_000;
+
+interface UpkeepDeps extends StandbyDeps {
+  readonly lease: Lease;
+  readonly rounds: Rounds;
+}
+
+/** Takes one standby through its life: into the pool, from round to round, and to its removal. */
+export class Upkeep {
+  readonly #id: string;
+  readonly #deps: UpkeepDeps;
+  readonly #jobs: NodeJobs;
+
+  constructor(id: string, deps: UpkeepDeps) {
+    this.#id = id;
+    this.#deps = deps;
+    this.#jobs = new NodeJobs({ ...deps, view: deps.store.view });
+  }
+
+  /** Does what is due now. Its errors are for users. */
+  async step(signal: AbortSignal): Promise<void> {
+    const { store, lease, rounds } = this.#deps;
+    const row = this.#row;
+    const { state, names } = purposeOf(store.view, row);
+    if (state === "stale") return this.#remove(signal);
+    const home = nodeOf(store.view, row.homeId);
+    const moves = names.flatMap(name => moveOf(store.view, name) ?? []);
+    if (home?.status.state !== "ready" || isInQuestion(store.view, row) || moves.some(isHolding))
+      return;
+    const question = { kind: "pool", standbyId: this.#id, names } as const;
+    const { pooled, lack } = await this.#jobs.ask(row.homeId, question, signal);
+    await this.#protectCopy(lack, signal);
+    if (state === "merged" || state === "unwanted") {
+      await lease.disarm(signal);
+      const mustLeave = state === "unwanted" && pooled !== "none";
+      return mustLeave ? this.#startMove("unpool", names, signal) : this.#remove(signal);
+    }
+    if (names.length > MOVED_AT_ONCE_MAX)
+      refuse(`at most ${MOVED_AT_ONCE_MAX} volumes fail over together`);
+    if (pooled !== "all")
+      return lackOf(home) ? refuse(lackOf(home)) : this.#startMove("pool", names, signal);
+    await rounds.next(names, signal);
+  }
+
+  /** What can wait, so it must not delay a round. */
+  async tidy(signal: AbortSignal): Promise<void> {
+    const { store, rounds } = this.#deps;
+    if (purposeOf(store.view, this.#row).state === "stale") return;
+    await this.#setAside(signal);
+    const { copy, homeId, nodeIds } = this.#row;
+    if (copy === null || isGone(nodeOf(store.view, homeId))) return;
+    await rounds.pullImages(signal);
+    const former = nodeIds.filter(id => id !== copy.nodeId);
+    if (former.length > 0) await rounds.between(() => this.#dropRounds(former, signal), signal);
+  }
+
+  get #row(): Standby {
+    return standbyRow(this.#deps, this.#id);
+  }
+
+  /** Whatever a home gets after it has lost its data, a backup or nothing, may be worse than the copy. */
+  async #protectCopy(lack: string, signal: AbortSignal): Promise<void> {
+    const { copy, isHomeEmpty = false } = this.#row;
+    if (isHomeEmpty && lack === "" && copy !== null) {
+      if (nodeOf(this.#deps.store.view, copy.nodeId)) await this.#keepCopy(this.#row, copy, signal);
+    }
+    if (isHomeEmpty !== (lack !== "")) {
+      const change = patchOf("standbys", this.#row, { isHomeEmpty: lack !== "" });
+      await this.#deps.store.submit([change], signal);
+    }
+    if (lack !== "") refuse(lack);
+  }
+
+  /** Into the pool or out of it. It waits for deployments and jobs, which a restart could fail. */
+  async #startMove(
+    kind: "pool" | "unpool",
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, ids } = this.#deps;
+    const { view } = store;
+    const toId = this.#row.homeId;
+    if (this.#isBusy(names)) return;
+    const services = names.flatMap(name => usersOf(view, name)).map(({ service }) => service);
+    const triedFor = `${kind} ${services.reduce((sum, { specVersion }) => sum + specVersion, 0)}`;
+    // Each attempt may restart the services, so the next one is the user's decision.
+    if (this.#row.triedFor === triedFor) {
+      const moves = view.table("moves").unordered();
+      const failed = moves.find(
+        move => move.kind === kind && move.message && move.names[0] === names[0],
+      );
+      const remedy = `To try again: swarmd service update --force ${services[0]?.spec.Name}`;
+      refuse(failed === undefined ? this.#row.reason || remedy : `${failed.message}. ${remedy}`);
+    }
+    const question = { kind: "measure-volumes", names, waitMs: MEASURE_WAIT_MS } as const;
+    const report = await this.#jobs.ask(toId, question, signal);
+    if (this.#isBusy(names)) return;
+    const bytes = report.volumes.reduce((sum, { size }) => sum + (size?.bytes ?? 0), 0);
+    const odd = report.volumes.find(({ obstacle }) => obstacle !== "");
+    const node = nodeOf(view, toId);
+    const obstacle =
+      (odd && `swarmd cannot copy volume ${odd.name}: ${odd.obstacle}`) ||
+      (report.volumes.length < names.length && "a volume is missing on its node") ||
+      obstacleNow(view, names, report) ||
+      lackOfRoom(node ? hostnameOf(node) : toId, { bytes, files: 0 }, report.room);
+    if (obstacle) refuse(obstacle);
+    const progress = { phase: "copying", bytes, copiedBytes: 0, message: "" } as const;
+    const row: MoveFields = { id: ids.newId(), kind, names, fromId: "", toId, ...progress };
+    const fence = patchOf("standbys", this.#row, { reason: "", triedFor });
+    await store.submit([fence, { op: "create", table: "moves", row }], signal);
+  }
+
+  #isBusy(names: readonly string[]): boolean {
+    const { view } = this.#deps.store;
+    const services = names.flatMap(name => usersOf(view, name)).map(({ service }) => service);
+    const stacks = new Set(services.map(({ spec }) => stackOf(spec.Labels)));
+    const releases = view.table("releases").unordered();
+    return (
+      names.some(name => moveOf(view, name) !== undefined) ||
+      services.some(isUpdating) ||
+      // Its node may be copying the volumes into the pool already.
+      tasksMounting(view, this.#row.homeId, names).some(isPreparing) ||
+      releases.some(({ stack, state }) => state === "deploying" && stacks.has(stack))
+    );
+  }
+
+  /** The old home of a failover has the later writes. They get a name of their own, and stay. */
+  async #setAside(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    const { view } = store;
+    const { failover } = this.#row;
+    if (failover === undefined || failover.keptAs !== undefined) return;
+    const { fromId, names, atMs } = failover;
+    const isInUse = names.some(name => {
+      const record = recordOn(view, fromId, name);
+      return (record !== undefined && isHome(record)) || moveOf(view, name) !== undefined;
+    });
+    const runs = tasksMounting(view, fromId, names).some(occupiesNode);
+    if (nodeOf(view, fromId)?.status.state !== "ready" || isInUse || runs) return;
+    const present = names.filter(name => recordOn(view, fromId, name) !== undefined);
+    for (const name of present) {
+      const volume = { name, keptAs: keptName(name, atMs) };
+      await store.submit([recordKept(view, fromId, volume)], signal);
+      await this.#jobs.run(fromId, { action: "set-aside", ...volume }, signal);
+    }
+    const gone = present.flatMap((name): readonly Change[] => {
+      const record = recordOn(view, fromId, name);
+      return record && !isHome(record) ? [{ op: "delete", table: "volumes", id: record.id }] : [];
+    });
+    const keptAs = present.map(name => keptName(name, atMs));
+    if (this.#row.failover?.atMs !== atMs) return;
+    await store.submit(
+      [...gone, patchOf("standbys", this.#row, { failover: { ...failover, keptAs } })],
+      signal,
+    );
+  }
+
+  /** Whether the home still has the data. */
+  async #isOnHome({ names, homeId, isHomeEmpty }: Standby, signal: AbortSignal): Promise<boolean> {
+    const { view } = this.#deps.store;
+    if (isHomeEmpty || nodeOf(view, homeId)?.status.state !== "ready") return false;
+    const question = { kind: "measure-volumes", names, waitMs: 0 } as const;
+    const { volumes } = await this.#jobs.ask(homeId, question, signal);
+    const has = (name: string): boolean =>
+      volumes.some(one => one.name === name && one.obstacle === "");
+    return names.every(has);
+  }
+
+  /** The copy may be all that is left of the data, so it becomes volumes. */
+  async #keepCopy(
+    row: Standby,
+    { nodeId, round, atMs }: StandbyCopy,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, ids, logger } = this.#deps;
+    const volumes = row.names.map(name => ({ name, as: keptName(name, atMs) }));
+    const records = volumes.map(({ name, as }) =>
+      recordKept(store.view, nodeId, { name, keptAs: as }),
+    );
+    await store.submit(records, signal);
+    const job = { stageId: ids.newId(), standbyId: row.id, round, volumes };
+    const question = {
+      kind: "measure-volumes",
+      names: volumes.map(({ as }) => as),
+      waitMs: 0,
+    } as const;
+    const { volumes: made } = await this.#jobs.ask(nodeId, question, signal);
+    // An earlier attempt has made them, and users may have changed them since.
+    if (made.length === volumes.length && made.some(({ isEmpty }) => !isEmpty)) return;
+    await this.#jobs.run(nodeId, { action: "promote", ...job }, signal);
+    await this.#jobs.run(nodeId, { action: "discard", stageId: job.stageId }, signal);
+    logger.info("the last copy of a standby is kept", { volumes: volumes.map(({ as }) => as) });
+  }
+
+  /** The row stays until every node has removed its snapshots. */
+  async #remove(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    const before = this.#row;
+    const keeper = nodeOf(store.view, before.copy?.nodeId ?? "");
+    if (before.copy !== null && keeper !== undefined && !(await this.#isOnHome(before, signal))) {
+      if (keeper.status.state !== "ready") return;
+      await this.#keepCopy(before, before.copy, signal);
+    }
+    if (before.copy !== null || before.isArmed)
+      await store.submit([patchOf("standbys", before, { copy: null, isArmed: false })], signal);
+    const { homeId, nodeIds } = this.#row;
+    const left = await this.#dropRounds([...nodeIds, homeId], signal);
+    const { id, version } = this.#row;
+    if (left.length > 0) return;
+    await store.submit([{ op: "delete", table: "standbys", id, ifVersion: version }], signal);
+  }
+
+  /** Returns the nodes that must be asked again. */
+  async #dropRounds(nodeIds: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    const { store } = this.#deps;
+    const standbyId = this.#id;
+    const away: string[] = [];
+    for (const nodeId of nodeIds) {
+      const state = nodeOf(store.view, nodeId)?.status.state;
+      if (state !== undefined && state !== "ready") {
+        away.push(nodeId);
+        continue;
+      }
+      const question = { kind: "pool", standbyId, names: [] } as const;
+      const listed = state && (await this.#jobs.ask(nodeId, question, signal));
+      const { copy, homeId } = this.#row;
+      if (copy !== null && (copy.nodeId === nodeId || homeId === nodeId)) continue;
+      // The commit proves that no later leader has recorded one of the listed rounds.
+      await store.submit([patchOf("standbys", this.#row, {})], signal);
+      if (listed)
+        await this.#jobs.run(
+          nodeId,
+          { action: "drop-rounds", standbyId, rounds: listed.rounds },
+          signal,
+        );
+      const others = this.#row.nodeIds.filter(id => id !== nodeId);
+      await store.submit([patchOf("standbys", this.#row, { nodeIds: others })], signal);
+    }
+    return away;
+  }
+}
+
+function isPreparing({ status }: Task): boolean {
+  return compareTaskStates(status.state, "ready") < 0;
+}
+
+function refuse(reason: string): never {
+  throw new SwarmError("failed_precondition", reason);
+}

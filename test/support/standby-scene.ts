@@ -1,0 +1,83 @@
+import { standbyProblems } from "../../src/control/core/problems/standbys.ts";
+import type { NodeDescription } from "../../src/model/state/rows.ts";
+import type { Standby, StandbyFields } from "../../src/model/state/standby-rows.ts";
+import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
+import { promotion, whyNotArmed } from "../../src/standby/core/arming.ts";
+import { missingStandbys } from "../../src/standby/core/purpose.ts";
+import { DataCluster, type DataForm } from "./data-cluster.ts";
+
+/** `db` runs on n1 with the volumes `data` and `files`, and `web` shares `files`. The standby is on n2. */
+export class Scene extends DataCluster {
+  constructor() {
+    super(3);
+    for (const raftId of [1, 2, 3]) {
+      this.describe(`n${raftId}`, { keepsStandbys: true });
+      const row = { id: String(raftId), nodeId: `n${raftId}`, raftId, addr: "" };
+      this.store.put({ op: "create", table: "members", row });
+      this.store.put({
+        op: "patch",
+        table: "nodes",
+        id: row.nodeId,
+        fields: { stateFeatures: OWN_FEATURES },
+      });
+    }
+    this.deploy("db", { ...DB, host: "==n1" }).rest();
+    this.deploy("db", DB)
+      .deploy("web", { volumes: ["files"] })
+      .rest();
+    const copy = { nodeId: "n2", round: "r", atMs: this.clock.nowMs() };
+    const [missing = { homeId: "", names: [] }] = missingStandbys(this.store.view);
+    const row = { id: "s", ...missing, copy, nodeIds: ["n2"], isArmed: true, reason: "" };
+    this.store.put({ op: "create", table: "standbys", row });
+  }
+
+  get row(): Standby {
+    const row = this.store.view.table("standbys").get("s");
+    if (row === undefined) throw new Error("the standby is gone");
+    return row;
+  }
+
+  get obstacle(): string {
+    return whyNotArmed(this.store.view, this.row, this.clock.nowMs());
+  }
+
+  get problems(): string {
+    const all = standbyProblems(this.store.view, this.clock.nowMs());
+    return all
+      .map(({ level, text, detail, command }) => `${level}: ${text}: ${detail}: ${command}`)
+      .join("\n");
+  }
+
+  describe(id: string, fields: Partial<NodeDescription>): void {
+    const { description } = this.store.view.table("nodes").get(id) ?? {};
+    if (description)
+      this.store.put({
+        op: "patch",
+        table: "nodes",
+        id,
+        fields: { description: { ...description, ...fields } },
+      });
+  }
+
+  patch(fields: Partial<StandbyFields>): this {
+    this.store.put({ op: "patch", table: "standbys", id: "s", fields });
+    return this;
+  }
+
+  down(id: string): this {
+    this.setNode(id, "down", "active");
+    return this;
+  }
+
+  /** Returns whether the leader promotes. */
+  promote(): boolean {
+    const changes = promotion(this.store.view, this.row, {
+      moveId: "m",
+      nowMs: this.clock.nowMs(),
+    });
+    if (changes.length > 0) this.store.put(...changes);
+    return changes.length > 0;
+  }
+}
+
+export const DB: DataForm = { data: "standby", volumes: ["data", "files"] };

@@ -1,0 +1,141 @@
+import t from "tap";
+import { MS_PER_HOUR } from "../../../src/base/units.ts";
+import { checkConflicts } from "../../../src/control/core/conflicts/conflicts.ts";
+import { standbyFamilies } from "../../../src/metrics/core/standby-families.ts";
+import {
+  normalizeServiceSpec,
+  validateServiceSpec,
+} from "../../../src/model/validation/service.ts";
+import { isInQuestion } from "../../../src/standby/core/arming.ts";
+import { missingStandbys, purposeOf } from "../../../src/standby/core/purpose.ts";
+import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { aNode } from "../../support/rows.ts";
+
+import { DB, Scene } from "../../support/standby-scene.ts";
+
+t.test("volumes that services share have one standby, and their tasks know them", async t => {
+  const scene = new Scene();
+  t.match(scene.row, { homeId: "n1", names: ["data", "files"] });
+  t.same(missingStandbys(scene.store.view), []);
+  t.same(scene.wanted("web")[0]?.standbyVolumes, ["data", "files"]);
+  t.equal(
+    scene
+      .deploy("other", { data: "keep", volumes: ["own"] })
+      .rest()
+      .wanted("other")[0]?.standbyVolumes,
+    undefined,
+  );
+  t.equal(scene.obstacle, "");
+  t.match(standbyFamilies(scene.store.view)[0]?.samples, [
+    { labels: { volume: "data", node: "n2" }, value: 1 },
+  ]);
+});
+
+t.test("a standby follows its services", async t => {
+  const purposeAfter = (change: (scene: Scene) => unknown) => {
+    const scene = new Scene();
+    change(scene);
+    return purposeOf(scene.rest().store.view, scene.row);
+  };
+  t.same(
+    purposeAfter(one => one.deploy("web", { volumes: ["files", "more"], data: "keep" })),
+    { state: "wanted", names: ["data", "files", "more"] },
+  );
+  t.match(
+    purposeAfter(one => one.remove("db")),
+    { state: "unused" },
+  );
+  t.match(
+    purposeAfter(one => one.deploy("db", { ...DB, data: "keep" })),
+    { state: "unwanted" },
+  );
+  t.match(
+    purposeAfter(one => one.move(["data", "files"], "n1", "n3")),
+    { state: "stale" },
+  );
+});
+
+t.test("it is not armed if the next loss would only silence the services", async t => {
+  t.match(new Scene().down("n3").obstacle, "cannot lose another manager");
+  const two = new Scene();
+  two.store.put({ op: "delete", table: "members", id: "3" });
+  t.match(two.obstacle, "fewer than 3 managers");
+  t.match(new Scene().patch({ names: ["data"] }).obstacle, "other volumes now");
+});
+
+t.test("a failover takes all volumes and services, and then rests for an hour", async t => {
+  const scene = new Scene();
+  t.ok(scene.down("n1").promote());
+  t.ok(isInQuestion(scene.store.view, scene.row), "a home that returns now keeps its gate");
+  t.ok(scene.rest().finish("m"));
+  scene.volumes.set(
+    "n2",
+    new Map([
+      ["data", 1],
+      ["files", 1],
+    ]),
+  );
+  t.same([scene.where("db"), scene.where("web")], ["n2", "n2"]);
+  t.match(scene.row, { homeId: "n2", isArmed: false, copy: null, nodeIds: ["n1"] });
+  t.match(
+    scene.problems,
+    /warning: data \(and 1 more\) failed over to n2 with the data of [\d:]+ UTC: newer data stays on node n1/,
+  );
+  t.match(scene.obstacle, "within the last hour");
+  scene.clock.advance(MS_PER_HOUR);
+  t.notMatch(scene.obstacle, "within the last hour");
+  t.match(scene.problems, /note: .* failed over/);
+});
+
+t.test("a person decides in all other cases", async t => {
+  const cases: Record<string, (scene: Scene) => unknown> = {
+    "a round took long": scene => scene.patch({ isArmed: false, reason: "a round took long" }),
+    "cannot run the tasks": scene => scene.setNode("n2", "ready", "drain"),
+    "node n2 is down": scene => scene.down("n2"),
+  };
+  for (const [why, change] of Object.entries(cases)) {
+    const scene = new Scene();
+    change(scene);
+    t.notOk(scene.down("n1").promote(), why);
+    t.match(scene.problems, new RegExp(`^urgent: .*${why}.*: swarmd volume use --force n2/data$`));
+  }
+  const restored = new DataCluster(0, 1, new Scene().saved());
+  t.match(restored.store.view.table("standbys").get("s"), { isArmed: false });
+});
+
+t.test("a restore in place disarms it, because its copy has the replaced data", async t => {
+  const scene = new Scene();
+  const id = scene.hold({ kind: "restore", names: ["data"], fromId: "", toId: "n1" });
+  t.ok(scene.rest().finish(id));
+  t.notOk(scene.down("n1").promote());
+});
+
+t.test("a standby that falls behind becomes a warning", async t => {
+  const scene = new Scene().patch({ isArmed: false, reason: "no room" });
+  t.match(scene.problems, /^note: /);
+  scene.clock.advance(240_000);
+  t.match(
+    scene.problems,
+    /^warning: .* cannot fail over by itself: its standby on n2 is 4m0s behind: no room/,
+  );
+});
+
+t.test("the label is refused where it cannot work", async t => {
+  const valid = (form: DataForm) => () =>
+    validateServiceSpec(normalizeServiceSpec(dataSpec("x", { ...DB, ...form })));
+  t.doesNotThrow(valid({}));
+  t.throws(valid({ isGlobal: true }), /global service/);
+  t.throws(valid({ volumes: ["v{{.Task.Slot}}"] }), /must not contain templates/);
+  const scene = new Scene();
+  const check = (form: DataForm) => () =>
+    checkConflicts(scene.store.view, {
+      id: "x",
+      spec: dataSpec("x", { ...DB, volumes: ["x"], ...form }),
+    });
+  t.throws(check({ volumes: Array.from({ length: 51 }, (_, i) => `v${i}`) }), /at most 50 volumes/);
+  scene.describe("n3", { standbyLack: "its kernel has no btrfs" });
+  t.throws(check({}), /node n3 cannot keep a standby: its kernel has no btrfs/);
+  t.doesNotThrow(check({ host: "!=n3" }));
+  scene.store.put({ op: "create", table: "nodes", row: aNode({ id: "old" }) });
+  t.throws(check({ host: "==n1" }), /node old runs an older swarmd/);
+});

@@ -1,0 +1,124 @@
+import t from "tap";
+import { RngIdSource } from "../../../src/base/ids.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import { withoutStandby } from "../../../src/model/volumes/standbys.ts";
+import { Lease } from "../../../src/standby/lease.ts";
+import { Rounds } from "../../../src/standby/rounds.ts";
+import { Upkeep } from "../../../src/standby/upkeep.ts";
+import { DB, Scene } from "../../support/standby-scene.ts";
+import { drive } from "../../support/virtual-run.ts";
+
+/** The upkeep of the scene's standby, with nodes that do each job at once. */
+function rig() {
+  const scene = new Scene();
+  const home = { lack: "", pooled: "all", volumes: ["data", "files"] };
+  const errors = new Map<string, string>();
+  /** As `node action`. */
+  const jobs: string[] = [];
+  const parents: string[] = [];
+  const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
+    if (question.kind === "pool") return { rounds: ["r"], ...home };
+    if (question.kind === "gate") return { ticket: {}, isLimited: false };
+    if (question.kind === "measure-volumes") {
+      const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name }));
+      return { volumes, room: { bytes: 2 ** 40, files: 2 ** 20 } };
+    }
+    if (question.kind === "relay-volume" && question.from.job.action === "send-round") {
+      jobs.push("n1 send-round");
+      parents.push(question.from.job.parent);
+    }
+    if (question.kind === "volume-job" && question.start)
+      jobs.push(`${nodeId} ${question.start.action}`);
+    const error = errors.get(nodeId);
+    return error === undefined ? { state: "done" } : { state: "failed", error };
+  };
+  const { store, clock } = scene;
+  const deps = {
+    store,
+    clock,
+    carrier: { ask },
+    ids: new RngIdSource(scene.rng),
+    logger: silentLogger,
+    nodeId: "n3",
+  };
+  const lease = new Lease("s", deps);
+  const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
+  const step = () => drive(clock, upkeep.step(new AbortController().signal));
+  const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
+  return { scene, home, errors, jobs, parents, step, kept };
+}
+
+t.test(
+  "after the home has lost its data, no round replaces the copy before it is kept",
+  async t => {
+    const { scene, home, jobs, step, kept } = rig();
+    home.lack = "volume data is missing";
+    await t.rejects(step(), /volume data is missing/);
+    t.match(
+      scene.problems,
+      /^urgent: Node n1 has lost the data .*: swarmd volume use --force n2\/data$/,
+    );
+    home.lack = "";
+    await step();
+    t.same(jobs.slice(0, 3), ["n2 promote", "n2 discard", "n1 send-round"]);
+    t.equal(kept(), 2);
+  },
+);
+
+t.test(
+  "when the volumes get another home, the copy goes only if the old one has the data",
+  async t => {
+    const keptAfter = async (change: (one: ReturnType<typeof rig>) => unknown): Promise<number> => {
+      const one = rig();
+      one.scene.move(["data", "files"], "n1", "n3");
+      change(one);
+      await one.step();
+      return one.kept();
+    };
+    t.equal(await keptAfter(() => undefined), 0);
+    t.equal(await keptAfter(({ scene }) => scene.down("n1")), 2);
+    t.equal(await keptAfter(({ home }) => home.volumes.pop()), 2);
+  },
+);
+
+t.test("the copy goes with the last volume that a user removes", async t => {
+  const { scene, home, jobs, step, kept } = rig();
+  scene.remove("web").rest().remove("db").rest();
+  for (const name of home.volumes.splice(0)) {
+    const removal = { op: "delete", table: "volumes", id: `n1/${name}` } as const;
+    scene.store.put(...withoutStandby(scene.store.view, name), removal);
+  }
+  await step();
+  t.same(
+    [jobs, kept(), scene.store.view.table("standbys").size],
+    [["n2 drop-rounds", "n1 drop-rounds"], 0, 0],
+  );
+});
+
+t.test("only changes that btrfs refuses are followed by a whole copy", async t => {
+  const { errors, parents, step } = rig();
+  for (const error of ["ERROR: short read from stream", "ERROR: cannot find parent subvolume"]) {
+    errors.set("n2", error);
+    await t.rejects(step(), new RegExp(error));
+  }
+  errors.clear();
+  await step();
+  t.same(parents, ["r", "r", ""]);
+});
+
+t.test(
+  "a move into the pool that has failed is repeated only after a change of the service",
+  async t => {
+    const { scene, home, step } = rig();
+    const moves = () => scene.store.view.table("moves").unordered();
+    home.pooled = "none";
+    await step();
+    const fields = { phase: "failed", message: "no attributes" } as const;
+    scene.store.put({ op: "patch", table: "moves", id: moves()[0]?.id ?? "", fields });
+    await t.rejects(step(), /no attributes. To try again: swarmd service update --force db/);
+    scene.deploy("db", { ...DB, image: "app:2" }).rest();
+    await step();
+    t.equal(moves().length, 2);
+  },
+);
