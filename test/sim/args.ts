@@ -7,11 +7,13 @@ const DEFAULT_MUTANT_SEEDS = 300;
 
 export const USAGE = `usage: npm run sim -- [--seed N] [--seeds K] [--ticks M] [--trace]
        npm run sim -- --project [--seed N] [--seeds K] [--trace] [--mutants [--only A,B]]
+       npm run sim -- --standby [--seed N] [--seeds K] [--trace] [--mutants [--only A,B]]
        npm run sim -- --mutants [--only A,B] [--suites sim,golden,unit] [--seed N] [--seeds K] [--ticks M]
 
 Clusters of production code on a simulated clock, network and disk (docs/design/simulator.md).
 
   --project        a compose project's life: releases, volumes, backups and notifications
+  --standby        a service with a standby: its rounds, its gate and its failovers
   --seed N         the first seed (1); a seed is one run, to the last message
   --seeds K        how many seeds (1); of each seeded bug with --mutants (${DEFAULT_MUTANT_SEEDS})
   --ticks M        length of a run, in tenths of a second of simulated time (${DEFAULT_TICKS})
@@ -23,6 +25,7 @@ Clusters of production code on a simulated clock, network and disk (docs/design/
 
 export interface SimArguments {
   readonly project: boolean;
+  readonly standby: boolean;
   readonly seed: number;
   readonly seeds: number;
   readonly ticks: number;
@@ -33,6 +36,7 @@ export interface SimArguments {
 
 export interface MutantArguments {
   readonly project: boolean;
+  readonly standby: boolean;
   readonly only: readonly string[];
   readonly suites: readonly string[];
   readonly seed: number;
@@ -51,6 +55,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
     args: [...args],
     options: {
       project: { type: "boolean", default: false },
+      standby: { type: "boolean", default: false },
       seed: { type: "string", default: "1" },
       seeds: { type: "string" },
       ticks: { type: "string", default: String(DEFAULT_TICKS) },
@@ -63,7 +68,8 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
     },
   });
   if (values.help) return { kind: "help" };
-  const { project } = values;
+  const { project, standby } = values;
+  if (project && standby) throw new Error("choose --project or --standby");
   const ticks = wholeNumber("--ticks", values.ticks);
   const seed = wholeNumber("--seed", values.seed);
   if (values.mutants) {
@@ -71,6 +77,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
     return {
       kind: "mutants",
       project,
+      standby,
       only: list(values.only),
       suites: list(values.suites),
       seed,
@@ -81,6 +88,7 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
   return {
     kind: "seeds",
     project,
+    standby,
     seed,
     seeds: wholeNumber("--seeds", values.seeds ?? "1"),
     ticks,

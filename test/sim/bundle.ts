@@ -36,6 +36,12 @@ function withTexts(texts: ReadonlyMap<string, string>): Plugin {
   };
 }
 
+/** Without either, it is the simulation of the whole cluster. */
+export interface Scenario {
+  readonly project?: boolean;
+  readonly standby?: boolean;
+}
+
 export interface Simulator {
   /** Starts the simulator with the arguments of `seeds.ts`. */
   run(args: readonly string[], options?: RunOptions): Promise<CommandResult>;
@@ -62,13 +68,13 @@ export interface CommandResult {
  */
 export async function buildSimulator(
   texts: ReadonlyMap<string, string> = new Map(),
-  { project = false }: { readonly project?: boolean } = {},
+  { project = false, standby = false }: Scenario = {},
 ): Promise<Simulator> {
   const dir = await mkdtemp(join(tmpdir(), "swarmd-sim-"));
   const outfile = join(dir, "seeds.mjs");
   await build({
     absWorkingDir: ROOT,
-    entryPoints: [project ? "test/sim/project/seeds.ts" : "test/sim/seeds.ts"],
+    entryPoints: [join("test/sim", project ? "project" : standby ? "standby" : "", "seeds.ts")],
     outfile,
     bundle: true,
     platform: "node",

@@ -4,6 +4,7 @@ import { buildSimulator } from "./bundle.ts";
 import { MUTANTS, type Mutant } from "./mutants/catalog.ts";
 import { edited, editedFiles } from "./mutants/copy.ts";
 import { PROJECT_MUTANTS } from "./mutants/project.ts";
+import { STANDBY_MUTANTS } from "./mutants/standby.ts";
 import { bySimulator } from "./mutants/suites.ts";
 
 /**
@@ -18,7 +19,7 @@ t.setTimeout(NO_TIMEOUT);
 t.test("each mutant can be applied to the present source", async t => {
   t.ok(MUTANTS.length >= FEWEST_MUTANTS);
   t.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length);
-  for (const { name, edits } of [...MUTANTS, ...PROJECT_MUTANTS]) {
+  for (const { name, edits } of [...MUTANTS, ...PROJECT_MUTANTS, ...STANDBY_MUTANTS]) {
     await t.resolves(
       editedFiles(edits),
       `${name}: when the source has moved on, move the edit with it`,
@@ -37,11 +38,14 @@ t.test("the simulator finds the faults of quick mutants", async t => {
   for (const mutant of MUTANTS) {
     if (mutant.foundBy !== null) await t.test(mutant.name, found(mutant, mutant.foundBy));
   }
+  for (const mutant of STANDBY_MUTANTS) {
+    if (mutant.foundBy !== null) await t.test(mutant.name, found(mutant, mutant.foundBy, true));
+  }
 });
 
-function found({ edits, what }: Mutant, seed: number): (t: Test) => Promise<void> {
+function found({ edits, what }: Mutant, seed: number, standby = false): (t: Test) => Promise<void> {
   return async t => {
-    const verdict = await bySimulator(edits, { ...LIMITS, seed });
+    const verdict = await bySimulator(edits, { ...LIMITS, seed, standby });
     t.ok(
       verdict,
       `the simulator finds the planted bug: ${what}: ${verdict ?? `not found in ${LIMITS.seeds} seeds`}`,

@@ -23,6 +23,7 @@ export interface ProcessOptions {
 export class SimProcess {
   readonly name: string;
   readonly clock: Clock;
+  readonly rate: number;
   readonly #world: World;
   readonly #onKill = new Set<() => void>();
   #backlog: (() => void)[] | null = null;
@@ -32,6 +33,7 @@ export class SimProcess {
   constructor(options: ProcessOptions, world: World) {
     const { rate } = options;
     this.name = options.name;
+    this.rate = rate;
     this.skewMs = options.skewMs;
     this.#world = world;
     const bootMs = world.nowMs;

@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { buildSimulator } from "./bundle.ts";
+import { buildSimulator, type Scenario } from "./bundle.ts";
 
 /**
  * Each seed runs for more than three minutes of simulated time. `npm run sim` can take more time
@@ -10,13 +10,14 @@ const TICKS = 2_000;
 export const SHORT_RUN_SEEDS = 40;
 export const ALL_SEEDS = 100;
 export const PROJECT_SEEDS = { short: 2, all: 6 };
+export const STANDBY_SEEDS = { short: 5, all: 40 };
 
 /** Asserts that the seeds from `first` to `last` keep every property. */
 export async function testSeeds(
   t: Test,
   first: number,
   last: number,
-  options = { project: false },
+  options: Scenario = {},
 ): Promise<void> {
   const simulator = await buildSimulator(new Map(), options);
   t.teardown(() => simulator.remove());

@@ -1,14 +1,13 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { buildSimulator, runNode } from "../bundle.ts";
+import { buildSimulator, runNode, type Scenario } from "../bundle.ts";
 import type { SeedsOutcome } from "../seeds.ts";
 import { type Edit, editedFiles } from "./copy.ts";
 
 /** The finding of a suite, or null if it finds nothing. */
 export type Verdict = string | null;
 
-export interface SimLimits {
-  readonly project?: boolean;
+export interface SimLimits extends Scenario {
   /** The first seed. */
   readonly seed?: number;
   readonly seeds: number;
@@ -26,15 +25,16 @@ const GOLDEN_TOTALS = /^(\d+) passed, (\d+) failed$/gm;
 /** Runs seeds until one fails. */
 export async function bySimulator(
   edits: readonly Edit[],
-  { project = false, seed = 1, seeds, ticks }: SimLimits,
+  { seed = 1, seeds, ticks, ...scenario }: SimLimits,
 ): Promise<Verdict> {
-  const simulator = await buildSimulator(await editedFiles(edits), { project });
+  const simulator = await buildSimulator(await editedFiles(edits), scenario);
   try {
     const numbers = { "--seed": seed, "--seeds": seeds, "--ticks": ticks };
     const args = [...Object.entries(numbers).flat().map(String), "--until-failure"];
     const { output, timedOut } = await simulator.run(args, { timeoutMs: SIM_TIMEOUT_MS });
     // A life has a time limit of its own, so only the machine can have been too slow.
-    if (timedOut && project) throw new Error("the search takes too long: try fewer --seeds");
+    if (timedOut && (scenario.project || scenario.standby))
+      throw new Error("the search takes too long: try fewer --seeds");
     if (timedOut) return "does not end";
     const last = output.trim().split("\n").at(-1) ?? "";
     if (!last.startsWith("{")) return "ends the simulator";

@@ -2,6 +2,7 @@ import type { MutantArguments } from "../args.ts";
 import { MUTANTS, type Mutant } from "./catalog.ts";
 import { copyWith, removeCopy } from "./copy.ts";
 import { PROJECT_MUTANTS } from "./project.ts";
+import { STANDBY_MUTANTS } from "./standby.ts";
 import { byGolden, bySimulator, byUnitTests, type SimLimits, type Verdict } from "./suites.ts";
 
 function print(text: string): void {
@@ -68,8 +69,11 @@ async function judge(
  * number of seeds and the broken rule. Returns the number of mutants that no suite finds.
  */
 export async function mutantsTable(args: MutantArguments): Promise<number> {
-  const mutants = chosenFrom(args.project ? PROJECT_MUTANTS : MUTANTS, args.only);
-  const suites = chosenFrom(suitesOf(args), args.project ? ["sim"] : args.suites);
+  const mutants = chosenFrom(
+    args.project ? PROJECT_MUTANTS : args.standby ? STANDBY_MUTANTS : MUTANTS,
+    args.only,
+  );
+  const suites = chosenFrom(suitesOf(args), args.project || args.standby ? ["sim"] : args.suites);
   print(row(["mutant", "the bug", ...suites.map(({ title }) => title)]));
   print(row(["---", "---", ...suites.map(() => "---")]));
   if (await judge(SOUND, suites)) {

@@ -1,0 +1,87 @@
+import type { Mutant } from "./catalog.ts";
+
+const ARMING = "src/standby/core/arming.ts";
+const GATES = "src/standby/host/gates.ts";
+const LEASE = "src/standby/lease.ts";
+
+/** Bugs in the lease of a standby. */
+export const STANDBY_MUTANTS: readonly Mutant[] = [
+  {
+    name: "promote-within-lease",
+    what: "the leader promotes before the lease has ended",
+    foundBy: 2,
+    edits: [{ file: ARMING, from: "LEASE_MS + 5_000", to: "LEASE_MS - 5_000" }],
+  },
+  {
+    name: "promote-unarmed",
+    what: "the leader promotes a standby that is not armed",
+    foundBy: 3,
+    edits: [{ file: ARMING, from: "!isArmed || copy === null", to: "copy === null" }],
+  },
+  {
+    name: "lease-from-renewal",
+    what: "the lease counts from its renewal, and not from the snapshot",
+    foundBy: 1,
+    edits: [
+      {
+        file: GATES,
+        from: "const untilMs = ticket.atMs + LEASE_MS;",
+        to: "const untilMs = this.#deps.clock.monoMs() + LEASE_MS;",
+      },
+    ],
+  },
+  {
+    name: "arm-without-gate",
+    what: "a round is armed although the gate was not limited",
+    foundBy: 32,
+    edits: [{ file: LEASE, from: "obstacle || gate.refusal", to: "obstacle" }],
+  },
+  {
+    name: "open-without-commit",
+    what: "the gate opens although the row is still armed",
+    foundBy: 3,
+    edits: [
+      {
+        file: LEASE,
+        from: 'await this.#deps.store.submit([patchOf("standbys", row, fields)], signal);',
+        to: "",
+      },
+    ],
+  },
+  {
+    name: "late-open",
+    what: "an order to open is obeyed after the next arming",
+    foundBy: null,
+    edits: [{ file: GATES, from: "limits > ticket.limits", to: "limits < 0" }],
+  },
+  {
+    name: "start-while-armed",
+    what: "a container starts without a gate while the standby is armed",
+    foundBy: 30,
+    edits: [{ file: GATES, from: "() => this.#of(names).length === 0", to: "() => true" }],
+  },
+  {
+    name: "forgotten-gates",
+    what: "a daemon that restarts takes its gates for open",
+    foundBy: null,
+    edits: [
+      {
+        file: GATES,
+        from: "this.#deps.rules.load().then(names =>",
+        to: "Promise.resolve([]).then(names =>",
+      },
+    ],
+  },
+  {
+    name: "no-disarming",
+    what: "a late round silences the service",
+    foundBy: 15,
+    edits: [{ file: LEASE, from: "!gate.mustOpen && ", to: "" }],
+  },
+  {
+    name: "stop-while-armed",
+    what: "a daemon that stops in order leaves its gates limited",
+    foundBy: 15,
+    edits: [{ file: GATES, from: "one.askedAtMs < sinceMs", to: "true" }],
+  },
+];

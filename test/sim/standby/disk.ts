@@ -1,0 +1,122 @@
+import { sleep } from "../../../src/base/clock.ts";
+import { SwarmError } from "../../../src/base/errors.ts";
+import { remembered } from "../../../src/base/lookups.ts";
+import type { Answerers } from "../../../src/model/node/questions.ts";
+import type { RoundJob } from "../../../src/model/node/standby-work.ts";
+import type { LocalJob } from "../../../src/model/node/volume-work.ts";
+import { Jobs } from "../../../src/volumes/host/jobs.ts";
+import type { Chance } from "../chance.ts";
+import type { SimProcess } from "../process.ts";
+import type { Data, Ledger } from "./ledger.ts";
+
+const SIZE = { bytes: 2 ** 20, files: 10, changedAtMs: 1 };
+const ROOM = { bytes: 2 ** 40, files: 2 ** 20 };
+
+/** The connection of a round. */
+export interface Wire {
+  data: Data | null;
+  readonly isOpen: () => boolean;
+}
+
+/** The volumes and snapshots of a host: a model of src/standby/host, except for its gates. */
+export class Disk {
+  readonly volumes = new Map<string, { data: Data }>();
+  readonly rounds = new Map<string, Data>();
+  /** The longest time that it needs for a job. */
+  slowestMs = 1_000;
+  readonly #ledger: Ledger;
+  readonly #chance: Chance;
+  readonly #queues = new WeakMap<SimProcess, Jobs>();
+
+  constructor(ledger: Ledger, chance: Chance) {
+    this.#ledger = ledger;
+    this.#chance = chance;
+  }
+
+  answers(daemon: SimProcess): Partial<Answerers> {
+    const present = (names: readonly string[]) => names.filter(name => this.volumes.has(name));
+    const measured = { obstacle: "", isEmpty: false, size: SIZE, labels: {}, containers: [] };
+    return {
+      "mark-volumes": async () => ({}),
+      "find-volumes": async ({ names }) => ({
+        volumes: present(names).map(name => ({ name, changedAtMs: 1 })),
+      }),
+      "measure-volumes": async ({ names }) => ({
+        volumes: present(names).map(name => ({ name, ...measured })),
+        room: ROOM,
+        hasRsync: true,
+      }),
+      pool: async () => ({ rounds: [...this.rounds.keys()], pooled: "all", lack: "" }),
+      "volume-job": ({ id, start }, signal) => {
+        if (start !== undefined) this.#start(daemon, { id, stageId: "" }, () => this.#work(start));
+        return this.#jobsOf(daemon).report(id, signal);
+      },
+    };
+  }
+
+  transfer(daemon: SimProcess, job: RoundJob, wire: Wire): void {
+    const order = { id: job.id, stageId: job.standbyId };
+    this.#start(daemon, order, async signal => {
+      if (job.action === "send-round") {
+        const volume = this.#volume(job.names[0] ?? "", job.isLast);
+        for (const round of this.rounds.keys()) if (round !== job.parent) this.rounds.delete(round);
+        this.#ledger.write();
+        wire.data = volume.data;
+      }
+      do {
+        await sleep(daemon.clock, this.#chance.float(10, this.slowestMs / 2), signal);
+        if (!wire.isOpen()) throw new SwarmError("failed_precondition", "the stream broke");
+      } while (wire.data === null);
+      this.rounds.set(job.round, wire.data);
+    });
+  }
+
+  #jobsOf(daemon: SimProcess): Jobs {
+    return remembered(this.#queues, daemon, () => new Jobs(daemon.clock));
+  }
+
+  #start(
+    daemon: SimProcess,
+    order: { readonly id: string; readonly stageId: string },
+    work: (signal: AbortSignal) => void | Promise<void>,
+  ): void {
+    const run = async (signal: AbortSignal): Promise<void> => {
+      await sleep(daemon.clock, this.#chance.float(10, this.slowestMs / 2), signal);
+      await work(signal);
+    };
+    this.#jobsOf(daemon).start({ ...order, isInterruptible: true, run });
+  }
+
+  #volume(name: string, mustBeUnused: boolean): { data: Data } {
+    const volume = this.volumes.get(name);
+    if (volume === undefined) throw new SwarmError("not_found", `volume ${name} does not exist`);
+    if (mustBeUnused && [...this.#ledger.running].some(one => one.volume === volume))
+      throw new SwarmError("failed_precondition", `a container uses volume ${name}`);
+    return volume;
+  }
+
+  #setAside(name: string, keptAs: string | undefined): void {
+    if (!this.volumes.has(name)) return;
+    const volume = this.#volume(name, true);
+    if (keptAs !== undefined && this.volumes.has(keptAs))
+      throw new SwarmError("failed_precondition", `volume ${keptAs} exists`);
+    if (keptAs !== undefined) this.volumes.set(keptAs, volume);
+    this.volumes.delete(name);
+  }
+
+  #work(job: LocalJob): void {
+    if (job.action === "drop-rounds") for (const round of job.rounds) this.rounds.delete(round);
+    else if (job.action === "set-aside") this.#setAside(job.name, job.keptAs);
+    else if (job.action === "promote") {
+      const data = this.rounds.get(job.round);
+      if (data === undefined) throw new Error(MISSING_ROUND);
+      for (const { as, keptAs } of job.volumes) {
+        this.#setAside(as, keptAs);
+        this.volumes.set(as, { data });
+      }
+    } else if (job.action !== "flush" && job.action !== "discard")
+      throw new SwarmError("unimplemented", `${job.action} is not simulated`);
+  }
+}
+
+export const MISSING_ROUND = "the recorded round is missing";

@@ -1,0 +1,245 @@
+import { errorMessage } from "../../../src/base/errors.ts";
+import { SeededRng } from "../../../src/base/rng.ts";
+import { MS_PER_HOUR, NS_PER_S } from "../../../src/base/units.ts";
+import type { Standby } from "../../../src/model/state/standby-rows.ts";
+import { DRIVER_DEFAULTS } from "../../../src/raft/driver/options.ts";
+import { aCluster } from "../../support/rows.ts";
+import { Chance } from "../chance.ts";
+import { Cluster } from "../cluster.ts";
+import { GOOD_NETWORK } from "../network.ts";
+import { nodeOf, Operator } from "../operator.ts";
+import { drawPlan } from "../plan.ts";
+import { createService } from "../service-calls.ts";
+import { MISSING_ROUND } from "./disk.ts";
+import { FAULTS, type FaultName } from "./faults.ts";
+import { Ledger } from "./ledger.ts";
+import { Server, type Surroundings, VOLUME } from "./server.ts";
+
+const EPISODES = 3;
+const FAILOVER_MS = 60_000;
+/** A stalled round ends after five minutes. */
+const RECOVERY_MS = 8 * 60_000;
+const LONGEST_RUN_MS = 2 * MS_PER_HOUR;
+
+type Role = "home" | "standby" | "leader";
+type Single = readonly [FaultName, Role, maxMs: number];
+/** After these, the service must run elsewhere within a minute. */
+const FATAL: readonly FaultName[] = ["power-cut", "kill", "freeze", "cut-off", "deaf", "mute"];
+/** These must not silence it. */
+const HARMLESS: readonly Single[] = [
+  ["restart", "home", 60_000],
+  ["restart", "leader", 60_000],
+  ["kill", "home", 2_000],
+  ["kill", "leader", 2_000],
+  ["power-cut", "standby", 90_000],
+  ["freeze", "standby", 90_000],
+  ["slow-disk", "standby", 90_000],
+  ["slow-disk", "home", 90_000],
+  ["clock-jump", "leader", 60_000],
+  ["task-exit", "home", 0],
+  ["move", "home", 0],
+];
+
+/** These make the leader disarm and arm. */
+const UNSETTLING: readonly FaultName[] = ["task-exit", "late-orders", "late-nft", "slow-disk"];
+
+/** One service with a standby, under faults. */
+export class Life implements Surroundings {
+  readonly cluster: Cluster;
+  readonly chance: Chance;
+  readonly ledger: Ledger;
+  readonly servers: readonly Server[];
+
+  constructor(seed: number, isTraced: boolean) {
+    const chance = new Chance(new SeededRng(seed));
+    const plan = {
+      ...drawPlan(chance),
+      managers: chance.pick([3, 3, 3, 3, 3, 5]),
+      spares: 0,
+      workers: 0,
+      // Raft has its own simulation, and longer ticks save time.
+      tuning: { ...DRIVER_DEFAULTS, tickMs: 1_000, heartbeatTicks: 1, electionTicks: 3 },
+      network: GOOD_NETWORK,
+      disk: { syncMs: chance.logUniform(1, 50), stallRate: 0, stallMs: 0, errorRate: 0 },
+    };
+    this.chance = chance;
+    this.cluster = new Cluster({
+      seed,
+      plan,
+      trace: { full: isTraced, maxLines: Number.MAX_SAFE_INTEGER },
+    });
+    this.ledger = new Ledger(this.cluster);
+    this.ledger.mayLose = () => this.#hasFailedOver();
+    this.servers = this.cluster.managers.map(host => new Server(host, this));
+  }
+
+  async run(): Promise<void> {
+    const { world, witness } = this.cluster;
+    let isOver = false;
+    world.after(0, async () => {
+      await this.#live().catch((error: unknown) => witness.fail("liveness", errorMessage(error)));
+      isOver = true;
+    });
+    await world.run(LONGEST_RUN_MS, () => isOver || world.spins || witness.violation !== null);
+    if (!isOver) witness.fail("liveness", "the run does not end");
+  }
+
+  async #live(): Promise<void> {
+    await this.#found();
+    for (let episode = 0; episode < EPISODES; episode += 1) {
+      await this.#untilArmed();
+      await this.cluster.world.sleep(this.chance.float(0, 10_000));
+      await this.chance.pick([this.#fatal, this.#harmless, this.#storm, this.#ambush]).call(this);
+    }
+    await this.#untilArmed();
+    const kept = this.servers.flatMap(({ disk }) =>
+      [...disk.volumes.values()].map(({ data }) => data),
+    );
+    if (!this.ledger.lost.every(data => kept.includes(data)))
+      this.cluster.witness.fail(
+        "lost-writes-stay",
+        "no volume has the writes that a failover has lost",
+      );
+  }
+
+  async #found(): Promise<void> {
+    const { cluster } = this;
+    const operator = new Operator(cluster);
+    const [first] = cluster.managers;
+    if (first === undefined) throw new Error("a plan has managers");
+    first.provision(cluster.newRaftId());
+    first.start("bootstrap");
+    await operator.submit([{ op: "create", table: "cluster", row: aCluster() }, nodeOf(first)]);
+    for (const host of cluster.managers) await operator.join(host);
+    await cluster.world.sleep(5_000);
+    const Mounts = [{ Type: "volume", Source: VOLUME, Target: "/data" } as const];
+    const spec = {
+      Name: "db",
+      Labels: { "swarmd.data": "standby" },
+      TaskTemplate: { ContainerSpec: { Image: "db", Mounts }, RestartPolicy: { Delay: NS_PER_S } },
+      Mode: { Replicated: { Replicas: this.chance.pick([1, 1, 2]) } },
+    };
+    await cluster.ask(first, manager => createService(manager, "db", spec));
+  }
+
+  get #row(): Standby | undefined {
+    return this.cluster.leader?.manager?.store.view.table("standbys").unordered()[0];
+  }
+
+  /** Any manager may be the first to know it. */
+  #hasFailedOver(): boolean {
+    const views = this.cluster.managers.flatMap(({ manager }) => manager?.store.view ?? []);
+    const [newest] = views.sort((a, b) => b.index - a.index);
+    const failovers = newest
+      ?.table("standbys")
+      .unordered()
+      .flatMap(({ failover }) => failover ?? []);
+    return (failovers?.length ?? 0) > 0;
+  }
+
+  #serverOf(role: Role): Server {
+    const row = this.#row;
+    const ids = {
+      home: row?.homeId,
+      standby: row?.copy?.nodeId,
+      leader: this.cluster.leader?.nodeId,
+    };
+    return (
+      this.servers.find(({ host }) => host.nodeId === ids[role]) ?? this.chance.pick(this.servers)
+    );
+  }
+
+  async #inject(name: FaultName, role: Role, during: () => Promise<unknown>): Promise<void> {
+    const server = this.#serverOf(role);
+    this.cluster.trace.note(`FAULT ${name} on ${server.host.name}, the ${role}`);
+    const undo = await FAULTS[name](server, this);
+    await during();
+    this.cluster.trace.note(`FAULT ${name} on ${server.host.name} ends`);
+    undo();
+  }
+
+  async #fatal(): Promise<void> {
+    const { name } = this.#serverOf("home").host;
+    await this.#inject(this.chance.pick(FATAL), "home", async () => {
+      const isBack = (): boolean => this.ledger.open.some(({ host }) => host !== name);
+      if (!(await this.#within(FAILOVER_MS, isBack)))
+        this.cluster.witness.fail("fails-over", `nothing has taken over from ${name}`);
+      await this.cluster.world.sleep(this.chance.float(0, 20_000));
+    });
+  }
+
+  async #harmless(): Promise<void> {
+    const { ledger, cluster } = this;
+    const [name, role, maxMs] = this.chance.pick(HARMLESS);
+    ledger.write();
+    const [silentMs, losses] = [ledger.silentMs, ledger.lost.length];
+    await this.#inject(name, role, () => cluster.world.sleep(this.chance.float(0, maxMs)));
+    await cluster.world.sleep(40_000);
+    ledger.write();
+    if (ledger.silentMs > silentMs || ledger.lost.length > losses)
+      cluster.witness.fail(
+        "no-needless-silence",
+        `${name} of the ${role} has silenced the service`,
+      );
+  }
+
+  async #storm(): Promise<void> {
+    const { chance, cluster } = this;
+    const one = async (): Promise<void> => {
+      await cluster.world.sleep(chance.float(0, 45_000));
+      const name = chance.pick(Object.keys(FAULTS) as FaultName[]);
+      const role = chance.pick<Role>(["home", "home", "home", "standby", "leader"]);
+      await this.#inject(name, role, () => cluster.world.sleep(chance.logUniform(2_000, 90_000)));
+    };
+    await Promise.all(Array.from({ length: chance.int(2, 7) }, one));
+    // Orders may still be on their way.
+    await cluster.world.sleep(60_000);
+  }
+
+  /** Cuts the home off just after a change of the row or of its containers. Chance seldom meets that moment. */
+  async #ambush(): Promise<void> {
+    const { chance, cluster, ledger } = this;
+    const now = (): string =>
+      JSON.stringify([this.#row?.isArmed, this.#row?.copy?.round, ledger.running.size]);
+    const strike = async (): Promise<void> => {
+      for (let changes = chance.int(1, 4); changes > 0; changes -= 1) {
+        const before = now();
+        await this.#within(FAILOVER_MS, () => now() !== before, 50);
+      }
+      await this.#inject("cut-off", "home", () => cluster.world.sleep(FAILOVER_MS));
+    };
+    await this.#inject(chance.pick(UNSETTLING), "home", strike);
+    await cluster.world.sleep(60_000);
+  }
+
+  /** The hour without failovers after one is skipped, by setting all clocks forward. */
+  async #untilArmed(): Promise<void> {
+    const { cluster, ledger } = this;
+    const isArmed = (): boolean => {
+      const row = this.#row;
+      const moves = cluster.leader?.manager?.store.view.table("moves").unordered() ?? [];
+      if (moves.some(({ message }) => message.includes(MISSING_ROUND)))
+        cluster.witness.fail("rounds-stay", MISSING_ROUND);
+      const nowMs = cluster.leader?.process?.clock.nowMs() ?? 0;
+      const isResting =
+        row?.failover !== undefined && Math.abs(nowMs - row.failover.atMs) < 4 * MS_PER_HOUR;
+      for (const { process } of isResting ? cluster.managers : [])
+        if (process) process.skewMs += 9 * MS_PER_HOUR;
+      const isTidy = row?.failover === undefined || row.failover.keptAs !== undefined;
+      return row?.isArmed === true && isTidy && ledger.open.length > 0;
+    };
+    // Twice in a row, with rounds between.
+    for (let sinceMs = 0, waitedMs = 0; sinceMs < 12_000; waitedMs += 1_000) {
+      if (waitedMs > RECOVERY_MS)
+        throw new Error(`the standby is not armed: ${JSON.stringify(this.#row)}`);
+      await cluster.world.sleep(1_000);
+      sinceMs = isArmed() ? sinceMs + 1_000 : 0;
+    }
+  }
+
+  async #within(limitMs: number, isSo: () => boolean, stepMs = 1_000): Promise<boolean> {
+    for (let waitedMs = 0; waitedMs < limitMs && !isSo(); waitedMs += stepMs)
+      await this.cluster.world.sleep(stepMs);
+    return isSo();
+  }
+}
