@@ -27,7 +27,7 @@ export const CI_E2E = [
   ...SHORT_E2E,
   ...[
     ...["attention", "bucket", "bucket-drill", "clients", "compose", "databases", "disks", "moves"],
-    ...["overlay-encrypted", "overlay-faults", "recovery", "services", "up", "upgrade"],
+    ...["overlay-encrypted", "overlay-faults", "recovery", "services", "standby", "up", "upgrade"],
   ].map(name => `test/e2e/${name}.test.ts`),
 ].sort();
 

@@ -123,6 +123,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchReach(process.argv.slice(3));
     },
   },
+  standby: {
+    what: "three managers: PostgreSQL with a standby, its commits and ten power cuts",
+    load: async () => {
+      const { benchStandby } = await import("./standby.ts");
+      process.exitCode = await benchStandby(process.argv.slice(3));
+    },
+  },
   snapshot: {
     what: "three members with 200 MB of state: how long a snapshot holds the event loop",
     load: () => import("./snapshot.ts"),

@@ -9,6 +9,8 @@ export interface ChaosOptions {
   readonly edge: boolean;
   /** Whether to play the life of a compose project instead. */
   readonly project: boolean;
+  /** Whether the project's database has a standby. */
+  readonly standby: boolean;
   /** The only rounds of that life to play. Empty: all, until the time is up. */
   readonly rounds: readonly number[];
 }
@@ -18,12 +20,13 @@ export const DEFAULT_SEED = 1;
 const MAX_MINUTES = 24 * 60;
 const MAX_SEED = 0xffff_ffff;
 
-export const USAGE = `usage: npm run chaos -- [--minutes N] [--seed S] [--keep] [--edge | --project [--rounds A,B]]
+export const USAGE = `usage: npm run chaos -- [--minutes N] [--seed S] [--keep] [--edge | --project [--standby] [--rounds A,B]]
   --minutes N   how long faults go on (default ${DEFAULT_MINUTES}; fractions are fine)
   --seed S      0..${MAX_SEED} (default ${DEFAULT_SEED}); the same seed chooses the same faults and requests
   --keep        leave the lab up and the records in .chaos/S, whatever comes out
   --edge        watch long connections to host names, while hosts and tasks fail in a fixed order
   --project     two users deploy, move and restore a compose project, while visitors write to it
+  --standby     its database has a standby, and loses its host more often
   --rounds A,B  play only these rounds of the seed, however long they take`;
 
 /** Throws an Error that names the wrong argument. */
@@ -34,6 +37,7 @@ export function parseChaosArgs(args: readonly string[]): ChaosOptions {
     keep: false,
     edge: false,
     project: false,
+    standby: false,
     rounds: [],
   };
   const rest = [...args];
@@ -41,11 +45,13 @@ export function parseChaosArgs(args: readonly string[]): ChaosOptions {
     if (flag === "--keep") options = { ...options, keep: true };
     else if (flag === "--edge") options = { ...options, edge: true };
     else if (flag === "--project") options = { ...options, project: true };
+    else if (flag === "--standby") options = { ...options, standby: true };
     else if (flag === "--rounds") options = { ...options, rounds: roundsOf(rest.shift()) };
     else if (flag === "--minutes") options = { ...options, minutes: minutesOf(rest.shift()) };
     else if (flag === "--seed") options = { ...options, seed: seedOf(rest.shift()) };
     else throw new Error(`unknown argument "${flag}"`);
   }
+  if (options.standby && !options.project) throw new Error("--standby needs --project");
   return options;
 }
 

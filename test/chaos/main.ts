@@ -144,9 +144,10 @@ async function report(
   return EXIT_FAILURE;
 }
 
-function failureAdvice(dir: string, { minutes, seed, project }: ChaosOptions): string {
+function failureAdvice(dir: string, { minutes, seed, project, standby }: ChaosOptions): string {
+  const mode = `${project ? " --project" : ""}${standby ? " --standby" : ""}`;
   return (
-    `seed ${seed}; again: npm run chaos --${project ? " --project" : ""} --minutes ${minutes} --seed ${seed}\n` +
+    `seed ${seed}; again: npm run chaos --${mode} --minutes ${minutes} --seed ${seed}\n` +
     `logs and history: ${dir}`
   );
 }

@@ -44,6 +44,8 @@ export interface DemoLab {
   clientCommand(command: readonly string[]): string[];
   /** Whether hosts can serve host names: they have the ports 80 and 443, and HAProxy. */
   readonly hasEdge: boolean;
+  /** Gives these hosts the image of a program. Throws if this machine cannot make it. */
+  addImage(program: Program, hosts: readonly string[]): Promise<void>;
   /** What to try on the cluster, the last one ends it. */
   readonly commands: readonly string[];
 }
@@ -87,6 +89,12 @@ export function realLab({
     host: name => lab.host(name),
     clientCommand: words => lab.clientCommand(words),
     hasEdge: isInstalled("haproxy") && isInstalled("openssl"),
+    addImage: (program, hosts) =>
+      importProgram(
+        program,
+        hosts.map(name => lab.host(name)),
+        [program],
+      ),
     commands: [
       command("exec m1 -- swarmd node ls"),
       command(`exec m1 -- swarmd service ps ${service}`),
@@ -114,6 +122,7 @@ export function processLab(): DemoLab {
     host: name => lab.host(name),
     clientCommand: words => [...words],
     hasEdge: false,
+    addImage: () => Promise.reject(new Error("it needs real hosts")),
     commands: [
       `export SWARMD_HOST=unix://${join(runDirOf(lab.dir, "m1"), "swarmd.sock")}`,
       "node dist/swarmd.js node ls",

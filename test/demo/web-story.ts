@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { must, run } from "../lab/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { countRestarts, takeCensus } from "./census.ts";
+import { DATABASE_STEP, loseDatabaseHost } from "./database-step.ts";
 import { explainFailures, type Results, summaryOf } from "./results.ts";
 import { STEP_TIMEOUT_MS, type Stage, type Story, seconds } from "./stage.ts";
 import type { Traffic } from "./traffic.ts";
@@ -12,7 +13,7 @@ const SERVICE = "web";
 export const WEB_STORY: Story = {
   service: SERVICE,
   programs: [],
-  steps: ["deploy", "scale", "update", "power off", "power on", "host name"],
+  steps: ["deploy", "scale", "update", "power off", "power on", "host name", DATABASE_STEP],
   client: "client.ts",
   play: (stage, traffic) => new WebStory(stage, traffic).play(),
 };
@@ -59,7 +60,8 @@ class WebStory {
       hostOf: task => watcher.hostOf(task),
       outages,
     });
-    return summaryOf(this.#results, totals, causes);
+    const summary = summaryOf(this.#results, totals, causes);
+    return [...summary, ...(await loseDatabaseHost(this.#stage))];
   }
 
   async #deploy(): Promise<void> {

@@ -17,21 +17,29 @@ export interface Edits {
   readonly database: string;
   readonly mount: string;
   readonly token: string;
+  /** The label `swarmd.data` of the database. */
+  readonly data: string;
 }
 
 /** One user's copy of the project. Nobody merges, so each deployment undoes the other user's edits. */
 export class Checkout {
   readonly dir: string;
-  edits: Edits = { version: "", database: DATABASES[0], mount: MOUNTS[0], token: "first" };
+  edits: Edits = {
+    version: "",
+    database: DATABASES[0],
+    mount: MOUNTS[0],
+    token: "first",
+    data: "keep",
+  };
 
   private constructor(dir: string) {
     this.dir = dir;
   }
 
-  static async create(dir: string): Promise<Checkout> {
+  static async create(dir: string, data: string): Promise<Checkout> {
     await cp(SHOP, dir, { recursive: true });
     const checkout = new Checkout(dir);
-    await checkout.edit({ version: "good-0" });
+    await checkout.edit({ version: "good-0", data });
     return checkout;
   }
 

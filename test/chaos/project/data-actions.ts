@@ -56,13 +56,21 @@ function listedTimes({ world }: User, store: Store): Promise<readonly number[]> 
   return eventually(list, { what: `the backups of ${store} are listed`, ...PATIENT });
 }
 
-/** Follows the advice `swarmd volume restore VOLUME`, if `status` has it, for this host or any. Returns whether it had. */
+/** Follows the advice to promote a standby or restore a volume, for this host or any. False if there was none. */
 export async function restoreLost(user: User, host = ""): Promise<boolean> {
   const { world } = user;
   const problems = (await problemsOf(world)).filter(
     ({ text }) => host === "" || text.includes(` ${host} `),
   );
   const advice = problems.map(({ command }) => command);
+  const promotion = (await problemsOf(world)).find(({ command }) =>
+    command.includes("volume use --force"),
+  );
+  if (promotion !== undefined) {
+    world.promotedAtMs = Date.now();
+    await swarmd(user, promotion.command.split(" ").slice(1), homes(["postgres"], null));
+    return true;
+  }
   for (const stores of GROUPS) {
     const volume = stores
       .map(store => world.volume(store))

@@ -7,9 +7,12 @@ import { pause } from "../pause.ts";
 import { setClock } from "./clock.ts";
 import type { Span } from "./core/history.ts";
 import type { Fault, FaultKind } from "./core/plan.ts";
+import { homeFacts } from "./observe.ts";
 import { NEVER } from "./user.ts";
 import { BUCKET_FOLDER, type World } from "./world.ts";
 
+/** Long enough for a failover. */
+const FAILOVER_MS = 50_000;
 const JUMP_MS = 3 * 3_600_000;
 /** `fallocate` leaves the last blocks. */
 const FILL = `fallocate -l $(($(df -k --output=avail "$1" | tail -n 1) - 4096))K "$1/filler"; ! cat /dev/zero >>"$1/filler"`;
@@ -18,6 +21,8 @@ interface Scene {
   readonly world: World;
   readonly chance: Chance;
   readonly leader: string | undefined;
+  /** The host that the fault must hit, if any. */
+  readonly victim: string | undefined;
   /** Says where the fault is, and resolves when it should end. */
   readonly last: (where: string) => Promise<void>;
 }
@@ -25,10 +30,10 @@ interface Scene {
 type Act = (host: LabHost) => Promise<unknown>;
 
 function onHost(
-  { world, chance, last }: Scene,
+  { world, chance, last, victim }: Scene,
   begin: Act,
   end: Act,
-  name?: string,
+  name = victim,
 ): Promise<void> {
   const host = world.sound.find(one => one.name === name) ?? chance.pick(world.sound);
   return world.claim(host, async () => {
@@ -118,13 +123,15 @@ export async function inject(
   nodes: readonly NodeView[],
 ): Promise<Span> {
   const leader = nodes.find(node => node.ManagerStatus?.Leader)?.Description?.Hostname;
+  const isLoss = world.hasStandby && (kind === "power-cut" || kind === "cut-off");
+  const victim = isLoss ? (await homeFacts(world))["home of postgres"] : undefined;
   await pause(afterMs, NEVER);
   const startMs = Date.now();
   const last = async (where: string): Promise<void> => {
     world.say(`FAULT ${kind}: ${where}`);
-    await pause(forMs, NEVER);
+    await pause(isLoss ? forMs + FAILOVER_MS : forMs, NEVER);
     world.say(`FAULT ${kind} ends`);
   };
-  await INJECTIONS[kind]({ world, chance: new Chance(new SeededRng(seed)), leader, last });
+  await INJECTIONS[kind]({ world, chance: new Chance(new SeededRng(seed)), leader, victim, last });
   return { startMs, endMs: Date.now() };
 }

@@ -25,6 +25,7 @@ import type {
 import { FOREIGN_RECORD, hasAction } from "./core/history.ts";
 import { type Round, roundText, type Step } from "./core/plan.ts";
 import { DATA_ACTIONS, restoreLost } from "./data-actions.ts";
+import { noteFailover } from "./failovers.ts";
 import { inject } from "./faults.ts";
 import { leftoversOfProject, leftoversOfWork } from "./leftovers.ts";
 import { checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
@@ -204,6 +205,9 @@ export class Life {
   async #settle(): Promise<void> {
     const world = this.#world;
     await eventually(() => checkAtRest(world), { what: "the cluster is at rest", ...PATIENT });
+    await eventually(() => noteFailover(world).then(() => true), {
+      what: "the volumes are listed",
+    });
     const sinceMs = Date.now();
     for (const restore of world.restores.splice(0))
       this.#restores.push({ ...restore, endMs: Math.min(restore.endMs, sinceMs) });
@@ -233,7 +237,8 @@ export class Life {
     await restoreLost(owner);
     const problems = await problemsOf(this.#world);
     for (const { command } of problems) {
-      if (command.startsWith("swarmd volume use")) await swarmd(owner, command.split(" ").slice(1));
+      if (/^swarmd volume (use|rm) /.test(command))
+        await swarmd(owner, command.split(" ").slice(1));
     }
     if (problems.some(({ kind }) => kind === "release" || kind === "update")) await deploy(owner);
     if (problems.some(({ kind }) => kind === "backup")) await swarmd(owner, ["bucket", "backup"]);
@@ -242,8 +247,8 @@ export class Life {
 
   async #watchStatus(signal: AbortSignal): Promise<void> {
     for (; !signal.aborted; await pause(3_000, signal)) {
-      await problemsOf(this.#world).then(
-        problems =>
+      await Promise.all([problemsOf(this.#world), noteFailover(this.#world)]).then(
+        ([problems]) =>
           this.#statuses.push({ atMs: Date.now(), problems: problems.map(({ key }) => key) }),
         (error: unknown) => this.#world.say(`status does not answer: ${errorMessage(error)}`),
       );

@@ -21,7 +21,7 @@ import { DISK_MB, World } from "./world.ts";
  */
 
 const [labDir, recordsDir = "", ...flags] = process.argv.slice(2);
-const { minutes, seed, rounds } = parseChaosArgs(flags);
+const { minutes, seed, rounds, standby } = parseChaosArgs(flags);
 const ADDR = clientAddr(DEFAULT_NETWORK);
 const originMs = Date.now();
 
@@ -35,7 +35,7 @@ async function prepare(lab: Lab): Promise<Life> {
     dir: join(lab.dir, "s3"),
     command: words => [...words],
   });
-  const world = new World(lab, await FaultyS3.start(s3.address, ADDR), say);
+  const world = new World(lab, await FaultyS3.start(s3.address, ADDR), say, standby);
   const { hosts, builder, spare } = world;
   await Promise.all([
     builder.stop(),
@@ -45,7 +45,8 @@ async function prepare(lab: Lab): Promise<Life> {
     ...hosts.flatMap(host => [host.useOwnDisk(DISK_MB), lab.partition(host.name, spare.name)]),
   ]);
   await formCluster(hosts);
-  const checkout = (name: string) => Checkout.create(join(lab.dir, name, "shop"));
+  const checkout = (name: string) =>
+    Checkout.create(join(lab.dir, name, "shop"), standby ? "standby" : "keep");
   return new Life(world, [await checkout("first"), await checkout("second")], s3);
 }
 

@@ -34,6 +34,11 @@ export class World {
   /** For drills. It is off between them. */
   readonly spare: LabHost;
   readonly recoveryFile: string;
+  readonly hasStandby: boolean;
+  /** The times of the known ones. */
+  readonly failovers = new Set<number>();
+  /** When a user last promoted the standby. */
+  promotedAtMs = 0;
   readonly running = new Set<ChildProcess>();
   readonly jumps: Jump[] = [];
   readonly backups: Backup[] = [];
@@ -43,7 +48,8 @@ export class World {
   readonly #claimed = new Set<LabHost>();
   readonly #volumes = new Map<Store | undefined, string>();
 
-  constructor(lab: Lab, bucket: FaultyS3, say: (text: string) => void) {
+  constructor(lab: Lab, bucket: FaultyS3, say: (text: string) => void, hasStandby: boolean) {
+    this.hasStandby = hasStandby;
     this.lab = lab;
     this.bucket = bucket;
     this.say = say;

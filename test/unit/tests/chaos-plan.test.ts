@@ -257,6 +257,7 @@ t.test("command line", async t => {
     keep: false,
     edge: false,
     project: false,
+    standby: false,
     rounds: [],
   });
   t.same(parseChaosArgs(["--minutes", "0.5", "--seed", "42", "--keep"]), {
@@ -265,6 +266,7 @@ t.test("command line", async t => {
     keep: true,
     edge: false,
     project: false,
+    standby: false,
     rounds: [],
   });
   t.match(parseChaosArgs(["--edge"]), { edge: true });

@@ -57,7 +57,7 @@ services:
     environment: { POSTGRES_PASSWORD: secret }
     networks: { default: { aliases: [pg] } }
     volumes: ["db:/var/lib/postgresql/data"]
-    labels: *backups
+    labels: { <<: *backups, swarmd.data: "@data@" }
 
 volumes: { db: {} }
 secrets: { token: { file: token } }

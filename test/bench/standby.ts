@@ -1,0 +1,219 @@
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { MS_PER_S } from "../../src/base/units.ts";
+import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import { ROUND_MS } from "../../src/model/volumes/standbys.ts";
+import { Lab, type LabHost } from "../lab/lab.ts";
+import { importProgram } from "../lab/programs.ts";
+import { buildSwarmd } from "../support/build.ts";
+import { api, untilRunning } from "../support/e2e.ts";
+import { eventually } from "../support/eventually.ts";
+import { missingIn, NumberedWriter, untilStandby } from "../support/standbys.ts";
+import { loadNow, readMachine } from "./cluster/machine.ts";
+import { quantile } from "./cluster/samples.ts";
+
+const LAB_DIR = join(tmpdir(), "swarmd-standby-bench");
+const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts] [--cuts N] [--minutes N] [--gb N]
+
+Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby.
+
+  commits       pgbench in turn with the same database with swarmd.data=keep, and the pause of a move
+  rounds        how long rounds take at 100 transactions a second
+  cuts          the host loses power while a client on another one writes twice a second
+
+  --only LIST   these parts (commits,cuts)
+  --cuts N      power cuts (10)
+  --minutes N   length of the part rounds (60)
+  --gb N        size of its database (1)
+  --lab DIR     directory of the lab it makes and removes (${LAB_DIR})
+`;
+const LONG = { timeoutMs: 7_200_000 };
+const TURNS = 5;
+/** Each turn meets one round. */
+const TURN_S = ROUND_MS / MS_PER_S;
+const SCALE_PER_GB = 68;
+const CLIENT = "env PGPASSWORD=x PGCONNECT_TIMEOUT=2 psql -U postgres -At";
+
+/** Runs the benchmark; returns the exit code. */
+export async function benchStandby(argv: readonly string[]): Promise<number> {
+  const { values } = parseArgs({
+    args: [...argv],
+    options: {
+      only: { type: "string", default: "commits,cuts" },
+      cuts: { type: "string", default: "10" },
+      minutes: { type: "string", default: "60" },
+      gb: { type: "string", default: "1" },
+      lab: { type: "string", default: LAB_DIR },
+      help: { type: "boolean", short: "h", default: false },
+    },
+  });
+  const parts: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
+    commits,
+    rounds: lab => rounds(lab, Number(values.gb), Number(values.minutes)),
+    cuts: lab => cuts(lab, Number(values.cuts)),
+  };
+  const chosen = values.only.split(",").map(name => parts[name]);
+  if (values.help || chosen.includes(undefined)) {
+    console.log(HELP);
+    return values.help ? 0 : 2;
+  }
+  const lab = Lab.open(values.lab);
+  await lab.down();
+  try {
+    await lab.up({ managers: 3, workers: 0, swarmdBin: await buildSwarmd() });
+    await importProgram("postgres", lab.hosts(), ["postgres"]);
+    console.log(Object.values(await readMachine("of the lab")).join("; "));
+    for (const part of chosen) await part?.(lab);
+  } finally {
+    await lab.down();
+  }
+  return 0;
+}
+
+function summary(values: readonly number[], digits: number): string {
+  const [least, median, most] = [0, 0.5, 1].map(share => quantile(values, share).toFixed(digits));
+  return `median ${median} (${least} to ${most})`;
+}
+
+/** On m2 or m3, so that m1 can run the clients. */
+async function createDatabase(
+  lab: Lab,
+  name: string,
+  data: string,
+  ...flags: string[]
+): Promise<void> {
+  await lab
+    .host("m1")
+    .swarmd(
+      [
+        ...["service", "create", "--name", name, "--no-resolve-image", ...flags],
+        ...["--label", `swarmd.data=${data}`, "--constraint", "node.hostname!=m1"],
+        ...["--mount", `source=${name},target=/var/lib/postgresql/data`, "--restart-delay", "0s"],
+        ...["--env", "POSTGRES_PASSWORD=x", "--env", "PGUSER=postgres", "postgres"],
+      ],
+      LONG,
+    );
+  const isReady = () => inDatabase(lab, name, "pg_isready", "-h", "127.0.0.1");
+  await eventually(isReady, { what: `${name} is ready`, ...LONG, everyMs: 500 });
+}
+
+async function inDatabase(lab: Lab, name: string, ...command: string[]): Promise<string> {
+  await untilRunning(lab.host("m1"), name, 1);
+  return lab.host("m1").swarmd(["exec", `${name}.1`, ...command], LONG);
+}
+
+function writerOn(host: LabHost): Promise<NumberedWriter> {
+  const sql = "CREATE TABLE IF NOT EXISTS r (n int); INSERT INTO r VALUES ($n)";
+  return NumberedWriter.start(host, {
+    image: "postgres",
+    write: `timeout 3 ${CLIENT} -h ${host.addr} -c "${sql}"`,
+  });
+}
+
+async function commits(lab: Lab): Promise<void> {
+  const m1 = lab.host("m1");
+  for (const data of ["keep", "standby"]) {
+    await createDatabase(lab, data, data);
+    await inDatabase(lab, data, "pgbench", "--initialize", "--quiet", "--scale=10");
+  }
+  await untilStandby(lab, m1, "standby");
+  const rateOf = async (name: string, clients: number): Promise<number> => {
+    const output = await inDatabase(lab, name, "pgbench", "-n", `-c${clients}`, `-T${TURN_S}`);
+    return Number(/tps = ([\d.]+)/.exec(output)?.[1]);
+  };
+  for (const clients of [1, 8]) {
+    const [kept, pooled]: [number[], number[]] = [[], []];
+    for (let turn = 0; turn < TURNS; turn += 1) {
+      // The last round of the standby must not slow the other database.
+      await untilStandby(lab, m1, "standby", () => true);
+      kept.push(await rateOf("keep", clients));
+      pooled.push(await rateOf("standby", clients));
+    }
+    const ratios = pooled.map((rate, i) => rate / (kept[i] ?? 0));
+    console.log(
+      `commits a second, ${clients} clients: standby ${summary(pooled, 0)}, keep ${summary(kept, 0)}, ratio ${summary(ratios, 2)}; ${loadNow()}`,
+    );
+  }
+  const pauses: number[] = [];
+  for (let turn = 0; turn < TURNS; turn += 1) {
+    const [before] = await untilRunning(m1, "standby", 1);
+    await m1.swarmd(["volume", "move", "--yes", "standby"], LONG);
+    const [after] = await untilRunning(m1, "standby", 1);
+    const ended = await api<{ Status: { Timestamp: string } }>(m1, "GET", `/tasks/${before?.ID}`);
+    pauses.push(
+      (Date.parse(after?.Status.Timestamp ?? "") - Date.parse(ended.Status.Timestamp)) / MS_PER_S,
+    );
+  }
+  console.log(`move to the standby, seconds without a container: ${summary(pauses, 2)}`);
+  await m1.swarmd(["service", "rm", "keep", "standby"]);
+}
+
+async function rounds(lab: Lab, gb: number, minutes: number): Promise<void> {
+  const m1 = lab.host("m1");
+  await createDatabase(lab, "large", "standby");
+  await inDatabase(
+    lab,
+    "large",
+    "pgbench",
+    "--initialize",
+    "--quiet",
+    `--scale=${Math.ceil(gb * SCALE_PER_GB)}`,
+  );
+  await untilStandby(lab, m1, "large");
+  const seconds = new Map<number, number>();
+  let [isOver, looks, unarmed] = [false, 0, 0];
+  const load = inDatabase(
+    lab,
+    "large",
+    "pgbench",
+    "-n",
+    "-c8",
+    "-R100",
+    `-T${minutes * 60}`,
+  ).finally(() => {
+    isOver = true;
+  });
+  const startMs = Date.now();
+  const look = async (): Promise<boolean> => {
+    const volumes = await api<VolumeView[]>(m1, "GET", "/swarmd/v1/volumes");
+    const { atMs = 0, isArmed } = volumes.find(({ name }) => name === "large")?.standby ?? {};
+    if (atMs > startMs && !seconds.has(atMs)) seconds.set(atMs, (Date.now() - atMs) / MS_PER_S);
+    looks += 1;
+    unarmed += Number(!isArmed);
+    return isOver;
+  };
+  await eventually(look, { what: "the load ends", ...LONG, everyMs: 250 });
+  const times = [...seconds.values()];
+  const late = times.filter(time => time > TURN_S).length;
+  console.log(
+    `${times.length} rounds of ${gb} GB at ${/tps = (\d+)/.exec(await load)?.[1]} transactions a second: ${summary(times, 1)} s, ${late} above ${TURN_S} s, not armed for ${((100 * unarmed) / looks).toFixed(1)} % of the time; ${loadNow()}`,
+  );
+  await m1.swarmd(["service", "rm", "large"]);
+}
+
+/** Each cut has a new database, because one fails over by itself only once in an hour. */
+async function cuts(lab: Lab, count: number): Promise<void> {
+  const m1 = lab.host("m1");
+  const [outages, losses]: [number[], number[]] = [[], []];
+  for (let cut = 0; cut < count; cut += 1) {
+    const name = `db${cut}`;
+    await createDatabase(lab, name, "standby", "--publish", "5432:5432");
+    const writer = await writerOn(m1);
+    await writer.next();
+    const { home } = await untilStandby(lab, m1, name);
+    // The cuts are spread evenly over the time between two rounds.
+    await writer.next(Date.now() + ((cut + 0.5) / count) * ROUND_MS - MS_PER_S);
+    const cutMs = Date.now();
+    await home.poweroff();
+    const { atMs } = await writer.next(Date.now() + MS_PER_S);
+    await writer.stop();
+    const present = await inDatabase(lab, name, "psql", "-Atc", "SELECT n FROM r");
+    const [first] = missingIn(present, await writer.acknowledged());
+    outages.push((atMs - cutMs) / MS_PER_S);
+    losses.push(Math.max(0, cutMs - (first?.atMs ?? cutMs)) / MS_PER_S);
+    await Promise.all([home.poweron(), m1.swarmd(["service", "rm", name], LONG)]);
+  }
+  console.log(`${count} power cuts, seconds until a write succeeds: ${summary(outages, 1)}`);
+  console.log(`seconds of writes lost: ${summary(losses, 1)}; ${loadNow()}`);
+}
