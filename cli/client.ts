@@ -22,7 +22,7 @@ import {
 } from "../src/model/api/answer-notes.ts";
 import { fieldsOf, jsonOf } from "../src/model/api/untrusted.ts";
 import type { ClientTls, TcpAddress } from "./access/tls.ts";
-import { CliError } from "./errors.ts";
+import { CliError, isBrokenOff, unanswered } from "./errors.ts";
 import { managersHint, ownCommands, socketRemedy, thisMachine } from "./remedies.ts";
 import { parseSshHost, type SshHost } from "./ssh/address.ts";
 import type { ReachedSocket } from "./ssh/reach.ts";
@@ -327,7 +327,10 @@ export class ApiClient {
         },
         resolve,
       );
-      outgoing.on("error", error => reject(this.#explain(error)));
+      outgoing.on("error", error => {
+        const explained = this.#explain(error);
+        reject(isBrokenOff(error) ? unanswered(method, explained) : explained);
+      });
       if (options.stream === undefined) outgoing.end(body);
       else sendStream(options.stream, outgoing, reject);
     });

@@ -30,9 +30,18 @@ export function isBrokenOff(error: unknown): boolean {
   return error instanceof Error && "code" in error && BROKEN_OFF.has(error.code);
 }
 
+/** The error of a request whose answer was lost. Such a request may have changed something. */
+export function unanswered(method: string, error: Error): Error {
+  return method === "GET" ? error : Object.assign(error, { isInDoubt: true });
+}
+
 /** The message for an error that ends a command. */
 export function faultText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  if (!isBrokenOff(error)) return error.message;
-  return `the connection was lost (${error.message}): the daemon has stopped, or a node is down`;
+  const text = isBrokenOff(error)
+    ? `the connection was lost (${error.message}): the daemon has stopped, or a node is down`
+    : error.message;
+  return "isInDoubt" in error
+    ? `${text}\nThe daemon may have carried out the request: check before you repeat it`
+    : text;
 }

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { ApiClient, ApiError, NoDaemonError, type RequestOptions } from "../../../cli/client.ts";
+import { unanswered } from "../../../cli/errors.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { type ApiDeps, Exchange, type Handler } from "../../../src/api/exchange.ts";
 import { Router } from "../../../src/api/http/router.ts";
@@ -61,7 +62,9 @@ export class SimClient extends ApiClient {
         this.#serve(manager, request, closed.signal).catch(toHttpError),
       )
       .catch(() =>
-        Promise.reject(Object.assign(new Error("socket hang up"), { code: "ECONNRESET" })),
+        Promise.reject(
+          unanswered(method, Object.assign(new Error("socket hang up"), { code: "ECONNRESET" })),
+        ),
       )
       .finally(forget);
     if (typeof answer === "string") return JSON.parse(answer);
