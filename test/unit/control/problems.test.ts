@@ -445,6 +445,10 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   const restore = "swarmd volume restore pg";
   t.same(commands({ atMs: 0, bytes: 1, pauseMs: 0 }), ["swarmd node ps m2", restore, restore]);
   t.same(commands(null), ["swarmd node ps m2", "swarmd node ps w1", "swarmd ps web"]);
+  cluster.store.put({ op: "delete", table: "nodes", id: "w1" });
+  cluster.store.put({ op: "delete", table: "tasks", id: "t1" });
+  cluster.add({ nodeId: "", status: aStatus("pending", { err: "waits for node w1" }) }).after(2);
+  t.same(commands({ atMs: 0, bytes: 1, pauseMs: 0 }), ["swarmd node ps m2", restore], "removed");
 });
 
 t.test(

@@ -34,7 +34,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   const ofServices = serviceProblems(view, nowMs).map(problem => {
     const isOwn = (volume: string): boolean =>
       usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
-    return problem.cause === "down" ? withRestore(problem, restorable, isOwn) : problem;
+    return problem.kind === "tasks" ? withRestore(problem, restorable, isOwn) : problem;
   });
   return [
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
