@@ -126,18 +126,18 @@ export async function deployProject(
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
     return { ...facts, ...plan, obstacles, steps: shown };
   }
-  const spareJobs = ({ changes }: StackOutcome): void => {
-    if (changes.length > 0 && !isRun && args.interruptsJobs !== true)
-      checkNoJobRuns(ctx.view, stack);
-  };
+  const spareJobs = ({ changes }: StackOutcome): readonly Change[] =>
+    changes.length > 0 && !isRun && args.interruptsJobs !== true
+      ? checkNoJobRuns(ctx.view, stack)
+      : [];
   spareJobs(plan);
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);
   for (const spec of Services) await probeRequirements(ctx, spec);
   const attempt = async (): Promise<StackOutcome> => {
     const { writes: changes, outcome } = await planRelease(ctx, deployment);
-    spareJobs(outcome);
-    if (changes.length > 0) await ctx.submit(changes);
+    const guards = spareJobs(outcome);
+    if (changes.length > 0) await ctx.submit([...guards, ...changes]);
     return outcome;
   };
   const specs = Services.map(spec => withNewestObjects(ctx.view, resolveNetworks(ctx.view, spec)));

@@ -84,7 +84,7 @@ export async function rollBackStack(
     const writes = await checkedChanges(ctx, steps, options);
     const changes = changeLines(stack, steps);
     if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes };
-    if (args.interruptsJobs !== true) checkNoJobRuns(view, stack);
+    const guards = args.interruptsJobs === true ? [] : checkNoJobRuns(view, stack);
     const changed = steps.flatMap(({ after }) => after ?? []);
     const kept = servicesOfStack(view, stack).filter(one =>
       steps.every(step => step.before !== one),
@@ -99,7 +99,7 @@ export async function rollBackStack(
       changes,
       returnsTo,
     });
-    await ctx.submit([...writes, ...history.changes]);
+    await ctx.submit([...guards, ...writes, ...history.changes]);
     return { release: history.number, returnsTo, changes };
   };
   const specs = specsToRestore(view, target);

@@ -332,6 +332,23 @@ for (const state of ["assigned", "accepted", "preparing", "ready"] as const) {
   });
 }
 
+t.test("a job that gets its node during the commit of a deployment is spared", async t => {
+  const cluster = new ProjectCluster();
+  const { store } = cluster;
+  const nodes = store.view.table("nodes").unordered();
+  for (const { id } of nodes) cluster.setNode(id, "ready", "drain");
+  await cluster.up({ migrate: { isJob: true } });
+  cluster.settle();
+  const { id = "" } = store.view.table("tasks").unordered()[0] ?? {};
+  const submit = store.submit.bind(store);
+  store.submit = (changes, signal) => {
+    const fields = { nodeId: nodes[0]?.id ?? "", status: aStatus("assigned") };
+    store.put({ op: "patch", table: "tasks", id, fields });
+    return submit(changes, signal);
+  };
+  t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);
+});
+
 t.test("a broken release returns although an external secret has changed meanwhile", async t => {
   const cluster = new ProjectCluster();
   await rotateToken(cluster, "old");

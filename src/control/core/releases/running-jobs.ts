@@ -1,6 +1,7 @@
 import { SwarmError } from "../../../base/errors.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
+import { type Change, patchOf } from "../../../model/state/change.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
@@ -12,12 +13,17 @@ import { servicesOfStack } from "./history.ts";
  * its database stops it too, so every change of the stack waits.
  */
 
-/** Runs on a schedule are not steps of a release. Nobody waits for a node that is down. */
+/** Runs on a schedule are not steps of a release. */
+function tasksOfStep(view: StateView, service: Service): readonly Task[] {
+  const isStep = readService(service.spec).isJob && !isScheduled(service);
+  return isStep ? view.tasksOfService(service.id) : [];
+}
+
+/** Nobody waits for a node that is down. */
 export function runsOfJob(view: StateView, service: Service): readonly Task[] {
-  if (!readService(service.spec).isJob || isScheduled(service)) return [];
-  return view
-    .tasksOfService(service.id)
-    .filter(task => mayHaveStarted(task) && !isGone(nodeOf(view, task.nodeId)));
+  return tasksOfStep(view, service).filter(
+    task => mayHaveStarted(task) && !isGone(nodeOf(view, task.nodeId)),
+  );
 }
 
 export function runningJobs(view: StateView, stack: string): readonly string[] {
@@ -26,10 +32,19 @@ export function runningJobs(view: StateView, stack: string): readonly string[] {
     .map(({ spec }) => spec.Name);
 }
 
-/** Throws the refusal `job-running`, after which clients wait and try again. */
-export function checkNoJobRuns(view: StateView, stack: string): void {
+/**
+ * Throws the refusal `job-running`, after which clients wait and try again. Returns empty changes,
+ * which make the caller's transaction fail if a job gets a node before its commit.
+ */
+export function checkNoJobRuns(view: StateView, stack: string): readonly Change[] {
   const [job] = runningJobs(view, stack);
-  if (job === undefined) return;
+  if (job === undefined)
+    return servicesOfStack(view, stack).flatMap(service => {
+      const next = tasksOfStep(view, service).find(
+        ({ nodeId, desiredState }) => nodeId === "" && desiredState === "complete",
+      );
+      return next === undefined ? [] : patchOf("tasks", next, {});
+    });
   throw new SwarmError(
     "failed_precondition",
     `job ${job} is still running: try again when it has ended, or add --interrupt-jobs`,
