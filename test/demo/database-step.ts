@@ -1,4 +1,5 @@
 import { errorMessage } from "../../src/base/errors.ts";
+import { MS_PER_S } from "../../src/base/units.ts";
 import { eventually } from "../support/eventually.ts";
 import { STEP_TIMEOUT_MS, type Stage, seconds } from "./stage.ts";
 
@@ -26,12 +27,15 @@ export async function loseDatabaseHost(stage: Stage): Promise<readonly string[]>
     eventually(probe, { what, timeoutMs: STEP_TIMEOUT_MS, everyMs: 500 });
   const redis = async (...words: string[]): Promise<number> =>
     Number(await m1.swarmd(["exec", "db.1", "redis-cli", ...words]));
-  let written = 0;
-  const [, home = "", standby = ""] = await until("the standby is armed", async () => {
+  let [written, firstMs] = [0, 0];
+  const [, home = "", standby = ""] = await until("the standby has orders", async () => {
     written = await redis("incr", "orders");
+    firstMs ||= performance.now();
     const format = ["--format", "{{.Node}} {{.Standby}}"];
     const line = await m1.swarmd(["volume", "ls", ...format]);
-    return /^(\w+) (\w+), \d+ s behind$/m.exec(line);
+    const armed = /^(\w+) (\w+), (\d+) s behind$/m.exec(line);
+    // Its first copy may be older than all orders.
+    return (Number(armed?.[3]) + 2) * MS_PER_S < performance.now() - firstMs ? armed : null;
   });
   board.say(`${written} orders are on ${home}, and a standby is on ${standby}`, "result");
   const since = performance.now();
