@@ -76,6 +76,8 @@ export class EngineWatch {
   async #follow(signal: AbortSignal): Promise<void> {
     const response = await openEvents(this.#host, signal);
     const lines = createInterface({ input: response });
+    // readline does not notice a stream that is destroyed, and would wait for ever.
+    response.on("close", () => lines.close());
     try {
       const looked = this.look();
       looked.catch(() => response.destroy());
