@@ -13,7 +13,7 @@ const RISK =
   "and those on this host will be set aside.\n";
 
 function namespaceOf(pid: string): Promise<string | null> {
-  // EACCES: a process that not even root may inspect is no container.
+  // EACCES: a process that not even root may inspect is not a container.
   return orMissing(readlink(`/proc/${pid}/ns/net`), ["ENOENT", "ESRCH", "EACCES"]);
 }
 
