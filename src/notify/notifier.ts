@@ -9,7 +9,13 @@ import { findProblems } from "../control/problems.ts";
 import { needsAttention, type Problem } from "../model/answers/problem.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";
 import type { Traffic } from "../model/node/edge-traffic.ts";
-import type { DeliveryFailure, Receiver } from "../model/state/receiver-rows.ts";
+import { patchOf } from "../model/state/change.ts";
+import {
+  type DeliveryFailure,
+  type Receiver,
+  type ToldProblem,
+  unknownTo,
+} from "../model/state/receiver-rows.ts";
 import { type DutyDeps, onChanges } from "../state/on-changes.ts";
 import { Damper } from "./core/damper.ts";
 import { requestFor } from "./core/messages.ts";
@@ -39,8 +45,8 @@ interface Line {
   /** Its requests run one after the other, and beside those of other receivers. */
   work: Promise<void> | null;
   heartbeatDueMs: number;
-  /** The results that are not in the row yet. Nothing more is sent before they are. */
-  unsaved: Partial<Receiver>;
+  /** The results that are not in the row yet, and the row before them. Nothing more is sent before they are. */
+  unsaved: { readonly fields: Partial<Receiver>; readonly before: Receiver } | null;
 }
 
 /** Runs on the leader, and tells the receivers when problems begin and end. Idle without receivers. */
@@ -49,6 +55,8 @@ export class Notifier {
   readonly #damper: Damper;
   readonly #lines = new Map<string, Line>();
   #lasting: readonly Problem[] = [];
+  /** What the receivers knew in the last round. */
+  #told: readonly ToldProblem[] = [];
   #roundDueMs = Number.NEGATIVE_INFINITY;
   #traffic: ReadonlyMap<string, Traffic> = new Map();
   #trafficDueMs = Number.NEGATIVE_INFINITY;
@@ -94,7 +102,13 @@ export class Notifier {
 
   #lineOf({ id, createdAtMs }: Receiver): Line {
     const heartbeatDueMs = Number.NEGATIVE_INFINITY;
-    const fresh = { createdAtMs, retries: new Retries(), work: null, heartbeatDueMs, unsaved: {} };
+    const fresh = {
+      createdAtMs,
+      retries: new Retries(),
+      work: null,
+      heartbeatDueMs,
+      unsaved: null,
+    };
     const line = this.#lines.get(id) ?? fresh;
     this.#lines.set(id, line);
     return line;
@@ -118,31 +132,39 @@ export class Notifier {
     const unexamined = told.filter(({ key }) =>
       isUnexamined(store.view, { ...facts, listed }, key),
     );
-    this.#damper.observe(problems, unexamined, clock.monoMs());
+    // What a manager has just recorded gets its time to come back.
+    const recorded = unknownTo(this.#told, told).filter(({ kind }) => kind === "quorum");
+    this.#told = told;
+    this.#damper.observe(problems, [...unexamined, ...recorded], clock.monoMs());
     this.#lasting = problems.filter(problem => this.#damper.hasBegun(problem));
     this.#roundDueMs = clock.monoMs() + ROUND_MS;
   }
 
   async #serve(receiver: Receiver, line: Line, signal: AbortSignal): Promise<void> {
-    if (Object.keys(line.unsaved).length > 0) return this.#save(receiver, line, signal);
+    if (line.unsaved !== null) return this.#save(line, signal);
     const [sent, beaten] = await Promise.all([
       this.#send(receiver, line, signal),
       this.#beat(receiver, line, signal),
     ]);
-    line.unsaved = {
+    const fields = {
       ...sent,
       ...beaten,
       ...(receiver.isTestRequested && { isTestRequested: false }),
     };
-    if (Object.keys(line.unsaved).length > 0) await this.#save(receiver, line, signal);
+    if (Object.keys(fields).length > 0) line.unsaved = { fields, before: receiver };
+    await this.#save(line, signal);
   }
 
-  /** A receiver of the same name may have replaced this one meanwhile. */
-  async #save({ id, createdAtMs }: Receiver, line: Line, signal: AbortSignal): Promise<void> {
+  /** Meanwhile, a receiver of the same name may have replaced this one, or a manager may have added to `told`. */
+  async #save(line: Line, signal: AbortSignal): Promise<void> {
+    if (line.unsaved === null) return;
     const { store } = this.#deps;
-    if (store.view.table("receivers").get(id)?.createdAtMs !== createdAtMs) return;
-    await store.submit([{ op: "patch", table: "receivers", id, fields: line.unsaved }], signal);
-    line.unsaved = {};
+    const { fields, before } = line.unsaved;
+    const row = store.view.table("receivers").get(before.id);
+    if (row?.createdAtMs !== before.createdAtMs) return;
+    const told = fields.told?.concat(unknownTo([...before.told, ...fields.told], row.told));
+    await store.submit([patchOf("receivers", row, { ...fields, ...(told && { told }) })], signal);
+    line.unsaved = null;
   }
 
   /** Returns the fields of the row that change. */

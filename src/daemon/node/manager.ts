@@ -335,7 +335,8 @@ export class Manager {
       { raftDir },
       { ...this.#deps, store: this.store, sealer: this.#sealer },
     );
-    group.start("quorum", inner => watchQuorum(this.#notify, inner, this.#deps.told));
+    const quorum = { ...this.#notify, control: this.control };
+    group.start("quorum", inner => watchQuorum(quorum, inner, this.#deps.told));
     if (this.raft.readOnly === null) {
       group.start("keys", inner => guard.run(inner));
       group.start("images", inner => keepCopies({ ...this.#deps, store: this.store }, inner));

@@ -16,6 +16,15 @@ export interface ToldProblem {
   readonly grade?: number;
 }
 
+/** The problems whose keys are not in `known`. */
+export function unknownTo<T extends Pick<ToldProblem, "key">>(
+  known: readonly ToldProblem[],
+  problems: readonly T[],
+): readonly T[] {
+  const keys = new Set(known.map(({ key }) => key));
+  return problems.filter(({ key }) => !keys.has(key));
+}
+
 export interface DeliveryFailure {
   readonly sinceMs: number;
   /** It never contains the URL. */

@@ -102,7 +102,7 @@ export class Machine implements DaemonParts {
     };
   }
 
-  start({ process, store, service }: SimManager): void {
+  start({ process, store, service, control }: SimManager): void {
     const { cluster, chance, receiver } = this.#scene;
     const { nodeId, addr, joined } = this.host;
     const basics = {
@@ -156,6 +156,7 @@ export class Machine implements DaemonParts {
       ...basics,
       nodeId,
       store,
+      control,
       call: receiver,
       managers: () => service.status().managers,
     };

@@ -1,5 +1,6 @@
 import t, { type Test } from "tap";
 import { aborted } from "../../../src/base/async.ts";
+import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
@@ -42,7 +43,7 @@ class World {
     t.teardown(() => this.#term.abort());
   }
 
-  deps(nodeId: string): NotifyDeps {
+  deps(nodeId: string): Parameters<typeof watchQuorum>[0] {
     const managers: NotifyDeps["managers"] = () =>
       MANAGERS.map(id => ({
         nodeId: id,
@@ -51,7 +52,9 @@ class World {
         reachable: !this.awayManagers.includes(id),
       }));
     const { store, clock } = this;
-    return { nodeId, store, clock, logger: silentLogger, managers, call: this.#call };
+    // As a leader of 0.3 answers.
+    const control = { call: () => Promise.reject(new SwarmError("unimplemented", "unknown")) };
+    return { nodeId, store, clock, logger: silentLogger, control, managers, call: this.#call };
   }
 
   readonly #call: CallWebhook = async (request, signal) => {
@@ -315,6 +318,51 @@ t.test("one of the remaining managers reports the loss of the quorum, and its en
   t.same(await world.pass(600), ["ops +There is no leader"]);
   world.awayManagers = [];
   t.same(await world.pass(600), ["ops -There is no leader"]);
+});
+
+/** m2 has reported that it is cut off, while m1 leads. */
+async function withLonelyManager(t: Test) {
+  const clock = new VirtualClock();
+  const { store, client: control } = controlRig({ clock });
+  const world = new World(t, clock, store);
+  world.addReceiver("ops");
+  await world.changeLeader();
+  const life = new AbortController();
+  t.teardown(() => life.abort());
+  const leader = { nodeId: "m1", leader: false, voter: true, reachable: false };
+  void watchQuorum({ ...world.deps("m2"), control, managers: () => [leader] }, life.signal);
+  t.same(await world.pass(65), ["ops +There is no leader"]);
+  const connect = (isSo: boolean) => Object.assign(leader, { leader: isSo, reachable: isSo });
+  return { world, life, connect };
+}
+
+t.test("the leader sends the end for a manager that has come back, and is lost then", async t => {
+  const { world, life, connect } = await withLonelyManager(t);
+  connect(true);
+  await world.pass(2);
+  life.abort();
+  t.same(await world.pass(25), [], "the problem may come back");
+  t.same(await world.pass(600), ["ops -There is no leader"]);
+});
+
+t.test("a manager that loses the leader again repeats nothing", async t => {
+  const { world, connect } = await withLonelyManager(t);
+  for (const isConnected of [true, false, true]) {
+    connect(isConnected);
+    t.same(await world.pass(11), []);
+  }
+  t.same(await world.pass(600), ["ops -There is no leader"]);
+});
+
+t.test("what a manager records during a message of the leader is not overwritten", async t => {
+  const { world, connect } = await withLonelyManager(t);
+  world.answers.set("ops", async (_, signal) => {
+    connect(true);
+    await sleep(world.clock, 5 * MS_PER_S, signal);
+    return OK;
+  });
+  world.setHost("w1", "down");
+  t.same(await world.pass(600), ["ops +Host w1 is down", "ops -There is no leader"]);
 });
 
 t.test("a manager reports its full disk, and the one that follows it the end", async t => {

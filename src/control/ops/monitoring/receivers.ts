@@ -3,10 +3,12 @@ import { checkProjectName } from "../../../model/access/projects.ts";
 import type { ReceiverView } from "../../../model/answers/receiver-view.ts";
 import { badRequest } from "../../../model/api/validate-errors.ts";
 import { validateObjectName } from "../../../model/api/validate-names.ts";
+import { patchOf } from "../../../model/state/change.ts";
 import {
   MESSAGE_FORMATS,
   type MessageFormat,
   type Receiver,
+  unknownTo,
 } from "../../../model/state/receiver-rows.ts";
 import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
@@ -110,6 +112,17 @@ async function testReceiver(ctx: OperationContext, { name }: Named): Promise<Rec
   throw new SwarmError("deadline_exceeded", "the test has no result yet: see swarmd notify ls");
 }
 
+async function recordTold(
+  ctx: OperationContext,
+  { name, told }: Named & Pick<Receiver, "told">,
+): Promise<None> {
+  const row = find(ctx, name);
+  await ctx.submit([
+    patchOf("receivers", row, { told: [...row.told, ...unknownTo(row.told, told)] }),
+  ]);
+  return {};
+}
+
 const WRITE = { kind: "write", repeatable: false, access: ADMINS } as const;
 
 export const RECEIVER_OPERATIONS = {
@@ -120,6 +133,8 @@ export const RECEIVER_OPERATIONS = {
   }),
   "receiver.add": operation({ ...WRITE, run: addReceiver }),
   "receiver.remove": operation({ ...WRITE, run: removeReceiver }),
+  /** What a manager has sent while it could not write. The leader then sends the end. */
+  "receiver.record": operation({ ...WRITE, repeatable: true, run: recordTold }),
   /** Sends a message and a heartbeat now. The result has their failures. */
   "receiver.test": operation({ ...WRITE, timeoutMs: TEST_TIMEOUT_MS, run: testReceiver }),
 };
