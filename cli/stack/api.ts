@@ -8,6 +8,7 @@ export function stackApi(client: Pick<ApiClient, "get" | "call">): StackApi {
     find: (path, headers = {}) => orNull(client.call("GET", path, { headers })),
     post: (path, body, query = {}, headers = {}) =>
       client.call("POST", path, { body, query, headers }),
-    remove: path => client.call("DELETE", path),
+    // Another user, or the leader's clean-up of unused secrets, may have been faster.
+    remove: path => orNull(client.call("DELETE", path)),
   };
 }

@@ -13,5 +13,5 @@ export interface StackApi {
     query?: Query,
     headers?: Readonly<Record<string, string>>,
   ): Promise<unknown>;
-  remove(path: string): Promise<void>;
+  remove(path: string): Promise<unknown>;
 }

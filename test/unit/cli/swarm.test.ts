@@ -273,11 +273,12 @@ t.test("stack rm removes all that it can, and reports the others", async t => {
     "GET /secrets": [],
     "GET /configs": [],
     "GET /networks": [{ Id: "n1", Name: "a_net" }],
-    "DELETE /networks/n1": {},
+    "DELETE /services/s1": new ApiError(500, "no"),
   });
   const ran = await runProgram(daemon.socket, ["stack", "rm", "a"], addStackCommands);
   t.equal(ran.error?.message, "failed to remove some resources from stack: a");
-  t.match(ran.err, /^Failed to remove service s1: Error response from daemon: no such thing/);
+  t.match(ran.err, /^Failed to remove service s1: Error response from daemon: /);
+  t.notMatch(ran.err, "n1", "what is gone meanwhile is not a failure");
   t.equal(ran.out, "Removing service a_web\nRemoving network a_net\n");
 });
 
