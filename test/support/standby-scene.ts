@@ -42,7 +42,7 @@ export class Scene extends DataCluster {
   }
 
   get problems(): string {
-    const all = standbyProblems(this.store.view, this.clock.nowMs());
+    const all = standbyProblems(this.store.view, this.clock.nowMs(), true);
     return all
       .map(({ level, text, detail, command }) => `${level}: ${text}: ${detail}: ${command}`)
       .join("\n");

@@ -1,6 +1,7 @@
 import t from "tap";
 import { MS_PER_HOUR } from "../../../src/base/units.ts";
 import { checkConflicts } from "../../../src/control/core/conflicts/conflicts.ts";
+import { findProblems } from "../../../src/control/problems.ts";
 import { standbyFamilies } from "../../../src/metrics/core/standby-families.ts";
 import {
   normalizeServiceSpec,
@@ -108,6 +109,15 @@ t.test("a restore in place disarms it, because its copy has the replaced data", 
   const id = scene.hold({ kind: "restore", names: ["data"], fromId: "", toId: "n1" });
   t.ok(scene.rest().finish(id));
   t.notOk(scene.down("n1").promote());
+});
+
+t.test("without a leader, the problems name the silence and promise no failover", async t => {
+  const told = ({ store, clock }: Scene): string =>
+    JSON.stringify(findProblems(store.view, { nowMs: clock.nowMs(), managers: [] }, new Map()));
+  const scene = new Scene();
+  t.match(told(scene), /There is no leader[^}]*with a standby fall silent.*lift-gate\S* on n1/);
+  t.notMatch(told(scene), "fails over by itself");
+  t.notMatch(told(scene.patch({ isArmed: false })), "silent");
 });
 
 t.test("a standby that falls behind becomes a warning", async t => {

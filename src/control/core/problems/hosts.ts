@@ -74,12 +74,17 @@ export function quorumProblem(view: StateView, managers: readonly ManagerHealth[
     .filter(({ reachable }) => !reachable)
     .map(one => nodeHostname(view, one.nodeId));
   const reason = away.length > 0 ? `unreachable managers: ${listed(away)}. ` : "";
+  const isGated = view
+    .table("standbys")
+    .unordered()
+    .some(({ isArmed }) => isArmed);
+  const silence = isGated ? ". Services with a standby fall silent" : "";
   return {
     key: "quorum",
     kind: "quorum",
     level: "urgent",
     text: "There is no leader",
-    detail: `${reason}Containers keep running, but nothing is changed or replaced`,
+    detail: `${reason}Containers keep running, but nothing is changed or replaced${silence}`,
     command: "swarmd info",
     link: "#/managers",
     owner: "",

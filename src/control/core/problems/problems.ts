@@ -31,6 +31,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   const { nowMs, sites, backups, certificates } = facts;
   const spared = withLiveStandby(view);
   const restorable = backups.filter(({ name }) => !spared.has(name));
+  const hasLeader = facts.managers.some(({ leader }) => leader);
   const ofServices = serviceProblems(view, nowMs).map(problem => {
     const isOwn = (volume: string): boolean =>
       usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
@@ -40,7 +41,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
     ...networkProblems(view),
     ...oldCopyProblems(view),
-    ...standbyProblems(view, nowMs),
+    ...standbyProblems(view, nowMs, hasLeader),
     ...ofServices,
     ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),

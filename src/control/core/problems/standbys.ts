@@ -19,11 +19,16 @@ const COMMON = { kind: "standby", command: "swarmd volume ls", link: "#/storage"
 
 type Finding = Pick<Problem, "level" | "text" | "detail"> & Partial<Problem>;
 
-export function standbyProblems(view: StateView, nowMs: number): readonly Problem[] {
+export function standbyProblems(
+  view: StateView,
+  nowMs: number,
+  hasLeader: boolean,
+): readonly Problem[] {
   return currentStandbys(view).flatMap(row => {
     const common = { ...COMMON, owner: row.names[0] ?? "" };
     const isLost = isGone(nodeOf(view, row.homeId)) || (row.isHomeEmpty && row.copy !== null);
-    const state = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
+    const usual = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
+    const state = row.isArmed && !hasLeader ? ofClosingGate(view, row) : usual;
     const failover = row.failover && ofFailover(view, row.failover, nowMs);
     return [
       ...(state ? [{ ...common, key: `standby/${row.id}`, ...state }] : []),
@@ -68,6 +73,17 @@ function ofCopy(view: StateView, row: Standby, nowMs: number): Finding {
   const level = ageMs > BEHIND_MS ? "warning" : "note";
   const text = `${name} cannot fail over by itself: ${where}`;
   return { level, text, detail: reason };
+}
+
+/** The manager that says this may be the only one without a leader. */
+function ofClosingGate(view: StateView, row: Standby): Finding {
+  const home = hostOf(view, row.homeId);
+  return {
+    level: "urgent",
+    text: `The services of ${titleOf(row)} fall silent after ${LEASE_MS / MS_PER_S} s without a leader`,
+    detail: `they answer again with a quorum. If you are sure that they have not failed over, run "swarmd volume lift-gate" on ${home}`,
+    command: "swarmd info",
+  };
 }
 
 function ofLostHome(view: StateView, row: Standby): Finding | null {
