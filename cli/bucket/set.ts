@@ -103,6 +103,8 @@ async function tellVolumes(context: CliContext, backups: readonly BackupView[]):
 function rowOf({ name, schedule, pauseLimitMs }: BackupView, volume: Volume | undefined): string[] {
   const { hostname = "", size } = volume ?? {};
   if (schedule === "off") return [name, hostname, schedule, "", ""];
+  // Its backups read a snapshot.
+  if (volume?.standby) return [name, hostname, schedule, "none", "none"];
   if (!size) return [name, hostname, schedule, "unknown", "unknown"];
   const ms = lastCopyMs(size);
   const over =

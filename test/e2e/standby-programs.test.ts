@@ -173,7 +173,10 @@ t.test("five programs fail over", { skip }, async t => {
       "--recovery-file",
       join(lab.dir, "recovery"),
     ];
-    await other.swarmd(["bucket", "set", s3.address, ...files], { timeoutMs: PATIENCE_MS });
+    const set = await other.swarmd(["bucket", "set", s3.address, ...files], {
+      timeoutMs: PATIENCE_MS,
+    });
+    t.match(set, /^postgres .* none +none$/m, "neither a copy nor a pause is announced");
     await other.swarmd(["volume", "backup", "postgres"], { timeoutMs: PATIENCE_MS });
     const events = ["events", "--since", "10m", "--until", "0s", "--filter", "event=pause"];
     t.equal(await standby.docker(events), "", "no container was paused");
