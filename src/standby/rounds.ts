@@ -9,6 +9,7 @@ import { readService } from "../model/service/read-service.ts";
 import { patchOf } from "../model/state/change.ts";
 import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
+import { hostOf } from "../model/volumes/standbys.ts";
 import { groupOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isReplaceable } from "../volumes/core/move-plan.ts";
@@ -168,10 +169,8 @@ export class Rounds {
     if (errors.some(text => REFUSED.test(text))) this.#badParent = parent;
     if (errors.length > 0)
       throw new SwarmError("failed_precondition", listed([...new Set(errors)]));
-    await lease.record(
-      { homeId, names, ticket, copy: { nodeId: toId, round: job.round, atMs } },
-      signal,
-    );
+    const copy = { nodeId: toId, hostname: hostOf(store.view, toId), round: job.round, atMs };
+    await lease.record({ homeId, names, ticket, copy }, signal);
     // Only those that were there before the commit: a later leader may have recorded others by now.
     const drop = { action: "drop-rounds", standbyId } as const;
     if (there.length > 0) await this.#jobs.run(toId, { ...drop, rounds: there }, signal);

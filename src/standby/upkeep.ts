@@ -43,6 +43,7 @@ export class Upkeep {
   /** Does what is due now. Its errors are for users. */
   async step(signal: AbortSignal): Promise<void> {
     const { store, lease, rounds } = this.#deps;
+    await this.#followRejoin(signal);
     const row = this.#row;
     const { state, names } = purposeOf(store.view, row);
     if (state === "stale") return this.#remove(signal);
@@ -79,6 +80,23 @@ export class Upkeep {
 
   get #row(): Standby {
     return standbyRow(this.#deps, this.#id);
+  }
+
+  /** A host that joins again, or on which the state is restored, is another node with the same pool. */
+  async #followRejoin(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    const row = this.#row;
+    const { copy, homeId, nodeIds } = row;
+    if (copy === null || !isGone(nodeOf(store.view, copy.nodeId))) return;
+    const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
+    for (const node of store.view.nodesByHostname(copy.hostname)) {
+      const { id, status } = node;
+      if (status.state !== "ready" || lackOf(node) || [homeId, ...nodeIds].includes(id)) continue;
+      if ((await this.#jobs.ask(id, question, signal)).rounds.length === 0) continue;
+      const fields = { copy: { ...copy, nodeId: id }, nodeIds: [...nodeIds, id], isArmed: false };
+      await store.submit([patchOf("standbys", row, fields)], signal);
+      return;
+    }
   }
 
   /** Whatever a home gets after it has lost its data, a backup or nothing, may be worse than the copy. */

@@ -3,6 +3,8 @@ import type { RowMeta } from "./row-meta.ts";
 /** A snapshot of all volumes of a standby, which another node has on its disk. */
 export interface StandbyCopy {
   readonly nodeId: string;
+  /** Of that node, to recognize the host if it joins again. */
+  readonly hostname: string;
   /** The id of the round that made it. */
   readonly round: string;
   /** The snapshot has all that was written before this time of the leader. */

@@ -1,15 +1,9 @@
 import type { StandbyView } from "../answers/slot-views.ts";
-import { hostnameOf } from "../state/rows.ts";
 import type { Standby } from "../state/standby-rows.ts";
 import type { StateView } from "../state/view.ts";
-import { isCurrent } from "./standbys.ts";
+import { hostOf, isCurrent } from "./standbys.ts";
 
 /** A standby as users see it. */
-
-export function hostOf(view: StateView, nodeId: string): string {
-  const node = view.table("nodes").get(nodeId);
-  return (node && hostnameOf(node)) || nodeId;
-}
 
 export function standbyView(view: StateView, { copy, isArmed, failover }: Standby): StandbyView {
   return {

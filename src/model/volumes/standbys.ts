@@ -1,6 +1,7 @@
 import { isIn } from "../../base/lookups.ts";
 import { readService } from "../service/read-service.ts";
 import { type Change, patchOf } from "../state/change.ts";
+import { hostnameOf } from "../state/rows.ts";
 import type { Standby } from "../state/standby-rows.ts";
 import type { StateView } from "../state/view.ts";
 import type { VolumeMove } from "../state/volume-rows.ts";
@@ -13,6 +14,11 @@ import { groupOf, isKept, mountedNames } from "./users.ts";
 export const ROUND_MS = 10_000;
 /** The gate of an armed home closes this long after the start of the last recorded round. */
 export const LEASE_MS = 30_000;
+
+export function hostOf(view: StateView, nodeId: string): string {
+  const node = view.table("nodes").get(nodeId);
+  return (node && hostnameOf(node)) || nodeId;
+}
 
 /** By name of a volume that shall have a standby: all that fail over with it, sorted. */
 export function standbyGroups(view: StateView): ReadonlyMap<string, readonly string[]> {
@@ -84,8 +90,8 @@ export function standbysAfter(view: StateView, move: VolumeMove): readonly Chang
     const nodeIds = [...row.nodeIds.filter(id => id !== move.toId), fromId];
     const turned = { ...off, homeId: move.toId, nodeIds, isHomeEmpty: false };
     // The old home still has the snapshot that it has sent.
-    if (move.kind === "move")
-      return patchOf("standbys", row, { ...turned, copy: { ...copy, nodeId: fromId } });
+    const sent = { ...copy, nodeId: fromId, hostname: hostOf(view, fromId) };
+    if (move.kind === "move") return patchOf("standbys", row, { ...turned, copy: sent });
     const failover = {
       atMs: move.updatedAtMs,
       dataAtMs: copy.atMs,

@@ -3,8 +3,7 @@ import { readService } from "../../model/service/read-service.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
-import { hostOf } from "../../model/volumes/standby-view.ts";
-import { LEASE_MS, standbyGroups, standbysOf } from "../../model/volumes/standbys.ts";
+import { hostOf, LEASE_MS, standbyGroups, standbysOf } from "../../model/volumes/standbys.ts";
 import { mountedNames } from "../../model/volumes/users.ts";
 import { FEW_MANAGERS, hasFewManagers } from "./arming.ts";
 

@@ -210,6 +210,20 @@ t.test("a restored cluster removes its old nodes without giving up their data", 
   t.equal(rig.isAwaited(), true, "also if the state is older than the volume's first backup");
 });
 
+t.test("the restore of a lost volume names its standby", async t => {
+  const rig = await world();
+  const copy = { nodeId: SELF_ID, hostname: "m1", round: "r", atMs: 9_000 };
+  const row = { id: "s", names: ["data"], homeId: "w1", copy, nodeIds: [SELF_ID] };
+  rig.store.put({ op: "create", table: "standbys", row: { ...row, isArmed: false, reason: "" } });
+  const warnings = async (): Promise<string> => {
+    await rig.client.call("volume.restore", { ...RESTORE, isPlan: true }, never, rig.warn);
+    return rig.warnings.join("\n");
+  };
+  t.notMatch(await warnings(), "standby");
+  rig.loseHost();
+  t.match(await warnings(), "the standby on m1 has the data of 00:00:09");
+});
+
 t.test("several volumes come back from one moment, with one move", async t => {
   const rig = await world();
   const plan = async (args: object) => {

@@ -98,7 +98,8 @@ t.test("a person decides in all other cases", async t => {
     const scene = new Scene();
     change(scene);
     t.notOk(scene.down("n1").promote(), why);
-    t.match(scene.problems, new RegExp(`^urgent: .*${why}.*: swarmd volume use --force n2/data$`));
+    const advice = why.endsWith("down") ? "node ls" : "volume use --force n2/data";
+    t.match(scene.problems, new RegExp(`^urgent: .*${why}.*: swarmd ${advice}$`));
   }
   const restored = new DataCluster(0, 1, new Scene().saved());
   t.match(restored.store.view.table("standbys").get("s"), { isArmed: false });

@@ -12,13 +12,13 @@ import { drive } from "../../support/virtual-run.ts";
 /** The upkeep of the scene's standby, with nodes that do each job at once. */
 function rig() {
   const scene = new Scene();
-  const home = { lack: "", pooled: "all", volumes: ["data", "files"] };
+  const home = { rounds: ["r"], lack: "", pooled: "all", volumes: ["data", "files"] };
   const errors = new Map<string, string>();
   /** As `node action`. */
   const jobs: string[] = [];
   const parents: string[] = [];
   const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
-    if (question.kind === "pool") return { rounds: ["r"], ...home };
+    if (question.kind === "pool") return home;
     if (question.kind === "gate") return { ticket: {}, isLimited: false };
     if (question.kind === "measure-volumes") {
       const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name }));
@@ -94,6 +94,21 @@ t.test("the copy goes with the last volume that a user removes", async t => {
     [jobs, kept(), scene.store.view.table("standbys").size],
     [["n2 drop-rounds", "n1 drop-rounds"], 0, 0],
   );
+});
+
+t.test("the copy follows a host that joins again, if that has snapshots", async t => {
+  const { scene, home, step } = rig();
+  scene.down("n1").down("n2");
+  await step();
+  t.equal(scene.row.copy?.nodeId, "n2", "another host may have older ones");
+  scene.describe("n3", { hostname: "n2" });
+  home.rounds = [];
+  await step();
+  t.equal(scene.row.copy?.nodeId, "n2");
+  home.rounds = ["later"];
+  await step();
+  t.match(scene.problems, /the standby on n2 has the data .*: swarmd volume use --force n3\/data$/);
+  t.notOk(scene.promote(), "a person decides");
 });
 
 t.test("only changes that btrfs refuses are followed by a whole copy", async t => {

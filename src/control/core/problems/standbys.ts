@@ -6,8 +6,8 @@ import { timeOfDay } from "../../../model/text/durations.ts";
 import { formatDuration } from "../../../model/text/quantities.ts";
 import { isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { moveOf } from "../../../model/volumes/moves.ts";
-import { currentStandbys, hostOf } from "../../../model/volumes/standby-view.ts";
-import { LEASE_MS } from "../../../model/volumes/standbys.ts";
+import { currentStandbys } from "../../../model/volumes/standby-view.ts";
+import { hostOf, LEASE_MS } from "../../../model/volumes/standbys.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { REST_AFTER_FAILOVER_MS } from "../../../standby/core/arming.ts";
@@ -88,11 +88,14 @@ function ofClosingGate(view: StateView, row: Standby): Finding {
 
 function ofLostHome(view: StateView, row: Standby): Finding | null {
   const { copy, names, isArmed } = row;
-  if (copy === null) return null;
+  if (copy === null || nodeOf(view, copy.nodeId) === undefined) return null;
   const [name, host, home] = [titleOf(row), hostOf(view, copy.nodeId), hostOf(view, row.homeId)];
   const objection = new Places(view, names).objection(copy.nodeId);
   const data = `the standby on ${host} has the data of ${timeOfDay(copy.atMs)}`;
-  const command = `swarmd volume use --force ${host}/${names[0]}`;
+  // A host that has joined again shares its name with its former node.
+  const ref = view.nodesByHostname(host).length > 1 ? copy.nodeId : host;
+  const isAway = isGone(nodeOf(view, copy.nodeId));
+  const command = isAway ? "swarmd node ls" : `swarmd volume use --force ${ref}/${names[0]}`;
   if (row.isHomeEmpty) {
     const text = `Node ${home} has lost the data of ${name}`;
     return { level: "urgent", text, detail: `${row.reason}; ${data}`, command };

@@ -8,7 +8,9 @@ import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
+import { timeOfDay } from "../../../model/text/durations.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
+import { standbysOf } from "../../../model/volumes/standbys.ts";
 import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
@@ -76,6 +78,13 @@ async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<read
     ctx.warn(
       `the present data stays in ${staying.join(", ")}. If it belongs together, run instead: ` +
         `swarmd volume restore ${[...names, ...staying].join(",")}`,
+    );
+  }
+  for (const { copy } of standbysOf(view, names.filter(isLost))) {
+    if (copy === null || isGone(nodeOf(view, copy.nodeId))) continue;
+    ctx.warn(
+      `the standby on ${copy.hostname} has the data of ${timeOfDay(copy.atMs)}. ` +
+        "To continue with that instead, follow swarmd status",
     );
   }
   return chosen;

@@ -138,9 +138,11 @@ function promote(
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view } = ctx;
   const [host, home] = [nodeHostname(view, node.id), nodeHostname(view, homeId)];
-  if (homesOf(view, name).some(one => readVolume(one).trust === "unverified"))
+  const isLost = isGone(nodeOf(view, homeId));
+  // A lost home is never verified. If the standby's node has newer data, the move keeps that too.
+  if (!isLost && homesOf(view, name).some(one => readVolume(one).trust === "unverified"))
     refuse(doubtAbout(view, name));
-  if (!force && !isHomeEmpty && !isGone(nodeOf(view, homeId))) {
+  if (!force && !isHomeEmpty && !isLost) {
     refuse(
       `node ${host} has the standby of volume ${name}, which lacks the last writes on node ${home}: ` +
         `run swarmd volume move ${name} ${host}, or add --force to continue without them`,
