@@ -47,7 +47,7 @@ export class Rounds {
   constructor(id: string, deps: StandbyDeps & { readonly lease: Lease }) {
     this.#id = id;
     this.#deps = deps;
-    this.#jobs = new NodeJobs({ ...deps, view: deps.store.view });
+    this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
   }
 
   /** The regular round, to the best node. */

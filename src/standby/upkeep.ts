@@ -37,7 +37,7 @@ export class Upkeep {
   constructor(id: string, deps: UpkeepDeps) {
     this.#id = id;
     this.#deps = deps;
-    this.#jobs = new NodeJobs({ ...deps, view: deps.store.view });
+    this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
   }
 
   /** Does what is due now. Its errors are for users. */

@@ -7,6 +7,7 @@ import type { JobOnNode, JobReport, LocalJob } from "../model/node/volume-work.t
 import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
+import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 
 const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
@@ -36,9 +37,12 @@ export interface Round {
 /** Runs jobs on nodes for the leader, and waits for their end. Errors name the node. */
 export class NodeJobs {
   readonly #deps: NodeJobsDeps;
+  readonly #awaitsLostNodes: boolean;
 
-  constructor(deps: NodeJobsDeps) {
+  /** Work that can go to another node does not wait for one that is down or removed. */
+  constructor(deps: NodeJobsDeps, { awaitsLostNodes = true } = {}) {
     this.#deps = deps;
+    this.#awaitsLostNodes = awaitsLostNodes;
   }
 
   /** Waits for a node that is connecting. The question must be harmless if it is repeated. */
@@ -47,7 +51,7 @@ export class NodeJobs {
     question: Question<K>,
     signal: AbortSignal,
   ): Promise<AnswerTo<K>> {
-    const { carrier, clock } = this.#deps;
+    const { carrier, clock, view } = this.#deps;
     const untilMs = clock.monoMs() + PATIENCE_MS;
     for (;;) {
       try {
@@ -56,7 +60,8 @@ export class NodeJobs {
         signal.throwIfAborted();
         const isPassing =
           isSwarmError(error, "unavailable") || isSwarmError(error, "deadline_exceeded");
-        if (!isPassing || clock.monoMs() >= untilMs)
+        const isGivenUp = !this.#awaitsLostNodes && isGone(nodeOf(view, nodeId));
+        if (!isPassing || isGivenUp || clock.monoMs() >= untilMs)
           throw this.#failure(nodeId, errorMessage(error));
       }
       await sleep(clock, RETRY_MS, signal);

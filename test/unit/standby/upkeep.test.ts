@@ -1,4 +1,5 @@
 import t from "tap";
+import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
@@ -14,10 +15,15 @@ function rig() {
   const scene = new Scene();
   const home = { rounds: ["r"], lack: "", pooled: "all", volumes: ["data", "files"] };
   const errors = new Map<string, string>();
+  const dying = new Set<string>();
   /** As `node action`. */
   const jobs: string[] = [];
   const parents: string[] = [];
   const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
+    if (dying.has(nodeId)) {
+      scene.down(nodeId);
+      throw new SwarmError("unavailable", "the node has no session");
+    }
     if (question.kind === "pool") return home;
     if (question.kind === "gate") return { ticket: {}, isLimited: false };
     if (question.kind === "measure-volumes") {
@@ -46,7 +52,7 @@ function rig() {
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
-  return { scene, home, errors, jobs, parents, step, kept };
+  return { scene, home, errors, dying, jobs, parents, step, kept };
 }
 
 t.test(
@@ -109,6 +115,15 @@ t.test("the copy follows a host that joins again, if that has snapshots", async 
   await step();
   t.match(scene.problems, /the standby on n2 has the data .*: swarmd volume use --force n3\/data$/);
   t.notOk(scene.promote(), "a person decides");
+});
+
+t.test("a standby that dies in a round does not delay the copy to another node", async t => {
+  const { scene, dying, step } = rig();
+  const startMs = scene.clock.nowMs();
+  dying.add("n2");
+  await t.rejects(step(), /node n2: the node has no session/);
+  await step();
+  t.match(scene.row.copy, { nodeId: "n3", atMs: startMs });
 });
 
 t.test("only changes that btrfs refuses are followed by a whole copy", async t => {

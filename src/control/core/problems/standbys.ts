@@ -27,7 +27,7 @@ export function standbyProblems(
   return currentStandbys(view).flatMap(row => {
     const common = { ...COMMON, owner: row.names[0] ?? "" };
     const isLost = isGone(nodeOf(view, row.homeId)) || (row.isHomeEmpty && row.copy !== null);
-    const usual = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
+    const usual = isLost ? ofLostHome(view, row) : ofCopy(row, nowMs);
     const state = row.isArmed && !hasLeader ? ofClosingGate(view, row) : usual;
     const failover = row.failover && ofFailover(view, row.failover, nowMs);
     return [
@@ -52,7 +52,7 @@ function titleOf({ names: [first = "", ...others] }: Pick<Standby, "names">): st
   return others.length === 0 ? first : `${first} (and ${others.length} more)`;
 }
 
-function ofCopy(view: StateView, row: Standby, nowMs: number): Finding {
+function ofCopy(row: Standby, nowMs: number): Finding {
   const { copy, reason, isArmed } = row;
   const name = titleOf(row);
   if (copy === null) {
@@ -65,7 +65,7 @@ function ofCopy(view: StateView, row: Standby, nowMs: number): Finding {
   }
   const ageMs = Math.max(0, nowMs - copy.atMs);
   const age = formatDuration(Math.round(ageMs / MS_PER_S) * NS_PER_S);
-  const where = `its standby on ${hostOf(view, copy.nodeId)} is ${age} behind`;
+  const where = `its standby on ${copy.hostname} is ${age} behind`;
   if (isArmed) {
     const detail = `${where}, and at most ${LEASE_MS / MS_PER_S} s of writes are lost`;
     return { level: "note", text: `${name} fails over by itself`, detail };
