@@ -8,7 +8,7 @@ import { must } from "../run.ts";
 /** The disk of a virtual machine: Debian 13 with its own kernel, AppArmor, and firewalls that are off. */
 
 /** The number changes with the script below. */
-const DIR = join(CACHE, "virtual", "trixie-1");
+const DIR = join(CACHE, "virtual", "trixie-2");
 const TIMEOUT_MS = 600_000;
 
 /** Under emulation, the Engine's installation would take minutes. `swarmd up` installs the rest. */
@@ -29,6 +29,9 @@ rm /usr/sbin/policy-rc.d /etc/hostname
 systemctl enable systemd-networkd systemd-network-generator
 systemctl disable firewalld apt-daily.timer apt-daily-upgrade.timer
 ${LOCAL_PACKAGES}
+# Each takes an emulated processor long: a new initrd for btrfs-progs, and a user manager at each login.
+echo update_initramfs=no >/etc/initramfs-tools/update-initramfs.conf
+install -D /dev/null /var/lib/systemd/linger/root
 touch /etc/machine-id
 echo '/dev/vda / ext4 defaults 0 1' >/etc/fstab
 echo 'nameserver 127.0.0.1' >/etc/resolv.conf

@@ -49,6 +49,8 @@ export class VirtualMachine {
     const { kernel, initrd } = await prepareDisk();
     const settings = [
       "root=/dev/vda ro console=ttyS0 quiet mitigations=off tsc=reliable no_timer_check net.ifnames=0",
+      // qemu translates a program again for each address at which it runs, and clears pages slowly.
+      "norandmaps init_on_alloc=0",
       `systemd.hostname=${this.name} systemd.firstboot=off`,
       "systemd.default_timeout_start_sec=900 systemd.default_device_timeout_sec=900",
     ];
