@@ -33,7 +33,8 @@ export async function kernelRig(t: Test, name: string): Promise<KernelRig> {
   const lab = await BareHosts.create(testFolder(name), DIGITALOCEAN);
   t.teardown(() => lab.down());
   const program = await installOnLaptop(lab);
-  const [first, second] = await VirtualMachine.boot(lab, ["m7", "m8"]);
+  // m7 is left for `lab.boot`.
+  const [first, second] = await VirtualMachine.boot(lab, ["m8", "m9"]);
   if (first === undefined || second === undefined) throw new Error("two machines have booted");
   t.teardown(async () => {
     if (t.passing()) return;
