@@ -141,6 +141,7 @@ export function addBackupCommands(program: Command, context: CliContext): void {
     .command("backup")
     .description("Write the cluster's state to a file, without volumes and images (see bucket)")
     .addHelpText("after", WHICH_BACKUP)
+    .showHelpAfterError(WHICH_BACKUP)
     .argument("<file>", "the file to write")
     .option("--passphrase-file <path>", "encrypt with the passphrase in this file's first line")
     .action((file: string, flags: PassphraseFlags) => backup(context, file, flags));
@@ -148,6 +149,7 @@ export function addBackupCommands(program: Command, context: CliContext): void {
     .command("restore")
     .description("Restore the cluster's state, without volumes; this host becomes its only manager")
     .addHelpText("after", WHICH_RESTORE)
+    .showHelpAfterError(WHICH_RESTORE)
     .argument("<file>", "a file that `swarmd backup` wrote, or the recovery file of a bucket")
     .option("--passphrase-file <path>", "the passphrase it was encrypted with")
     .option("--advertise-addr <addr>", "advertised address (ip|interface)[:port]")
