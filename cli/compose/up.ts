@@ -1,15 +1,11 @@
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
-import { readService } from "../../src/model/service/read-service.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
-import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { formatPorts } from "../format/columns.ts";
 import { afterJobs, type JobWaitFlags } from "../releases/job-wait.ts";
 import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
-import { ofStack } from "../stack/removal.ts";
-import type { ApiService } from "../types.ts";
+import { printAddresses } from "./addresses.ts";
 import { projectPlanText } from "./core/plan-text.ts";
 import type { Translation } from "./core/translate.ts";
 import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
@@ -108,28 +104,11 @@ export async function up(
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.detach === true && flags.wait !== true) return;
   await waitForRelease(context, name, release, flags);
-  await printAddresses(context, name);
+  await printAddresses(context, name, flags);
 }
 
 interface DeployQuery extends Provenance {
   readonly plan?: boolean;
   readonly takeOver?: boolean;
   readonly interruptJobs?: boolean;
-}
-
-async function printAddresses(context: CliContext, stack: string): Promise<void> {
-  const client = context.client();
-  const services = await client.get<ApiService[]>("/services", { filters: ofStack(stack) });
-  const hasSites = services.some(({ Spec }) => readService(Spec).hostRoutes.length > 0);
-  const { sites = [] } = hasSites ? await client.own("GET /swarmd/v1/edge") : {};
-  const lines = services.flatMap(({ ID, Spec, Endpoint }) => {
-    const own = sites.filter(({ serviceId }) => serviceId === ID);
-    const urls = own.map(({ host, path, problem, isInMaintenance }) => {
-      const note = problem || (isInMaintenance ? "in maintenance" : "");
-      return `https://${host}${path}${note && ` (${note})`}`;
-    });
-    const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
-    return places.map(place => `  ${unscoped(stack, Spec.Name)}: ${place}\n`);
-  });
-  context.out(`${stack} is running${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
 }

@@ -169,6 +169,12 @@ t.test("getting started", { skip }, async t => {
   await untilTold("/hook");
   t.ok(commands <= MAX_COMMANDS_TO_ALERT, `${commands} commands lead to the alert`);
 
+  await sh("sed -i s/:8080/:3000/ compose.yaml");
+  await t.rejects(sh("swarmd compose up"), /port 3000, but shop_web listens on 8080/);
+  await sh("sed -i s/:3000/:8080/ compose.yaml && swarmd compose rollback");
+  await visit(first);
+  await t.rejects(sh("swarmd backup"), /swarmd bucket backup/);
+
   const updated = await first.exec(["sh", "-ec", SECURITY_UPDATES], WAIT);
   t.equal(updated, "tcsh\n", "the host installs security updates, but not those of the Engine");
   await first.sh("/etc/kernel/postinst.d/unattended-upgrades");

@@ -33,6 +33,8 @@ export interface SiteView {
   readonly serviceId: string;
   /** The port in the containers. */
   readonly target: number;
+  /** The ports on which the tasks listen, if `target` is not among them. */
+  readonly otherPorts?: readonly number[];
   readonly running: number;
   readonly wanted: number;
   /** When the certificate ends, in epoch ms. 0: there is none. */

@@ -96,6 +96,12 @@ t.test("a program gets time to listen", async t => {
   t.equal(problem({ siteFaults, status: { timestampMs: NOW - 1_000 } }), "");
 });
 
+t.test("a site names the ports of a program that listens elsewhere", async t => {
+  const others = (listening: readonly number[]) =>
+    edgeView(fill(new MemoryStore(), { status: { listening } }).view, NOW).sites[0]?.otherPorts;
+  t.same([[3000], [3000, 8080], []].map(others), [[3000], undefined, undefined]);
+});
+
 t.test("metrics and the list of tasks have the same reason", async t => {
   const rig = controlRig();
   const certificate = { certificatePem: "", problem: "the name has no address" };

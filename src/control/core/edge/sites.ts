@@ -1,4 +1,5 @@
 import type { EdgeNodeView, EdgeView, SiteView } from "../../../model/answers/edge-view.ts";
+import { LISTENING_MAX } from "../../../model/node/node-report.ts";
 import { readConstraints, testOf } from "../../../model/service/constraint.ts";
 import {
   type EdgeRoute,
@@ -102,6 +103,7 @@ export class Sites {
     const routes = this.#routes.all(service.spec);
     if (routes.length === 0) return [];
     const { running, desired: wanted } = serviceStatus(this.#view, service);
+    const listening = listeningPorts(this.#view, service);
     return routes.map(route => {
       const { host, path, target } = route;
       const certificate = servedCertificate(this.#view, host);
@@ -109,6 +111,8 @@ export class Sites {
       const warning = this.#bypass(service, route);
       const hasCertificate = (certificate?.certificatePem ?? "") !== "";
       const refusal = this.#refusal(service, route);
+      const isPassedOn = !refusal && route.redirect === undefined;
+      const isElsewhere = isPassedOn && listening.length > 0 && !listening.includes(target);
       const texts = refusal
         ? [`not served: ${refusal}`]
         : [
@@ -123,6 +127,7 @@ export class Sites {
         service: service.spec.Name,
         serviceId: service.id,
         target,
+        ...(isElsewhere && { otherPorts: listening }),
         running,
         wanted,
         expiresAtMs: certificate?.expiresAtMs ?? 0,
@@ -211,6 +216,13 @@ export class Sites {
       `swarmd.host=${host}:PORT${path}`
     );
   }
+}
+
+/** Empty if they are not known: a full list of a task may be cut off. */
+function listeningPorts(view: StateView, { id }: Service): readonly number[] {
+  const serving = view.tasksOfService(id).filter(task => isServing(view, task));
+  const ports = new Set(serving.flatMap(({ status }) => status.listening ?? []));
+  return ports.size < LISTENING_MAX ? [...ports] : [];
 }
 
 /** Why the cluster serves no name at all; empty if it can. */

@@ -1,0 +1,54 @@
+import type { SiteView } from "../../src/model/answers/edge-view.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import type { CliContext } from "../context.ts";
+import { follow, Pending, type WaitFlags } from "../follow.ts";
+import { formatPorts } from "../format/columns.ts";
+import { ofStack } from "../stack/removal.ts";
+import type { ApiService } from "../types.ts";
+
+/** A program may open its ports one after the other. */
+const PORT_TIMEOUT = "2m";
+const POLL_MS = 1_000;
+
+/** Ends `compose up`. Throws if a site names a port other than those of its program. */
+export async function printAddresses(
+  context: CliContext,
+  stack: string,
+  { timeout = PORT_TIMEOUT }: WaitFlags,
+): Promise<void> {
+  const filters = ofStack(stack);
+  const services = await context.client().get<ApiService[]>("/services", { filters });
+  const hasSites = services.some(({ Spec }) => readService(Spec).hostRoutes.length > 0);
+  const sites = hasSites ? await listeningSites(context, services, timeout) : [];
+  const lines = services.flatMap(({ ID, Spec, Endpoint }) => {
+    const own = sites.filter(({ serviceId }) => serviceId === ID);
+    const urls = own.map(({ host, path, problem, isInMaintenance }) => {
+      const note = problem || (isInMaintenance ? "in maintenance" : "");
+      return `https://${host}${path}${note && ` (${note})`}`;
+    });
+    const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
+    return places.map(place => `  ${unscoped(stack, Spec.Name)}: ${place}\n`);
+  });
+  context.out(`${stack} is running${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
+}
+
+function listeningSites(
+  context: CliContext,
+  services: readonly ApiService[],
+  timeout: string,
+): Promise<readonly SiteView[]> {
+  const ids = new Set(services.map(({ ID }) => ID));
+  const afterwards =
+    "The release is deployed. If the port is wrong, correct swarmd.host, or run: swarmd compose rollback";
+  return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
+    const { sites } = await context.client().own("GET /swarmd/v1/edge");
+    for (const { host, path, service, serviceId, target, otherPorts } of sites) {
+      if (otherPorts === undefined || !ids.has(serviceId)) continue;
+      return new Pending(
+        `${host}${path} goes to port ${target}, but ${service} listens on ${otherPorts.join(", ")}`,
+      );
+    }
+    return sites;
+  });
+}

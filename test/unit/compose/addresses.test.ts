@@ -1,0 +1,32 @@
+import t, { type Test } from "tap";
+import { printAddresses } from "../../../cli/compose/addresses.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+
+const SITE = { host: "a.example", path: "", service: "shop_web", serviceId: "web", problem: "" };
+const WRONG = { ...SITE, target: 3000, otherPorts: [8080] };
+
+async function endOfUp(t: Test, sites: () => readonly object[]) {
+  const Spec = { Name: "shop_web", Labels: { "swarmd.host": "a.example:3000" }, TaskTemplate: {} };
+  const { socket } = await fakeDaemon(t, {
+    "GET /services": [{ ID: "web", Spec }],
+    "GET /swarmd/v1/edge": () => ({ sites: sites() }),
+  });
+  return runProgram(socket, ["up"], (program, context) => {
+    program.command("up").action(() => printAddresses(context, "shop", {}));
+  });
+}
+
+t.test("a site with the wrong port is not a success", async t => {
+  const { error, out } = await endOfUp(t, () => [WRONG]);
+  t.match(error?.message, /port 3000, but shop_web listens on 8080\nThe release is deployed/);
+  t.notMatch(out, "is running");
+});
+
+t.test("a port may open late, and sites of other projects do not count", async t => {
+  const early = [WRONG, WRONG];
+  const { error, out } = await endOfUp(t, () => [
+    early.pop() ?? SITE,
+    { ...WRONG, serviceId: "x" },
+  ]);
+  t.same([error, out], [null, "shop is running:\n  web: https://a.example\n"]);
+});
