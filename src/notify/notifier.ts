@@ -45,7 +45,7 @@ interface Line {
   /** Its requests run one after the other, and beside those of other receivers. */
   work: Promise<void> | null;
   heartbeatDueMs: number;
-  /** The results that are not in the row yet, and the row before them. Nothing more is sent before they are. */
+  /** The results that are not in the row yet. Nothing more is sent before they are. */
   unsaved: { readonly fields: Partial<Receiver>; readonly before: Receiver } | null;
 }
 
@@ -155,7 +155,7 @@ export class Notifier {
     await this.#save(line, signal);
   }
 
-  /** Meanwhile, a receiver of the same name may have replaced this one, or a manager may have added to `told`. */
+  /** Meanwhile, the receiver may have been replaced, or a manager may have added to `told`. */
   async #save(line: Line, signal: AbortSignal): Promise<void> {
     if (line.unsaved === null) return;
     const { store } = this.#deps;

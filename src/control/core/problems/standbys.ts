@@ -81,7 +81,9 @@ function ofClosingGate(view: StateView, row: Standby): Finding {
   return {
     level: "urgent",
     text: `The services of ${titleOf(row)} fall silent after ${LEASE_MS / MS_PER_S} s without a leader`,
-    detail: `they answer again with a quorum. If you are sure that they have not failed over, run "swarmd volume lift-gate" on ${home}`,
+    detail:
+      "they answer again with a quorum. If you are sure that they have not failed over, " +
+      `run "swarmd volume lift-gate" on ${home}`,
     command: "swarmd info",
   };
 }
