@@ -1,23 +1,16 @@
 import { KERNEL_STAGE, type Stage } from "./stages.ts";
 
-/** The levels that a short run has whole. */
+/** The levels of a short run. It must end within 10 minutes on two slow cores. */
 const SHORT_LEVELS = ["check", "unit", "process"];
 
-/** The end-to-end tests of a short run: one for each feature. */
-export const SHORT_E2E = [
-  "access",
-  "cluster",
-  "companions",
-  "containers",
-  "data",
-  "edge",
-  "images",
-  "order",
-  "overlay-names",
-  "stateful",
-  "tour",
-  "up-odd-hosts",
-].map(name => `test/e2e/${name}.test.ts`);
+/** The files of those levels that take too long for it. */
+export const LONG_FILES = [
+  "test/process/slow-plan.test.ts",
+  "test/unit/model/linear-work.test.ts",
+  "test/unit/tests/sim-seeds.test.ts",
+];
+
+export const SHORT_E2E = e2e("cluster", "data", "edge", "order", "overlay-names");
 
 /** The levels that CI has whole. */
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
@@ -25,11 +18,15 @@ const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 /** CI must end within 50 minutes, also on a slow machine. It adds the tests about users' data and traffic. */
 export const CI_E2E = [
   ...SHORT_E2E,
-  ...[
-    ...["attention", "bucket", "bucket-drill", "clients", "compose", "databases", "disks", "moves"],
-    ...["overlay-encrypted", "overlay-faults", "recovery", "services", "standby", "up", "upgrade"],
-  ].map(name => `test/e2e/${name}.test.ts`),
+  ...e2e("access", "attention", "bucket", "bucket-drill", "clients", "companions", "compose"),
+  ...e2e("containers", "databases", "disks", "images", "moves", "overlay-encrypted"),
+  ...e2e("overlay-faults", "recovery", "services", "standby", "stateful", "tour", "up"),
+  ...e2e("up-odd-hosts", "upgrade"),
 ].sort();
+
+function e2e(...names: readonly string[]): readonly string[] {
+  return names.map(name => `test/e2e/${name}.test.ts`);
+}
 
 export interface Selection {
   readonly stages: readonly Stage[];
@@ -52,18 +49,18 @@ export function select(
   const isAll = flag === "--all" && args.length === 1;
   if (flag !== undefined && !isAll) return null;
   if (isAll) return { stages: stages.filter(({ name }) => name !== KERNEL_STAGE), isShort: false };
-  const chosen = isCi ? partOf(stages, CI_LEVELS, CI_E2E) : partOf(stages, SHORT_LEVELS, SHORT_E2E);
+  const has = isCi ? isInCi : isInShortRun;
+  const chosen = stages.flatMap(stage => {
+    const steps = stage.steps.filter(step => has(stage.name, step.name));
+    return steps.length === 0 ? [] : { ...stage, steps };
+  });
   return { stages: chosen, isShort: true };
 }
 
-function partOf(
-  stages: readonly Stage[],
-  levels: readonly string[],
-  files: readonly string[],
-): readonly Stage[] {
-  return stages.flatMap(stage => {
-    if (levels.includes(stage.name)) return stage;
-    const steps = stage.steps.filter(step => files.includes(step.name));
-    return steps.length === 0 ? [] : { ...stage, steps };
-  });
+function isInCi(level: string, step: string): boolean {
+  return CI_LEVELS.includes(level) || CI_E2E.includes(step);
+}
+
+function isInShortRun(level: string, step: string): boolean {
+  return SHORT_LEVELS.includes(level) ? !LONG_FILES.includes(step) : SHORT_E2E.includes(step);
 }

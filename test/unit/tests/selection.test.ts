@@ -1,5 +1,5 @@
 import t from "tap";
-import { CI_E2E, SHORT_E2E, select } from "../../../scripts/test-runner/selection.ts";
+import { CI_E2E, LONG_FILES, SHORT_E2E, select } from "../../../scripts/test-runner/selection.ts";
 import { allStages, type Stage } from "../../../scripts/test-runner/stages.ts";
 
 const STAGES = allStages();
@@ -12,11 +12,17 @@ function levels(...names: readonly string[]): readonly string[] {
   return stepsOf(STAGES.filter(({ name }) => names.includes(name)));
 }
 
-t.test("a short run has the fast levels, and each end-to-end file that it names", async t => {
-  const short = select(STAGES, [], false);
-  t.equal(short?.isShort, true);
-  t.same(stepsOf(short?.stages), [...levels("check", "unit", "process"), ...SHORT_E2E]);
-});
+t.test(
+  "a short run has the fast levels without their long files, and its end-to-end files",
+  async t => {
+    const short = select(STAGES, [], false);
+    t.equal(short?.isShort, true);
+    t.same(
+      [...stepsOf(short?.stages), ...LONG_FILES].sort(),
+      [...levels("check", "unit", "process"), ...SHORT_E2E].sort(),
+    );
+  },
+);
 
 t.test("CI has a fixed set, and each end-to-end file that it names", async t => {
   const whole = levels("check", "unit", "process", "chaos", "integration");
