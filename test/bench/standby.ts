@@ -1,7 +1,8 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { MS_PER_S } from "../../src/base/units.ts";
+import { GIB, MS_PER_S } from "../../src/base/units.ts";
+import { poolPathsOf } from "../../src/engine/pool-links.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import { ROUND_MS } from "../../src/model/volumes/standbys.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
@@ -19,7 +20,7 @@ const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts] [--cu
 Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby.
 
   commits       pgbench in turn with the same database with swarmd.data=keep, and the pause of a move
-  rounds        how long rounds take at 100 transactions a second
+  rounds        how long rounds take at 100 transactions a second, and the size of the pools
   cuts          the host loses power while a client on another one writes twice a second
 
   --only LIST   these parts (commits,cuts)
@@ -160,7 +161,7 @@ async function rounds(lab: Lab, gb: number, minutes: number): Promise<void> {
     "--quiet",
     `--scale=${Math.ceil(gb * SCALE_PER_GB)}`,
   );
-  await untilStandby(lab, m1, "large");
+  const { home, standby } = await untilStandby(lab, m1, "large");
   const seconds = new Map<number, number>();
   let [isOver, looks, unarmed] = [false, 0, 0];
   const load = inDatabase(
@@ -189,7 +190,17 @@ async function rounds(lab: Lab, gb: number, minutes: number): Promise<void> {
   console.log(
     `${times.length} rounds of ${gb} GB at ${/tps = (\d+)/.exec(await load)?.[1]} transactions a second: ${summary(times, 1)} s, ${late} above ${TURN_S} s, not armed for ${((100 * unarmed) / looks).toFixed(1)} % of the time; ${loadNow()}`,
   );
+  const data = await inDatabase(lab, "large", "du", "-sb", "/var/lib/postgresql/data");
+  const poolOf = async (host: LabHost): Promise<string> =>
+    gibOf(await host.exec(["du", "-b", poolPathsOf(host.paths.docker).file]));
+  console.log(
+    `GiB: files ${gibOf(data)}, pool of the home ${await poolOf(home)}, of the standby ${await poolOf(standby)}`,
+  );
   await m1.swarmd(["service", "rm", "large"]);
+}
+
+function gibOf(outputOfDu: string): string {
+  return (Number.parseInt(outputOfDu, 10) / GIB).toFixed(1);
 }
 
 /** Each cut has a new database, because one fails over by itself only once in an hour. */
