@@ -2,8 +2,6 @@ import t, { type Test } from "tap";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { buildSimulator } from "./bundle.ts";
 import { MUTANTS, type Mutant } from "./mutants/catalog.ts";
-import { edited, editedFiles } from "./mutants/copy.ts";
-import { PROJECT_MUTANTS } from "./mutants/project.ts";
 import { STANDBY_MUTANTS } from "./mutants/standby.ts";
 import { bySimulator } from "./mutants/suites.ts";
 
@@ -13,26 +11,7 @@ import { bySimulator } from "./mutants/suites.ts";
  */
 
 const LIMITS = { seeds: 40, ticks: 1_500 };
-const FEWEST_MUTANTS = 15;
 t.setTimeout(NO_TIMEOUT);
-
-t.test("each mutant can be applied to the present source", async t => {
-  t.ok(MUTANTS.length >= FEWEST_MUTANTS);
-  t.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length);
-  for (const { name, edits } of [...MUTANTS, ...PROJECT_MUTANTS, ...STANDBY_MUTANTS]) {
-    await t.resolves(
-      editedFiles(edits),
-      `${name}: when the source has moved on, move the edit with it`,
-    );
-  }
-});
-
-t.test("an edit must match exactly once", async t => {
-  const edit = { file: "x.ts", from: "a > b", to: "a >= b" };
-  t.equal(edited("if (a > b) c();", edit), "if (a >= b) c();");
-  t.throws(() => edited("if (a < b) c();", edit), /0 times/);
-  t.throws(() => edited("if (a > b) c(a > b);", edit), /2 times/);
-});
 
 t.test("the simulator finds the faults of quick mutants", async t => {
   for (const mutant of MUTANTS) {

@@ -29,8 +29,8 @@ export const PROJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/control/core/releases/running-jobs.ts",
-        from: "if (job === undefined) return;",
-        to: "return;",
+        from: "if (job === undefined)",
+        to: "if (true)",
       },
     ],
   },
