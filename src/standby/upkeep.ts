@@ -33,6 +33,7 @@ export class Upkeep {
   readonly #id: string;
   readonly #deps: UpkeepDeps;
   readonly #jobs: NodeJobs;
+  #wasUnwanted = false;
 
   constructor(id: string, deps: UpkeepDeps) {
     this.#id = id;
@@ -46,6 +47,10 @@ export class Upkeep {
     await this.#followRejoin(signal);
     const row = this.#row;
     const { state, names } = purposeOf(store.view, row);
+    // A stack is removed and created service by service, so the label can be missing for a moment.
+    const mayPass = state === "unwanted" && !this.#wasUnwanted;
+    this.#wasUnwanted = state === "unwanted";
+    if (mayPass) return;
     if (state === "stale") return this.#remove(signal);
     const home = nodeOf(store.view, row.homeId);
     const moves = names.flatMap(name => moveOf(store.view, name) ?? []);

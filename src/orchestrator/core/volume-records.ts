@@ -195,6 +195,9 @@ function record(view: StateView, service: Service, task: Task, name: string): re
   const isOwn = known.serviceName === serviceName;
   if (!isOwn && owner !== undefined && kind !== "stateful" && rankOf(owner) >= rankOf(service))
     return [];
+  // The services of a stack are removed one by one, and the last one must not undo the label.
+  const isRemoved = view.serviceByName(known.serviceName) === undefined;
+  if (isRemoved && kind === "plain" && readVolume(known).owner !== "plain") return [];
   const isSame =
     known.slot === slot && readVolume(known).owner === kind && known.serviceId === row.serviceId;
   if (isOwn && isSame) return [];

@@ -27,7 +27,7 @@ function rig() {
     if (question.kind === "pool") return home;
     if (question.kind === "gate") return { ticket: {}, isLimited: false };
     if (question.kind === "measure-volumes") {
-      const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name }));
+      const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name, obstacle: "" }));
       return { volumes, room: { bytes: 2 ** 40, files: 2 ** 20 } };
     }
     if (question.kind === "relay-volume" && question.from.job.action === "send-round") {
@@ -100,6 +100,21 @@ t.test("the copy goes with the last volume that a user removes", async t => {
     [jobs, kept(), scene.store.view.table("standbys").size],
     [["n2 drop-rounds", "n1 drop-rounds"], 0, 0],
   );
+});
+
+t.test("the standby stays if its label is missing only while a stack is removed", async t => {
+  const { scene, step } = rig();
+  const moves = () => scene.store.view.table("moves").unordered();
+  scene.remove("db").rest().deploy("dump").rest();
+  await step();
+  scene.remove("dump").rest();
+  await step();
+  t.same([moves(), scene.row.copy?.nodeId], [[], "n2"]);
+  scene.deploy("dump").rest();
+  await step();
+  t.same(moves(), []);
+  await step();
+  t.match(moves(), [{ kind: "unpool" }]);
 });
 
 t.test("the copy follows a host that joins again, if that has snapshots", async t => {

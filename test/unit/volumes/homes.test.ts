@@ -185,6 +185,20 @@ t.test("the users of a kept volume get one node that suits them all", async t =>
   t.match(tight.where("a"), /^no suitable node \(insufficient resources on 3 nodes\): 6 CPUs/);
 });
 
+t.test("a volume stays kept, whichever of its users is removed first", async t => {
+  for (const order of [
+    ["db", "dump"],
+    ["dump", "db"],
+  ]) {
+    const sim = withDb({ data: "keep" }).deploy("dump").rest();
+    for (const name of order) sim.remove(name).rest();
+    const left = { length: 1, 0: { nodeId: "n2", service: "db", state: "left" } };
+    t.match(keptVolumes(sim.store.view), left, `${order}`);
+    sim.deploy("dump").rest().deploy("db").rest();
+    t.same(keptVolumes(sim.store.view), [], "until the service returns without the label");
+  }
+});
+
 t.test("the kept volume of a companion ties its main service", async t => {
   const sim = new DataCluster();
   sim.volumes.set("n3", new Map([["data", 5]]));
