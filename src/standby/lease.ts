@@ -10,6 +10,7 @@ import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
 import { isCurrent } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
+import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
 import { isInQuestion, PROMOTE_AFTER_MS, promotion, whyNotArmed } from "./core/arming.ts";
 import { Places } from "./core/places.ts";
@@ -19,6 +20,7 @@ const NO_ANSWER_MS = 15_000;
 
 export interface StandbyDeps {
   readonly store: StateStore;
+  readonly raft: Pick<RaftNode, "reachable">;
   readonly carrier: QuestionCarrier;
   readonly clock: Clock;
   readonly ids: IdSource;
@@ -68,15 +70,14 @@ export class Lease {
   /** Commits the round, and renews the home's lease with it if the standby may be armed. */
   record({ homeId, names, copy, ticket }: ArrivedRound, signal: AbortSignal): Promise<void> {
     return this.#alone.use(signal, async () => {
-      const { store, clock } = this.#deps;
+      const { store } = this.#deps;
       if (!deepEqual(names, this.#row.names)) await this.#disarm(signal);
       const row = this.#row;
       if (row.homeId !== homeId || !this.#isSettled(row))
         throw new SwarmError("canceled", "the volumes are getting another home");
       const next = { ...row, names, copy };
       const obstacle =
-        whyNotArmed(store.view, next, clock.nowMs()) ||
-        new Places(store.view, names).objection(copy.nodeId);
+        this.#whyNotArmed(next) || new Places(store.view, names).objection(copy.nodeId);
       // Also with an obstacle: a home that has died meanwhile must stay armed.
       const order = obstacle === "" ? ({ action: "limit", ticket } as const) : undefined;
       const gate = await this.#ask(next, order, signal);
@@ -107,7 +108,7 @@ export class Lease {
         throw error;
       });
       this.#failingSinceMs = null;
-      const reason = row.isArmed ? whyNotArmed(store.view, row, clock.nowMs()) : "";
+      const reason = row.isArmed ? this.#whyNotArmed(row) : "";
       const isFine = gate.isLimited ? row.isArmed && !gate.mustOpen && reason === "" : !row.isArmed;
       if (!isFine) await this.#open(row, gate, reason, signal);
     });
@@ -125,6 +126,11 @@ export class Lease {
   #isSettled(row: Standby): boolean {
     const { view } = this.#deps.store;
     return isCurrent(view, row) && !isInQuestion(view, row);
+  }
+
+  #whyNotArmed(row: Standby): string {
+    const { store, raft, clock } = this.#deps;
+    return whyNotArmed(store.view, row, { nowMs: clock.nowMs(), votes: id => raft.reachable(id) });
   }
 
   #sinceRound(): number {

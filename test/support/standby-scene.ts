@@ -8,6 +8,9 @@ import { DataCluster, type DataForm } from "./data-cluster.ts";
 
 /** `db` runs on n1 with the volumes `data` and `files`, and `web` shares `files`. The standby is on n2. */
 export class Scene extends DataCluster {
+  /** The Raft ids of the managers that do not vote. */
+  readonly unreachable = new Set<number>();
+
   constructor() {
     super(3);
     for (const raftId of [1, 2, 3]) {
@@ -38,7 +41,8 @@ export class Scene extends DataCluster {
   }
 
   get obstacle(): string {
-    return whyNotArmed(this.store.view, this.row, this.clock.nowMs());
+    const votes = (raftId: number): boolean => !this.unreachable.has(raftId);
+    return whyNotArmed(this.store.view, this.row, { nowMs: this.clock.nowMs(), votes });
   }
 
   get problems(): string {

@@ -110,7 +110,7 @@ export class LeaderDuties {
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
     group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
-    const standbys = new Standbys(volumes);
+    const standbys = new Standbys({ ...volumes, raft });
     group.start("standbys", inner => standbys.run(inner));
     group.start("moves", inner => runMoves({ ...volumes, sendRound: standbys.sendRound }, inner));
     const { cluster, catalog } = this.#deps;

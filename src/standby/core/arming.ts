@@ -35,14 +35,20 @@ function isPresent(node: Node | undefined): boolean {
   return !isGone(node) && node?.status.restarts !== true;
 }
 
-/** Why the standby must not be armed, as far as the state tells. Empty if it may. */
-export function whyNotArmed(view: StateView, row: Standby, nowMs: number): string {
+export interface ArmingFacts {
+  readonly nowMs: number;
+  /** A manager with a full disk does not vote, although its node is ready. */
+  readonly votes: (raftId: number) => boolean;
+}
+
+/** Why the standby must not be armed, whatever its home says. Empty if it may. */
+export function whyNotArmed(view: StateView, row: Standby, { nowMs, votes }: ArmingFacts): string {
   if (hasFewManagers(view)) return FEW_MANAGERS;
   if (row.failover && elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS)
     return "it has failed over within the last hour";
   // The next loss would silence the services, and nobody could promote the copy.
   const members = view.table("members").unordered();
-  const present = members.filter(({ nodeId }) => isPresent(nodeOf(view, nodeId)));
+  const present = members.filter(one => isPresent(nodeOf(view, one.nodeId)) && votes(one.raftId));
   if (present.length - 1 <= members.length / 2) return "the cluster cannot lose another manager";
   if (isGone(nodeOf(view, row.copy?.nodeId ?? ""))) return "its standby is down";
   // The Engine may still start a container after its node has given up waiting for that.

@@ -58,6 +58,9 @@ t.test("a standby follows its services", async t => {
 
 t.test("it is not armed if the next loss would only silence the services", async t => {
   t.match(new Scene().down("n3").obstacle, "cannot lose another manager");
+  const fullDisk = new Scene();
+  fullDisk.unreachable.add(3);
+  t.match(fullDisk.obstacle, "cannot lose another manager", "although all nodes are ready");
   const two = new Scene();
   two.store.put({ op: "delete", table: "members", id: "3" });
   t.match(two.obstacle, "fewer than 3 managers");

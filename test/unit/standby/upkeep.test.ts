@@ -43,6 +43,7 @@ function rig() {
   const deps = {
     store,
     clock,
+    raft: { reachable: () => true },
     carrier: { ask },
     ids: new RngIdSource(scene.rng),
     logger: silentLogger,
