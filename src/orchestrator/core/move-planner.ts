@@ -6,7 +6,7 @@ import {
   type PlanContext,
   type Planner,
 } from "../../model/state/planner.ts";
-import { hostnameOf, type Task } from "../../model/state/rows.ts";
+import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeMove } from "../../model/state/volume-rows.ts";
 import { isHeldBy, isUnderWay } from "../../model/volumes/moves.ts";
@@ -44,8 +44,9 @@ function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
   const move = view.table("moves").get(id);
   if (move === undefined) return EMPTY_PLAN;
   if (isUnderWay(move)) return { ...EMPTY_PLAN, changes: stepOf(view, move) };
-  const drain = drainAfter(view, move);
-  if (drain.length > 0) return { ...EMPTY_PLAN, changes: drain };
+  const source = nodeOf(view, move.fromId);
+  // It does not expire before, because the drain must know whether it has failed.
+  if (move.drains && source) return { ...EMPTY_PLAN, changes: drainAfter(view, move, source) };
   const leftMs = ENDED_KEPT_MS - elapsedMs(nowMs, move.updatedAtMs);
   if (leftMs > 0) return { ...EMPTY_PLAN, wakeAtMs: nowMs + leftMs };
   return { ...EMPTY_PLAN, changes: [{ op: "delete", table: "moves", id }] };
@@ -63,9 +64,7 @@ function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
 }
 
 /** `swarmd node drain --move-data` goes on without its client. A move that fails prevents the drain. */
-function drainAfter(view: StateView, move: VolumeMove): readonly Change[] {
-  const node = nodeOf(view, move.fromId);
-  if (move.drains !== true || node === undefined) return [];
+function drainAfter(view: StateView, move: VolumeMove, node: Node): readonly Change[] {
   const batch = [...view.table("moves").all()].filter(({ fromId, createdAtMs }) => {
     return fromId === move.fromId && createdAtMs === move.createdAtMs;
   });
@@ -74,6 +73,12 @@ function drainAfter(view: StateView, move: VolumeMove): readonly Change[] {
   const drain = patchOf("nodes", node, { spec });
   const isDone = batch.every(({ phase }) => phase === "done");
   return [...(isDone ? [drain] : []), ...batch.map(one => patchMove(one, { drains: false }))];
+}
+
+/** The node is not drained after its moves. These go on. */
+export function withoutDrain(view: StateView, nodeId: string): readonly Change[] {
+  const moves = [...view.table("moves").all()].filter(one => one.drains && one.fromId === nodeId);
+  return moves.map(({ id }) => ({ op: "patch", table: "moves", id, fields: { drains: false } }));
 }
 
 export type MoveStep = Partial<Pick<VolumeMove, "phase" | "message" | "flushedAtMs" | "drains">>;

@@ -258,6 +258,15 @@ t.test("a drain asks at a terminal before it leaves data behind", async t => {
   }
 });
 
+t.test("a node that is made active while its data moves is not drained afterwards", async t => {
+  const rig = await world();
+  await rig.client.call("node.moveData", { ref: "w1", id: "move", isPlan: false }, never);
+  await command(t, rig, "node update --label-add rack=1 w1");
+  t.match(movesIn(rig), [{ drains: true }]);
+  await command(t, rig, "node update --availability active w1");
+  t.match(movesIn(rig), [{ drains: false, phase: "copying" }]);
+});
+
 t.test("a drain leaves no volume behind whose users wait for a kept one", async t => {
   const rig = await world();
   await create(rig, dataSpec("dump", { volumes: ["data", "dumps"] }));

@@ -1,4 +1,5 @@
 import t from "tap";
+import { MS_PER_HOUR } from "../../../src/base/units.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../src/volumes/core/listing.ts";
@@ -268,6 +269,28 @@ for (const data of [undefined, "keep", "stateful"] as const) {
     t.equal(sim.move(["data"], "n3", "n2").where("db"), "n2");
   });
 }
+
+t.test("a failed move prevents the drain, however long the other moves take", async t => {
+  for (const [phase, availability] of [
+    ["done", "drain"],
+    ["failed", "active"],
+  ] as const) {
+    const sim = new DataCluster();
+    const move = { kind: "move", fromId: "n1", toId: "n2", drains: true } as const;
+    const progress = { bytes: 0, copiedBytes: 0, message: "" };
+    sim.store.put(
+      { op: "create", table: "moves", row: { ...move, ...progress, id: "a", names: ["a"], phase } },
+      {
+        op: "create",
+        table: "moves",
+        row: { ...move, ...progress, id: "b", names: ["b"], phase: "copying" },
+      },
+    );
+    sim.rest().clock.advance(2 * MS_PER_HOUR);
+    sim.rest().store.put({ op: "patch", table: "moves", id: "b", fields: { phase: "done" } });
+    t.equal(sim.rest().store.view.table("nodes").get("n1")?.spec.Availability, availability);
+  }
+});
 
 t.test("the copy that a move has left is not chosen again", async t => {
   const plain = withDb().move(["data"], "n2", "n1").remove("load").rest();

@@ -1,3 +1,4 @@
+import { deepEqual } from "../../../base/deep-equal.ts";
 import { SwarmError, toSwarmError } from "../../../base/errors.ts";
 import type { NodePlan } from "../../../model/answers/service-plan.ts";
 import { canBeLeftBehind } from "../../../model/answers/slot-views.ts";
@@ -11,6 +12,7 @@ import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { validateNodeSpec } from "../../../model/validation/cluster.ts";
 import { giveUpData } from "../../../model/volumes/backups.ts";
+import { withoutDrain } from "../../../orchestrator/core/move-planner.ts";
 import { allVolumes } from "../../../volumes/core/listing.ts";
 import { lostWithNode, recordsAfterRemoval } from "../../../volumes/core/rejoin.ts";
 import { shownManagers, shownNode } from "../../access/sight.ts";
@@ -78,7 +80,11 @@ async function updateNode(ctx: OperationContext, args: Versioned): Promise<None>
     const node = findNode(ctx.view, args.ref);
     if (node.version !== args.version) throw outOfSequence();
     checkDemotion(ctx, node, spec);
-    await ctx.submit([patchOf("nodes", node, { spec })]);
+    // The node is still active while its data moves, so `--availability active` changes no field.
+    const setsAvailability =
+      spec.Availability !== node.spec.Availability || deepEqual(spec, node.spec);
+    const undone = setsAvailability ? withoutDrain(ctx.view, node.id) : [];
+    await ctx.submit([patchOf("nodes", node, { spec }), ...undone]);
   });
   return {};
 }
