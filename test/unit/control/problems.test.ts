@@ -494,6 +494,8 @@ t.test(
       isOpen(new Cluster().addRelease(2, state), "release/shop/1"),
     );
     t.same(after, [true, true, false]);
+    const fixed = new Cluster().addRelease(2, "deployed").addRelease(3, "deploying");
+    t.notOk(isOpen(fixed, "release/shop/1"), "further deployments do not put off the end");
   },
 );
 

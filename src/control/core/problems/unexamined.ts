@@ -19,7 +19,7 @@ export function isUnexamined(
   { managers, nowMs, listed }: Observation,
   key: string,
 ): boolean {
-  const [topic, id = ""] = key.split("/");
+  const [topic, id = "", number] = key.split("/");
   const nodes = view.table("nodes");
   const isAway = (nodeId: string): boolean =>
     (nodes.get(nodeId)?.status.state ?? "ready") !== "ready" ||
@@ -45,8 +45,11 @@ export function isUnexamined(
       );
     case "update":
       return service !== undefined && isUpdating(service);
-    case "release":
-      return isListed(`release/${id}/`) || releasesOf(view, id).at(-1)?.state === "deploying";
+    case "release": {
+      const since = releasesOf(view, id).filter(one => one.number >= Number(number));
+      if (since.some(({ state }) => state === "deployed")) return false;
+      return isListed(`release/${id}/`) || since.at(-1)?.state === "deploying";
+    }
     case "site":
       return (
         listed.some(one => one.key === key) || view.table("maintenance").get(id)?.isOn === true
