@@ -133,7 +133,9 @@ export class RpcClients {
       },
     );
     try {
-      return await dialer.connect(onread);
+      const socket = await dialer.connect(onread);
+      // A host that loses power closes nothing, and a reader would wait for ever.
+      return socket.setKeepAlive(true, this.#limits.keepaliveMs);
     } catch (error) {
       throw failure ?? error;
     }

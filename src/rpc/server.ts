@@ -340,6 +340,8 @@ export class RpcServer {
       return;
     }
     socket.allowHalfOpen = true;
+    // Unlike gRPC, these protocols have no pings that notice a lost host.
+    socket.setKeepAlive(true, this.#limits.serverKeepaliveMs);
     handler(socket, peer);
   }
 

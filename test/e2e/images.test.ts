@@ -61,6 +61,16 @@ cp -a "$1/." "$1.small"
 mount --bind "$1.small" "$1"
 `;
 
+/** The first large download from a manager goes silent, as if that host had lost power. */
+const SILENCE_A_DOWNLOAD = `table inet silence {
+  chain input {
+    type filter hook input priority -10
+    tcp sport 2377 ct mark != 77 ct bytes > 4000000 limit rate 1/hour burst 1 packets ct mark set 77
+    tcp sport 2377 ct mark 77 counter drop
+  }
+}
+`;
+
 /** What the service's running containers on each host print. */
 async function textsOf(
   lab: Lab,
@@ -312,6 +322,16 @@ t.test("an image that one manager has built", { skip }, async t => {
       );
       await must(owner, "service", "rm", owner.name);
     }
+  });
+
+  await t.test("is fetched again if its sender goes silent", async t => {
+    const taker = lab.host("w2");
+    await taker.exec(["nft", "-f", "-"], { input: SILENCE_A_DOWNLOAD });
+    await build(builder, "large", "$(head -c 8000000 /dev/urandom >/noise)");
+    const create = "service create --name large --stop-grace-period 0s --timeout 3m".split(" ");
+    await must(builder, ...create, "--constraint", "node.hostname==w2", "large");
+    t.match(await taker.exec(["nft", "list", "table", "inet", "silence"]), /counter packets [1-9]/);
+    await must(builder, "service", "rm", "large");
   });
 
   await t.test("comes from another manager when the builder has no power", async t => {
