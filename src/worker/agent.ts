@@ -23,6 +23,7 @@ import { DependencyStore } from "./dependency-store.ts";
 import { DescriptionCache } from "./description-cache.ts";
 import { EngineWatch } from "./engine-watch.ts";
 import type { ContainerEvent } from "./executor.ts";
+import { FormerWriters } from "./former-writers.ts";
 import type { TaskRecord } from "./local-store.ts";
 import { readTaskLogs } from "./logs/task-logs.ts";
 import { TaskPairs } from "./pairs.ts";
@@ -43,7 +44,7 @@ export interface AgentOptions {
 }
 
 export interface AgentDeps
-  extends Omit<RunnerDeps, "slots" | "pairs" | "workOf" | "wasInterrupted"> {
+  extends Omit<RunnerDeps, "slots" | "pairs" | "formerWriters" | "workOf" | "wasInterrupted"> {
   /** The leader should get the node's description at once. */
   readonly onChange?: () => void;
 }
@@ -87,6 +88,7 @@ export class Agent implements AgentPort {
       ...deps,
       slots,
       pairs: this.#pairs,
+      formerWriters: new FormerWriters(),
       workOf: assigned => this.#workOf(assigned),
       wasInterrupted: container => this.#engine.covers(container),
     };
@@ -300,6 +302,7 @@ export class Agent implements AgentPort {
     runner.setEngineLost(this.#engineLost);
     this.#runners.set(task.id, runner);
     this.#pairs.add(task);
+    this.#runnerDeps.formerWriters.observe(runner);
     return runner;
   }
 

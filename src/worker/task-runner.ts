@@ -32,6 +32,7 @@ import {
 } from "./core/task-machine.ts";
 import type { TaskWork } from "./core/task-work.ts";
 import type { ContainerEvent, ContainerRef, Executor } from "./executor.ts";
+import type { FormerWriters } from "./former-writers.ts";
 import type { LocalStore, TaskRecord } from "./local-store.ts";
 import type { TaskNetworks } from "./networks.ts";
 import type { Partner, TaskPairs } from "./pairs.ts";
@@ -56,6 +57,7 @@ export interface RunnerDeps {
   readonly logger: Logger;
   readonly slots: StepSlots;
   readonly pairs: TaskPairs;
+  readonly formerWriters: FormerWriters;
   /**
    * What the container is made from. Throws `unavailable` if a secret or config may still arrive,
    * and another SwarmError if the task can never run.
@@ -173,6 +175,7 @@ export class TaskRunner implements Partner {
   /** Stops the task, removes its container and forgets it. The caller saves the record. */
   drop(): void {
     this.#record = { ...this.#record, goal: "gone" };
+    this.#deps.formerWriters.observe(this);
     this.#goalChanged();
   }
 
@@ -293,6 +296,7 @@ export class TaskRunner implements Partner {
     this.#changed = newDeferred();
     this.#followProcess();
     this.#deps.pairs.observe(this);
+    this.#deps.formerWriters.observe(this);
     const listening = this.#unreportedPorts();
     if (listening !== null) {
       // The time stays, because users read from it since when the task runs.
@@ -374,7 +378,7 @@ export class TaskRunner implements Partner {
     const { assigned, goal, status, stopReason } = this.#record;
     const container = this.#container;
     return {
-      goal,
+      goal: !isEndingGoal(goal) && this.#deps.formerWriters.holds(this) ? "ready" : goal,
       status,
       container,
       addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),

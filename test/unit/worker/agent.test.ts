@@ -119,6 +119,30 @@ t.test("a task that returns during its removal is reported as lost", async t => 
   await node.stop();
 });
 
+t.test(
+  "a task waits for the container of one that was given up, if they share a volume",
+  async t => {
+    const node = await startedNode();
+    node.behaviours["slow"] = { stopMs: 5000 };
+    const on = (Source: string) => ({
+      Image: "slow",
+      Mounts: [{ Type: "volume", Source, Target: "/data" } as const],
+    });
+    await node.run("old", on("db"));
+    await node.reaches("old", "running");
+    const next = [
+      aTask({ id: "new", container: on("db") }),
+      aTask({ id: "b", container: on("b") }),
+    ];
+    await node.apply(next.map(assign), true);
+    await elapse(node.clock, 4000);
+    t.same(node.running().toSorted(), ["b", "old"]);
+    await node.reaches("new", "running");
+    t.same(node.running().toSorted(), ["b", "new"]);
+    await node.stop();
+  },
+);
+
 t.test("a restarted swarmd continues with running containers without disturbing them", async t => {
   const node = await startedNode();
   for (const id of ["a", "b", "c"]) await node.run(id);

@@ -1,0 +1,37 @@
+import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
+import { volumesOfSlot } from "../model/volumes/slot-volumes.ts";
+import type { TaskRecord } from "./local-store.ts";
+import type { Partner } from "./pairs.ts";
+
+/**
+ * The managers give up a task whose node is down, for example for a restore. If the node returns, only it
+ * knows that the container still runs, and the next task with one of its volumes must wait for its end.
+ */
+export class FormerWriters {
+  readonly #running = new Set<Partner>();
+  readonly #waiting = new Set<Partner>();
+
+  /** Call this when the goal or the state of a task has changed. */
+  observe(task: Partner): void {
+    const { goal, status } = task.record;
+    const mayRun = compareTaskStates(status.state, "starting") >= 0 && !isTerminal(status.state);
+    if (goal === "gone" && mayRun) this.#running.add(task);
+    else if (this.#running.delete(task)) {
+      for (const waiting of this.#waiting) waiting.poke();
+      this.#waiting.clear();
+    }
+  }
+
+  /** Whether the task must not start yet. It is poked when that may have changed. */
+  holds(task: Partner): boolean {
+    if (this.#running.size === 0 || task.record.status.state !== "ready") return false;
+    const own = new Set(volumesOf(task.record));
+    const isHeld = [...this.#running].some(({ record }) => volumesOf(record).some(v => own.has(v)));
+    if (isHeld) this.#waiting.add(task);
+    return isHeld;
+  }
+}
+
+function volumesOf({ assigned: { spec, task } }: TaskRecord): readonly string[] {
+  return volumesOfSlot(spec, task.slot, task.serviceId);
+}
