@@ -3,6 +3,7 @@ import type net from "node:net";
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { isNameOf } from "../../control/core/tasks/task-containers.ts";
 import type { TaskContainer } from "../../control/views.ts";
 import { askEngine, type EngineClient } from "../../engine/engine-client.ts";
 import { isLimited } from "../../model/access/projects.ts";
@@ -302,9 +303,11 @@ export class RemoteContainers {
     const control = manager()?.control.as(null) ?? null;
     const name = decodeSegment(ref);
     const isAnything = isForAnything(action, name);
-    const isKnownHere = async (): Promise<boolean> => {
-      const { status } = await engine.request("GET", `/containers/${ref}/json`, { signal });
-      return status !== 404;
+    // The Engine also finds the beginning of an id, which must not win over the name of a service.
+    const isKnownHere = async (asName: boolean): Promise<boolean> => {
+      const { status, body } = await engine.request("GET", `/containers/${ref}/json`, { signal });
+      if (!asName) return status !== 404;
+      return status === 200 && fieldsOf(parseJson(body.toString()))["Name"] === `/${name}`;
     };
     const findTask = async (): Promise<TaskContainer | null> => {
       try {
@@ -312,7 +315,7 @@ export class RemoteContainers {
       } catch (error) {
         // Several tasks match. A container of this host may have the same name as their service.
         if (!isSwarmError(error, "invalid_argument")) throw error;
-        if (isAnything || (await isKnownHere())) return null;
+        if (isAnything || (await isKnownHere(error.details["by"] === "name"))) return null;
         throw error;
       }
     };
@@ -325,7 +328,7 @@ export class RemoteContainers {
     // No other container has the whole name or id. So the local Engine, which may be down, need not
     // be asked.
     const isCertain = found.name === name || found.containerId === name;
-    if (!isCertain && (await isKnownHere())) return null;
+    if (!isCertain && (await isKnownHere(isNameOf(found.name, name)))) return null;
     return found;
   }
 }

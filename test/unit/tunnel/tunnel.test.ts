@@ -240,6 +240,17 @@ t.test(
       /^400 .*web is ambiguous, it matches: web.1.t1, web/,
     );
     t.match(await asked("GET", "/containers/nowhere/top"), /^404 /);
+    const hex = "d".repeat(64);
+    const db = { id: "t3", serviceId: "s2", serviceName: "bb", nodeId };
+    const status = aStatus("running", { containerId: hex });
+    rig.store.put({ op: "create", table: "tasks", row: aTask({ ...db, status }) });
+    there.json(`GET /containers/${hex}/json`, { ...inspected, Id: hex });
+    there.json(`GET /containers/${hex}/top`, { Titles: ["of the service"] });
+    here.json("GET /containers/bb/top", { Titles: ["of this host"] });
+    here.json("GET /containers/bb/json", { Id: "b".repeat(64), Name: "/web.2.t2" });
+    t.match(await asked("GET", "/containers/bb/top"), "of the service", "a name before an id");
+    here.json("GET /containers/bb/json", { Id: "e".repeat(64), Name: "/bb" });
+    t.match(await asked("GET", "/containers/bb/top"), "of this host");
     t.match(
       await asked("POST", "/containers/web.1/stop"),
       /^404 /,

@@ -9,7 +9,8 @@ const MAX_CANDIDATES = 8;
 
 /**
  * Finds a task by the name of its container (`web.2.<task id>`), by the beginning of the name
- * (`web.2`, `web`), or by the id or its beginning. If several match, running tasks that should run
+ * (`web.2`, `web`), or by the id or its beginning. As in Docker, a name comes before the beginning of an
+ * id, because `db` can be both. If several match, running tasks that should run
  * have priority. While a task ends, the next one of its slot already has a container that does not
  * run yet, so the ending one comes before it, unless its node is down. Null if none matches. Throws
  * invalid_argument if several are left.
@@ -20,13 +21,14 @@ export function findTaskContainer(
   isSeen: (task: Task) => boolean = () => true,
 ): Task | null {
   if (ref === "") return null;
-  const matches: Task[] = [];
+  const [named, abbreviated]: [Task[], Task[]] = [[], []];
   for (const task of view.table("tasks").unordered()) {
     if (task.status.containerId === "" || !isSeen(task)) continue;
     if (task.id === ref || task.status.containerId === ref) return task;
-    const isNamed = task.serviceId !== "" && `${taskName(task)}.`.startsWith(`${ref}.`);
-    if (isNamed || task.status.containerId.startsWith(ref)) matches.push(task);
+    if (task.serviceId !== "" && isNameOf(taskName(task), ref)) named.push(task);
+    else if (task.status.containerId.startsWith(ref)) abbreviated.push(task);
   }
+  const matches = named.length > 0 ? named : abbreviated;
   const alive = matches.filter(task => !isTerminal(task.status.state));
   const wanted = alive.filter(task => isWanted(task.desiredState));
   const isRunning = (task: Task): boolean => task.status.state === "running";
@@ -43,5 +45,11 @@ export function findTaskContainer(
   const names = meant.map(taskName).sort();
   const more = names.length > MAX_CANDIDATES ? ` and ${names.length - MAX_CANDIDATES} more` : "";
   const list = names.slice(0, MAX_CANDIDATES).join(", ");
-  throw new SwarmError("invalid_argument", `${ref} is ambiguous, it matches: ${list}${more}`);
+  const text = `${ref} is ambiguous, it matches: ${list}${more}`;
+  throw new SwarmError("invalid_argument", text, { by: matches === named ? "name" : "id" });
+}
+
+/** Whether `ref` is the name of the container, of its slot or of its service. */
+export function isNameOf(container: string, ref: string): boolean {
+  return `${container}.`.startsWith(`${ref}.`);
 }
