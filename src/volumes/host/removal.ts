@@ -49,7 +49,7 @@ async function removeFromPool(engine: Engine, name: string, signal: AbortSignal)
 /** The tasks stay in the history, and a job that has completed does not run again. */
 async function removeEnded(engine: Engine, name: string, signal: AbortSignal): Promise<void> {
   const docker = engine.docker(signal);
-  const filters = { volume: [name], label: [CLUSTER_LABEL], status: ["exited"] };
+  const filters = { volume: [name], label: [CLUSTER_LABEL], status: ["exited", "created"] };
   for (const { Id } of await docker.listContainers({ all: true, filters })) {
     // The agent may be removing it too, or somebody has started it. The next attempt tells.
     await orNull(docker.getContainer(Id).remove()).catch((error: unknown) => {

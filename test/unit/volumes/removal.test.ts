@@ -5,6 +5,24 @@ import type { Engine } from "../../../src/volumes/host/folders.ts";
 import { removeVolume } from "../../../src/volumes/host/removal.ts";
 import { never } from "../../support/control-calls.ts";
 
+t.test("a volume goes with the container of a task that ended before its start", async t => {
+  const containers = new Map([["c", "created"]]);
+  const docker = {
+    getVolume: () => ({
+      inspect: async () => ({ Name: "data", Driver: "local", Mountpoint: t.testdirName }),
+      remove: async () => {
+        if (containers.size > 0) throw refusalError(409, "volume is in use");
+      },
+    }),
+    listContainers: async ({ filters }: { filters: { status: string[] } }) =>
+      [...containers].flatMap(([Id, state]) => (filters.status.includes(state) ? { Id } : [])),
+    getContainer: (id: string) => ({ remove: async () => containers.delete(id) }),
+  };
+  const engine = { docker: () => docker } as unknown as Engine;
+  await removeVolume({ kind: "remove-volume", name: "data" }, { engine, clock: realClock }, never);
+  t.equal(containers.size, 0);
+});
+
 t.test("a volume is removed although the agent removes its container at the same time", async t => {
   const answers = [refusalError(409, "volume is in use"), null];
   const volume = { Name: "data", Driver: "local", Mountpoint: t.testdir() };
