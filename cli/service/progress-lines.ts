@@ -124,10 +124,15 @@ function newestBy(tasks: readonly ApiTask[], key: (task: ApiTask) => string): Ma
   const newest = new Map<string, ApiTask>();
   for (const task of tasks) {
     const known = newest.get(key(task));
-    const later = known === undefined || Date.parse(task.CreatedAt) > Date.parse(known.CreatedAt);
-    if (later) newest.set(key(task), task);
+    if (known === undefined || compareByAge(task, known) > 0) newest.set(key(task), task);
   }
   return newest;
+}
+
+/** A wanted task is the newer one, even if the leader's clock was behind when it was created. */
+function compareByAge(a: ApiTask, b: ApiTask): number {
+  const rankOf = (task: ApiTask): number => Number(isWanted(task.DesiredState as DesiredState));
+  return rankOf(a) - rankOf(b) || Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt);
 }
 
 function lineOf([label, task]: LabelledTask): string {

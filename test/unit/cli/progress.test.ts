@@ -211,6 +211,14 @@ t.test("after scaling down, any of the slots may remain", async t => {
   t.match(ran.out, /overall progress: 2 out of 2 tasks\nverify: /);
 });
 
+t.test("a task counts although a wrong clock has dated it before its predecessor", async t => {
+  const running = [1, 2].map(slot => ({ ...aWebTask(slot, "running"), DesiredState: "running" }));
+  const ended = { ...aWebTask(2, "orphaned"), DesiredState: "shutdown" };
+  const tasks = [...running, { ...ended, CreatedAt: "2026-01-02T06:00:00Z" }];
+  const ran = await updateWeb(t, { service: {}, tasks }, "--timeout", "1m");
+  t.equal(ran.error, null);
+});
+
 t.test("a replica without its image has printed nothing", async t => {
   const Message =
     "update paused due to failure or early termination of task t2: web.2: No such image";
