@@ -136,11 +136,14 @@ export class Upkeep {
         move => move.kind === kind && move.message && move.names[0] === names[0],
       );
       const remedy = `To try again: swarmd service update --force ${services[0]?.spec.Name}`;
-      refuse(failed === undefined ? this.#row.reason || remedy : `${failed.message}. ${remedy}`);
+      const failure = failed && `its data could not be copied (${failed.message}). ${remedy}`;
+      refuse(failure ?? (this.#row.reason || remedy));
     }
     const question = { kind: "measure-volumes", names, waitMs: MEASURE_WAIT_MS } as const;
     const report = await this.#jobs.ask(toId, question, signal);
-    if (this.#isBusy(names)) return;
+    // The measuring takes time, in which a rollback may have undone the change of the label.
+    const isUnwanted = purposeOf(view, this.#row).state === "unwanted";
+    if (this.#isBusy(names) || isUnwanted !== (kind === "unpool")) return;
     const bytes = report.volumes.reduce((sum, { size }) => sum + (size?.bytes ?? 0), 0);
     const odd = report.volumes.find(({ obstacle }) => obstacle !== "");
     const node = nodeOf(view, toId);

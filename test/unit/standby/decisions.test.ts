@@ -8,6 +8,7 @@ import {
   validateServiceSpec,
 } from "../../../src/model/validation/service.ts";
 import { isInQuestion } from "../../../src/standby/core/arming.ts";
+import { standbyNotes } from "../../../src/standby/core/plan-notes.ts";
 import { missingStandbys, purposeOf } from "../../../src/standby/core/purpose.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { aNode } from "../../support/rows.ts";
@@ -65,6 +66,19 @@ t.test("it is not armed if the next loss would only silence the services", async
   two.store.put({ op: "delete", table: "members", id: "3" });
   t.match(two.obstacle, "fewer than 3 managers");
   t.match(new Scene().patch({ names: ["data"] }).obstacle, "other volumes now");
+});
+
+t.test("the plan promises a failover only if another node can run all the services", async t => {
+  const scene = new Scene();
+  const notes = () => {
+    const db = scene.store.view.serviceByName("db");
+    return db && standbyNotes(scene.store.view, db).join();
+  };
+  t.match(notes(), /^db: standby on n2; fails over by itself/);
+  scene.deploy("web", { volumes: ["files"], host: "!=n2" });
+  t.match(notes(), /^db: standby on another node; fails over by itself/);
+  scene.deploy("web", { volumes: ["files"], host: "==n1" });
+  t.match(notes(), /^db: it has no standby and does not fail over: node n2 cannot run the tasks/);
 });
 
 t.test("a failover takes all volumes and services, and then rests for an hour", async t => {

@@ -13,7 +13,13 @@ import { drive } from "../../support/virtual-run.ts";
 /** The upkeep of the scene's standby, with nodes that do each job at once. */
 function rig() {
   const scene = new Scene();
-  const home = { rounds: ["r"], lack: "", pooled: "all", volumes: ["data", "files"] };
+  const home = {
+    rounds: ["r"],
+    lack: "",
+    pooled: "all",
+    volumes: ["data", "files"],
+    onMeasure: (): unknown => null,
+  };
   const errors = new Map<string, string>();
   const dying = new Set<string>();
   /** As `node action`. */
@@ -27,6 +33,7 @@ function rig() {
     if (question.kind === "pool") return home;
     if (question.kind === "gate") return { ticket: {}, isLimited: false };
     if (question.kind === "measure-volumes") {
+      home.onMeasure();
       const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name, obstacle: "" }));
       return { volumes, room: { bytes: 2 ** 40, files: 2 ** 20 } };
     }
@@ -118,6 +125,15 @@ t.test("the standby stays if its label is missing only while a stack is removed"
   t.match(moves(), [{ kind: "unpool" }]);
 });
 
+t.test("the volumes stay in the pool if the label returns while they are measured", async t => {
+  const { scene, home, step } = rig();
+  scene.deploy("db", { ...DB, data: "keep" }).rest();
+  await step();
+  home.onMeasure = () => scene.deploy("db", DB).rest();
+  await step();
+  t.same(scene.store.view.table("moves").unordered(), []);
+});
+
 t.test("the copy follows a host that joins again, if that has snapshots", async t => {
   const { scene, home, step } = rig();
   scene.down("n1").down("n2");
@@ -162,7 +178,7 @@ t.test(
     await step();
     const fields = { phase: "failed", message: "no attributes" } as const;
     scene.store.put({ op: "patch", table: "moves", id: moves()[0]?.id ?? "", fields });
-    await t.rejects(step(), /no attributes. To try again: swarmd service update --force db/);
+    await t.rejects(step(), /no attributes\). To try again: swarmd service update --force db/);
     scene.deploy("db", { ...DB, image: "app:2" }).rest();
     await step();
     t.equal(moves().length, 2);
