@@ -209,6 +209,8 @@ export const DATA_ACTIONS = {
   },
   restore: async user => {
     const { world, chance } = user;
+    // The command asks the user to make sure that a silent host is off.
+    await world.healed;
     const stores = chance.pick(GROUPS);
     const atMs = chance.pick(
       (await listedTimes(user, stores[0])).toSorted((a, b) => b - a).slice(0, 2),

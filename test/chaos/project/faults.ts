@@ -85,7 +85,8 @@ const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> =
       (change: "partition" | "unpartition"): Act =>
       host =>
         Promise.all(hosts.filter(one => one !== host).map(one => lab[change](host.name, one.name)));
-    return onHost(scene, links("partition"), links("unpartition"));
+    scene.world.healed = onHost(scene, links("partition"), links("unpartition"));
+    return scene.world.healed;
   },
   "full-disk": scene =>
     onHost(

@@ -39,6 +39,8 @@ export class World {
   readonly failovers = new Set<number>();
   /** When a user last promoted the standby. */
   promotedAtMs = 0;
+  /** Resolves when no host is cut off. */
+  healed = Promise.resolve();
   readonly running = new Set<ChildProcess>();
   readonly jumps: Jump[] = [];
   readonly backups: Backup[] = [];

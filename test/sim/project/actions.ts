@@ -152,6 +152,10 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
       return user.run(`volume backup ${volumeOf(store)}`, { backup: "new" }, { ask });
     },
     restore: async user => {
+      // The command asks the user to make sure that a silent host is off.
+      const on = user.scene.machines.filter(({ isOn }) => isOn);
+      const isCutOff = (): boolean => on.some(a => on.some(b => a.isOn && b.isOn && !a.reaches(b)));
+      while (isCutOff()) await user.scene.sleep(1_000);
       const stores = user.chance.pick(GROUPS);
       const atMs = user.chance.pick((await listedTimes(user.scene, stores[0])).slice(0, 2));
       const time = `${new Date(atMs).toISOString().slice(0, 19)}Z`;

@@ -10,12 +10,16 @@ import {
   STORES,
   type Visit,
 } from "./history.ts";
+import type { FaultKind } from "./plan.ts";
 
 /** The delays of docs/notifications.md, with time for a new leader. */
 const STATUS_DELAY_MS = 150_000;
 const MESSAGE_DELAY_MS = 210_000;
 const QUIET_MS = 30_000;
 const LONGEST_QUIET_MS = 30 * 60_000;
+const ABSENCES = new Set<FaultKind | undefined>(["kill-leader", "power-cut", "cut-off"]);
+
+const isOfHost = (key: string): boolean => key.startsWith("host/");
 
 /** The spans in which all of these visits have failed. */
 function outagesOf(visits: readonly Visit[]): readonly Span[] {
@@ -71,13 +75,25 @@ function falseAlarms({ rounds }: ProjectHistory): readonly Finding[] {
   });
 }
 
+/** The rounds in which a host was away so briefly that no sample of `status` has seen it. */
+function unseenAbsences({ rounds, statuses }: ProjectHistory): readonly Span[] {
+  const seen = statuses.filter(({ problems }) => problems.some(isOfHost));
+  return rounds
+    .filter(round => hasAction(round, "replace-host") || ABSENCES.has(round.fault?.kind))
+    .filter(round => !seen.some(({ atMs }) => contains(round, atMs)));
+}
+
 /** The end of a problem is sent later each time that it has come back. The samples may have missed one. */
-function staleAlarms({ statuses, messages, ending }: ProjectHistory): readonly Finding[] {
+function staleAlarms(history: ProjectHistory): readonly Finding[] {
+  const { statuses, messages, ending } = history;
   if (ending === null) return [];
   return (messages.at(-1)?.problems ?? []).flatMap(key => {
     const has = (report?: Report): boolean => report?.problems.includes(key) === true;
-    const times = statuses.filter((one, i) => has(one) && !has(statuses[i - 1])).length;
-    const lastMs = statuses.findLast(one => one.problems.length > 0)?.atMs ?? 0;
+    const unseen = isOfHost(key) ? unseenAbsences(history) : [];
+    const seen = statuses.filter((one, i) => has(one) && !has(statuses[i - 1]));
+    const times = seen.length + unseen.length;
+    const seenMs = statuses.findLast(one => one.problems.length > 0)?.atMs ?? 0;
+    const lastMs = Math.max(seenMs, unseen.at(-1)?.endMs ?? 0);
     const dueMs = lastMs + Math.min(QUIET_MS * 2 ** times, LONGEST_QUIET_MS) + QUIET_MS;
     return ending.atMs <= dueMs
       ? []
