@@ -144,7 +144,9 @@ export class Pool {
     try {
       await replaceFile(fresh, "");
       await outputOf(["fallocate", "--length", String(FIRST_BYTES), fresh], signal);
-      await outputOf(["mkfs.btrfs", "--nodiscard", "--metadata=single", fresh], signal);
+      // Each fsync writes several tree nodes, so they get the smallest size that the kernel allows.
+      const nodes = `--nodesize=${(await outputOf(["getconf", "PAGESIZE"], signal)).trim()}`;
+      await outputOf(["mkfs.btrfs", "--nodiscard", "--metadata=single", nodes, fresh], signal);
       await rename(fresh, file);
     } finally {
       await rm(fresh, { force: true });
