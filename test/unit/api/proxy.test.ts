@@ -445,7 +445,7 @@ t.test("a container of this host wins over the tasks of a service with its name"
     store.put({ op: "create", table: "tasks", row });
   }
   t.match(message(await ask("GET", "/containers/web/logs")), /^400 web is ambiguous/);
-  engine.json("GET /containers/web/json", { Id: "a".repeat(64) });
+  engine.json("GET /containers/web/json", { Id: "a".repeat(64), Name: "/web" });
   engine.json("GET /containers/web/logs", "its own log");
   t.equal((await ask("GET", "/containers/web/logs")).body, "its own log");
 });
