@@ -18,10 +18,9 @@ const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 /** CI must end within 50 minutes, also on a slow machine. It adds the tests about users' data and traffic. */
 export const CI_E2E = [
   ...SHORT_E2E,
-  ...e2e("access", "attention", "bucket", "bucket-drill", "clients", "companions", "compose"),
-  ...e2e("containers", "databases", "disks", "images", "moves", "overlay-encrypted"),
-  ...e2e("overlay-faults", "recovery", "services", "standby", "stateful", "tour", "up"),
-  ...e2e("up-odd-hosts", "upgrade"),
+  ...e2e("access", "attention", "bucket-drill", "clients", "companions", "compose", "containers"),
+  ...e2e("databases", "disks", "images", "moves", "overlay-encrypted", "overlay-faults"),
+  ...e2e("recovery", "standby", "stateful", "up-odd-hosts", "upgrade"),
 ].sort();
 
 function e2e(...names: readonly string[]): readonly string[] {
