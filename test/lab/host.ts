@@ -4,7 +4,7 @@ import { daemonService, engineService, loginEnv, prepareDisk, swarmdCommand } fr
 import { LabError } from "./errors.ts";
 import { type Answer, type RequestOptions, request } from "./http.ts";
 import { linkState, setLink } from "./network.ts";
-import { makeOwnDisk, shutDownOwnDisk } from "./own-disk.ts";
+import { makeOwnDisk } from "./own-disk.ts";
 import { type HostPaths, type HostPlan, type HostRole, hostPaths } from "./plan.ts";
 import { boot, cutPower, hostPrefix, runningInit } from "./power.ts";
 import { isStopped, signal, untilStopped } from "./proc.ts";
@@ -191,8 +191,7 @@ export class LabHost {
    * without what was not synced, which needs `useOwnDisk`.
    */
   async poweroff({ losesCache } = { losesCache: false }): Promise<void> {
-    if (losesCache) await shutDownOwnDisk(this.#lab.dir, this.name, this.execCommand([]));
-    await cutPower(this.#lab, this.name);
+    await cutPower(this.#lab, this.name, losesCache);
   }
 
   /** Boots the host: Engine and swarmd together, since an Engine with networks of swarmd's asks it. */

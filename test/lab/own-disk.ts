@@ -68,6 +68,11 @@ export async function mountOwnDisk(
   await must(host, [...onHost, "sh", "-c", MOUNT, "sh", disk, dir]);
 }
 
+export function requireOwnDisk(labDir: string, host: string): void {
+  if (existsSync(hostPaths(labDir, host).disk)) return;
+  throw new LabError(`${host} shares this machine's page cache: \`own-disk ${host}\` first`);
+}
+
 /** From now on, nothing more reaches the host's disk. */
 export async function shutDownOwnDisk(
   labDir: string,
@@ -75,8 +80,5 @@ export async function shutDownOwnDisk(
   onHost: readonly string[],
 ): Promise<void> {
   const { disk, docker } = hostPaths(labDir, host);
-  if (!existsSync(disk)) {
-    throw new LabError(`${host} shares this machine's page cache: \`own-disk ${host}\` first`);
-  }
   await must(host, [...onHost, "perl", "-e", SHUT_DOWN, disk, docker]);
 }

@@ -6,7 +6,7 @@ import { engineOf, type LabContext, readIfThere } from "./context.ts";
 import { preparedUsr } from "./engines.ts";
 import { LabError } from "./errors.ts";
 import { attachHost, detachHost, hostsFile, setLink } from "./network.ts";
-import { mountOwnDisk } from "./own-disk.ts";
+import { mountOwnDisk, requireOwnDisk, shutDownOwnDisk } from "./own-disk.ts";
 import { type HostPlan, hostPaths, hostScope, planHosts } from "./plan.ts";
 import { bootId, isRunning, namespaceOf, readStat, signal } from "./proc.ts";
 import { describeFailure, run } from "./run.ts";
@@ -114,12 +114,17 @@ export async function boot(lab: LabContext, host: HostPlan): Promise<void> {
   await mountOwnDisk(lab.dir, host.name, hostPrefix(lab.dir, host.name));
 }
 
-/** Cuts the link, so that nothing dying says a word, then ends everything on the host at once. */
-export async function cutPower(lab: LabContext, host: string): Promise<void> {
+/**
+ * Cuts the link first, so that nothing dying says a word: a write that is in `fsync` while the disk
+ * stops may still be acknowledged. Then it ends everything on the host at once.
+ */
+export async function cutPower(lab: LabContext, host: string, losesCache: boolean): Promise<void> {
   const paths = hostPaths(lab.dir, host);
   const record = runningInit(lab.dir, host);
   if (record === null) throw new LabError(`${host} is powered off already`);
+  if (losesCache) requireOwnDisk(lab.dir, host);
   await setLink(lab.dir, host, "down");
+  if (losesCache) await shutDownOwnDisk(lab.dir, host, hostPrefix(lab.dir, host));
   await killInit(record, lab.dir, host);
   await detachHost(lab.dir, host);
   await removeCgroups(hostScope(lab.dir, host));
