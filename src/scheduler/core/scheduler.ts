@@ -285,14 +285,15 @@ class Pass {
   #planVersion(serviceId: string, version: VersionQueue, queue: ServiceQueue): void {
     const { specVersion, bound, free } = version;
     const first = bound.first() ?? free.first();
-    const spec = first && specOfTask(this.#view, first)?.spec;
+    if (first === undefined || isOvertaken(this.#view, first)) return;
+    const spec = specOfTask(this.#view, first)?.spec;
     if (spec === undefined) return;
     const demand = this.#tools.demands.of(this.#view, spec);
     const last = lastResorts(queue.failed(), free, { specVersion, nowMs: this.#nowMs });
     const affinity = this.#affinityOf(serviceId);
     this.#hasAffinity = affinity !== null;
     const group: TaskGroup = { serviceId, demand, lastResorts: last, affinity };
-    if (first?.stateful === true || dependsOnData(this.#view, spec)) {
+    if (first.stateful === true || dependsOnData(this.#view, spec)) {
       this.#planByData(group, spec, [...bound, ...free]);
       return;
     }
@@ -450,6 +451,15 @@ class Pass {
     this.changes.push(patchOf("tasks", task, { status }));
     this.notes.push({ kind: "task", id: task.id, text: err });
   }
+}
+
+/**
+ * Whether a change of its service has come after the service planner's turn. The next round ends the
+ * task. With a node it would start first, and a migration would be stopped half-way.
+ */
+function isOvertaken(view: StateView, { serviceId, jobIteration }: Task): boolean {
+  const service = view.table("services").get(serviceId);
+  return service !== undefined && (service.pendingDelete || service.jobIteration !== jobIteration);
 }
 
 /** Whether the text gives the same reasons, apart from the numbers. */

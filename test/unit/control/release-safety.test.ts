@@ -1,4 +1,5 @@
 import t from "tap";
+import { NO_IDS } from "../../../src/base/ids.ts";
 import { serviceProblems } from "../../../src/control/core/problems/services.ts";
 import { mayUseImage } from "../../../src/model/access/projects.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
@@ -9,6 +10,7 @@ import { FILES_LABEL, filesOf } from "../../../src/model/service/options/project
 import { readService } from "../../../src/model/service/read-service.ts";
 import { findUsersSecret } from "../../../src/model/service/site-users.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
+import { SCHEDULER_KEY, Scheduler } from "../../../src/scheduler/core/scheduler.ts";
 import { refused } from "../../support/control-calls.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
@@ -348,6 +350,31 @@ t.test("a job that gets its node during the commit of a deployment is spared", a
   };
   t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);
 });
+
+const ENDS_OF_A_JOB = {
+  replaced: (cluster: ProjectCluster) => cluster.up({ migrate: { isJob: true, image: "app:2" } }),
+  removed: (cluster: ProjectCluster) => cluster.up({ web: {} }, { Remove: ["shop_migrate"] }),
+};
+
+for (const [how, end] of Object.entries(ENDS_OF_A_JOB)) {
+  t.test(`a job that is ${how} just before the scheduler's turn gets no node`, async t => {
+    const cluster = new ProjectCluster();
+    const { view } = cluster.store;
+    const nodes = view.table("nodes").unordered();
+    for (const { id } of nodes) cluster.setNode(id, "ready", "drain");
+    await cluster.up({ migrate: { isJob: true } });
+    cluster.settle();
+    for (const { id } of nodes) cluster.setNode(id, "ready", "active");
+    const scheduled = () => {
+      const scheduler = new Scheduler();
+      scheduler.reset(view);
+      return scheduler.plan(view, SCHEDULER_KEY, { nowMs: 0, ids: NO_IDS }).changes;
+    };
+    t.match(scheduled(), [{ fields: { status: { state: "assigned" } } }], "it would get one");
+    await end(cluster);
+    t.same(scheduled(), []);
+  });
+}
 
 t.test("a broken release returns although an external secret has changed meanwhile", async t => {
   const cluster = new ProjectCluster();

@@ -3,6 +3,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { type Change, patchOf } from "../../../model/state/change.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
+import { compareTaskStates } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
@@ -41,7 +42,8 @@ export function checkNoJobRuns(view: StateView, stack: string): readonly Change[
   if (job === undefined)
     return servicesOfStack(view, stack).flatMap(service => {
       const next = tasksOfStep(view, service).find(
-        ({ nodeId, desiredState }) => nodeId === "" && desiredState === "complete",
+        ({ status, desiredState }) =>
+          desiredState === "complete" && compareTaskStates(status.state, "assigned") < 0,
       );
       return next === undefined ? [] : patchOf("tasks", next, {});
     });
