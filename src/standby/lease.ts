@@ -12,7 +12,13 @@ import { isCurrent } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
-import { isInQuestion, PROMOTE_AFTER_MS, promotion, whyNotArmed } from "./core/arming.ts";
+import {
+  type ArmingFacts,
+  isInQuestion,
+  PROMOTE_AFTER_MS,
+  promotion,
+  whyNotArmed,
+} from "./core/arming.ts";
 import { Places } from "./core/places.ts";
 
 /** A home that can send but not receive connects again and again, so it is not marked as down for long. */
@@ -70,14 +76,15 @@ export class Lease {
   /** Commits the round, and renews the home's lease with it if the standby may be armed. */
   record({ homeId, names, copy, ticket }: ArrivedRound, signal: AbortSignal): Promise<void> {
     return this.#alone.use(signal, async () => {
-      const { store } = this.#deps;
+      const { store, raft } = this.#deps;
       if (!deepEqual(names, this.#row.names)) await this.#disarm(signal);
       const row = this.#row;
       if (row.homeId !== homeId || !this.#isSettled(row))
         throw new SwarmError("canceled", "the volumes are getting another home");
       const next = { ...row, names, copy };
       const obstacle =
-        this.#whyNotArmed(next) || new Places(store.view, names).objection(copy.nodeId);
+        this.#whyNotArmed(next, id => raft.reachable(id)) ||
+        new Places(store.view, names).objection(copy.nodeId);
       // Also with an obstacle: a home that has died meanwhile must stay armed.
       const order = obstacle === "" ? ({ action: "limit", ticket } as const) : undefined;
       const gate = await this.#ask(next, order, signal);
@@ -108,7 +115,9 @@ export class Lease {
         throw error;
       });
       this.#failingSinceMs = null;
-      const reason = row.isArmed ? this.#whyNotArmed(row) : "";
+      // Only a round shows that this leader still hears others. One that does not could send them
+      // "not armed", never learn of the commit, and leave its own gate closed without a failover.
+      const reason = row.isArmed ? this.#whyNotArmed(row, () => true) : "";
       const isFine = gate.isLimited ? row.isArmed && !gate.mustOpen && reason === "" : !row.isArmed;
       if (!isFine) await this.#open(row, gate, reason, signal);
     });
@@ -128,9 +137,9 @@ export class Lease {
     return isCurrent(view, row) && !isInQuestion(view, row);
   }
 
-  #whyNotArmed(row: Standby): string {
-    const { store, raft, clock } = this.#deps;
-    return whyNotArmed(store.view, row, { nowMs: clock.nowMs(), votes: id => raft.reachable(id) });
+  #whyNotArmed(row: Standby, votes: ArmingFacts["votes"]): string {
+    const { store, clock } = this.#deps;
+    return whyNotArmed(store.view, row, { nowMs: clock.nowMs(), votes });
   }
 
   #sinceRound(): number {

@@ -17,6 +17,7 @@ function rig() {
     rounds: ["r"],
     lack: "",
     pooled: "all",
+    isLimited: false,
     volumes: ["data", "files"],
     onMeasure: (): unknown => null,
   };
@@ -31,7 +32,7 @@ function rig() {
       throw new SwarmError("unavailable", "the node has no session");
     }
     if (question.kind === "pool") return home;
-    if (question.kind === "gate") return { ticket: {}, isLimited: false };
+    if (question.kind === "gate") return { ticket: {}, isLimited: home.isLimited, refusal: "" };
     if (question.kind === "measure-volumes") {
       home.onMeasure();
       const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name, obstacle: "" }));
@@ -50,7 +51,7 @@ function rig() {
   const deps = {
     store,
     clock,
-    raft: { reachable: () => true },
+    raft: { reachable: (id: number) => !scene.unreachable.has(id) },
     carrier: { ask },
     ids: new RngIdSource(scene.rng),
     logger: silentLogger,
@@ -60,8 +61,19 @@ function rig() {
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
-  return { scene, home, errors, dying, jobs, parents, step, kept };
+  return { scene, home, errors, dying, jobs, parents, lease, step, kept };
 }
+
+t.test("managers that do not vote disarm the standby only with a round", async t => {
+  const { scene, home, lease, step } = rig();
+  home.isLimited = true;
+  scene.unreachable.add(1).add(2);
+  await lease.check(new AbortController().signal);
+  t.equal(scene.row.isArmed, true, "a leader that hears nobody leaves the failover possible");
+  scene.unreachable.delete(1);
+  await step();
+  t.match(scene.row, { isArmed: false, reason: "the cluster cannot lose another manager" });
+});
 
 t.test(
   "after the home has lost its data, no round replaces the copy before it is kept",
