@@ -109,6 +109,8 @@ export function checkQuorumLoss(history: ChaosHistory): readonly Violation[] {
       if (request.endMs <= gap.toMs && wasGranted(request)) {
         violations.push(promptness(request, "was granted though there was no quorum"));
       }
+      // This record stands for several attempts through different managers.
+      if (request.via === "") continue;
       const tookMs = request.endMs - request.startMs;
       const span = { fromMs: request.startMs, toMs: request.endMs };
       if (

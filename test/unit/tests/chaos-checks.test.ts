@@ -184,6 +184,11 @@ t.test("a minority refuses writes promptly", async t => {
     [],
     "a killed manager need not answer",
   );
+  t.same(
+    rules([write("config/p", "w1", { ...slow, via: "" })]),
+    [],
+    "an operator may try until the quorum is back",
+  );
   const busy = { requests: [write("config/p", "w1", slow)], faults: [LOSS] };
   const lag = (atMs: number) => history({ ...busy, lags: [{ atMs, lateMs: 1_500 }] });
   t.same(checkQuorumLoss(lag(12_000)), [], "an answer is not late if the machine stood still");
