@@ -171,7 +171,7 @@ t.test("everything comes back from the bucket", { skip }, async t => {
   t.match(await setSftp(), { code: 1, stderr: `${second.name} cannot make backups: root must be` });
   await giveKey(second);
   const complete = await setSftp();
-  t.equal(complete.code, 0);
+  t.equal(complete.code, 0, "both hosts can make backups", { stderr: complete.stderr });
   t.notMatch(complete.stderr, /cannot make backups/);
 
   // The move meets the load, and the first backup to the new bucket.
