@@ -61,25 +61,30 @@ export class Catalog {
     this.#clock = clock;
   }
 
-  /** Proves that the keys can write and read. */
-  open(access: BucketAccess, isRecorded: boolean, outer: AbortSignal): Promise<LastUser> {
-    return this.#quickly(access, outer, async signal => {
-      await this.#create(access, { name: CLUSTER_BACKUP, isRecorded }, signal);
+  /**
+   * Proves that the keys can write and read. Each step has its own time limit, because restic starts
+   * slowly on a small host that is making backups.
+   */
+  async open(access: BucketAccess, isRecorded: boolean, outer: AbortSignal): Promise<LastUser> {
+    await this.#quickly(access, outer, signal =>
+      this.#create(access, { name: CLUSTER_BACKUP, isRecorded }, signal),
+    );
+    const [newest] = await this.#quickly(access, outer, async signal => {
       const repository = this.#repository(access, CLUSTER_BACKUP, signal, null);
-      if (!(await repository.exists())) {
-        throw failure(
-          "what was written to it cannot be listed. If the host name begins with the bucket's name, " +
-            "remove it there",
-        );
-      }
-      const [newest] = (await repository.contents()).complete;
+      if (await repository.exists()) return (await repository.contents()).complete;
+      throw failure(
+        "what was written to it cannot be listed. If the host name begins with the bucket's name, " +
+          "remove it there",
+      );
+    });
+    const [last] = await this.#quickly(access, outer, async signal => {
       const files = openFiles(access, this.#clock, signal);
       const probe = [`${WRITER_DIR}/probe`];
       await files.put(probe);
       await files.remove(probe);
-      const [last] = marksIn(await files.list(WRITER_DIR));
-      return { clusterId: newest && tagValues(newest, "cluster")[0], writer: last?.writer };
+      return marksIn(await files.list(WRITER_DIR));
     });
+    return { clusterId: newest && tagValues(newest, "cluster")[0], writer: last?.writer };
   }
 
   /** The complete backups, the newest first. */
