@@ -37,7 +37,7 @@ import { resolveNetworks } from "../core/conflicts/references.ts";
 import { concerning, refusePlainly } from "../core/errors.ts";
 import { appendRelease, releasesOf, servicesOfStack } from "../core/releases/history.ts";
 import { releaseProgressOf } from "../core/releases/progress.ts";
-import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
+import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import { dryRunContext } from "../dry-run.ts";
@@ -126,18 +126,18 @@ export async function deployProject(
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
     return { ...facts, ...plan, obstacles, steps: shown };
   }
-  const spareJobs = ({ changes }: StackOutcome): readonly Change[] =>
+  const spareJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true
-      ? checkNoJobRuns(ctx.view, stack)
-      : [];
-  spareJobs(plan);
+      ? sparingJobs(ctx.view, stack, writes)
+      : writes;
+  spareJobs(plan, []);
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);
   for (const spec of Services) await probeRequirements(ctx, spec);
   const attempt = async (): Promise<StackOutcome> => {
-    const { writes: changes, outcome } = await planRelease(ctx, deployment);
-    const guards = spareJobs(outcome);
-    if (changes.length > 0) await ctx.submit([...guards, ...changes]);
+    const { writes, outcome } = await planRelease(ctx, deployment);
+    const changes = spareJobs(outcome, writes);
+    if (writes.length > 0) await ctx.submit(changes);
     return outcome;
   };
   const specs = Services.map(spec => withNewestObjects(ctx.view, resolveNetworks(ctx.view, spec)));

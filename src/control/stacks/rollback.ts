@@ -12,7 +12,7 @@ import {
   releasesOf,
   servicesOfStack,
 } from "../core/releases/history.ts";
-import { checkNoJobRuns } from "../core/releases/running-jobs.ts";
+import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
@@ -84,7 +84,6 @@ export async function rollBackStack(
     const writes = await checkedChanges(ctx, steps, options);
     const changes = changeLines(stack, steps);
     if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes };
-    const guards = args.interruptsJobs === true ? [] : checkNoJobRuns(view, stack);
     const changed = steps.flatMap(({ after }) => after ?? []);
     const kept = servicesOfStack(view, stack).filter(one =>
       steps.every(step => step.before !== one),
@@ -99,7 +98,8 @@ export async function rollBackStack(
       changes,
       returnsTo,
     });
-    await ctx.submit([...guards, ...writes, ...history.changes]);
+    const all = [...writes, ...history.changes];
+    await ctx.submit(args.interruptsJobs === true ? all : sparingJobs(view, stack, all));
     return { release: history.number, returnsTo, changes };
   };
   const specs = specsToRestore(view, target);

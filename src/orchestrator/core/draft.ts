@@ -255,7 +255,10 @@ export class ServiceDraft {
       else {
         const { desiredState, relocation } = task;
         const stays = relocation !== original.relocation && { relocation: null };
-        changes.push({ op: "patch", table: "tasks", id, fields: { desiredState, ...stays } });
+        const fields = { desiredState, ...stays };
+        // A deployment in flight may replace this job, and would stop it half-way (running-jobs.ts).
+        const unchanged = desiredState === "complete" && { ifVersion: original.version };
+        changes.push({ op: "patch", table: "tasks", id, fields, ...unchanged });
       }
     }
     changes.push(...this.#reasons);

@@ -10,8 +10,9 @@ import { FILES_LABEL, filesOf } from "../../../src/model/service/options/project
 import { readService } from "../../../src/model/service/read-service.ts";
 import { findUsersSecret } from "../../../src/model/service/site-users.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
+import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { SCHEDULER_KEY, Scheduler } from "../../../src/scheduler/core/scheduler.ts";
-import { refused } from "../../support/control-calls.ts";
+import { never, refused } from "../../support/control-calls.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
 
@@ -346,6 +347,55 @@ t.test("a job that gets its node during the commit of a deployment is spared", a
   store.submit = (changes, signal) => {
     const fields = { nodeId: nodes[0]?.id ?? "", status: aStatus("assigned") };
     store.put({ op: "patch", table: "tasks", id, fields });
+    return submit(changes, signal);
+  };
+  t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);
+});
+
+/** A job has failed, and its next attempt is due. Returns the leader's plan, which starts it. */
+async function planOfRetry(cluster: ProjectCluster) {
+  await cluster.up({
+    migrate: { isJob: true, image: "app:bad", restart: "on-failure", restartDelayS: 60 },
+  });
+  cluster.pass(5).clock.advance(60_000);
+  const { view } = cluster.store;
+  const id = view.serviceByName("shop_migrate")?.id ?? "";
+  return servicePlanner.plan(view, id, { nowMs: cluster.clock.nowMs(), ids: NO_IDS }).changes;
+}
+
+t.test("a job whose retry starts during the commit of a deployment is spared", async t => {
+  const cluster = new ProjectCluster();
+  const { store } = cluster;
+  const retry = await planOfRetry(cluster);
+  t.match(retry, [{ fields: { desiredState: "complete" } }]);
+  const submit = store.submit.bind(store);
+  store.submit = (changes, signal) => {
+    store.put(...retry);
+    return submit(changes, signal);
+  };
+  t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);
+});
+
+t.test("a retry that was planned during the commit of a deployment does not start", async t => {
+  const cluster = new ProjectCluster();
+  const retry = await planOfRetry(cluster);
+  await cluster.up({ migrate: { isJob: true, image: "app:2" } });
+  await t.rejects(cluster.store.submit(retry, never), { code: "out_of_sequence" });
+  t.same(cluster.pass().started, ["app:bad", "app:2"]);
+});
+
+t.test("a deployment guards each task of a global job that waits for its node", async t => {
+  const cluster = new ProjectCluster();
+  const { store } = cluster;
+  const job = { ...projectSpec("migrate", { isJob: true }), Mode: { GlobalJob: {} } };
+  await cluster.up({}, { Services: [job] });
+  const id = store.view.serviceByName("shop_migrate")?.id ?? "";
+  const ids = { newId: () => cluster.newId() };
+  store.put(...servicePlanner.plan(store.view, id, { nowMs: 0, ids }).changes);
+  const last = store.view.tasksOfService(id).at(2)?.id ?? "";
+  const submit = store.submit.bind(store);
+  store.submit = (changes, signal) => {
+    store.put({ op: "taskStatus", id: last, status: aStatus("assigned") });
     return submit(changes, signal);
   };
   t.match(await refused(cluster.up({ web: {} })), /job shop_migrate is still running/);

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../base/errors.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
-import { type Change, patchOf } from "../../../model/state/change.ts";
+import { type Change, MAX_CHANGES_PER_TRANSACTION, patchOf } from "../../../model/state/change.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { compareTaskStates } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -33,20 +33,30 @@ export function runningJobs(view: StateView, stack: string): readonly string[] {
     .map(({ spec }) => spec.Name);
 }
 
+/** Whether the task waits for a node, or for the end of its restart delay. */
+function isNext({ desiredState, status }: Task): boolean {
+  if (desiredState === "ready") return true;
+  return desiredState === "complete" && compareTaskStates(status.state, "assigned") < 0;
+}
+
 /**
- * Throws the refusal `job-running`, after which clients wait and try again. Returns empty changes,
- * which make the caller's transaction fail if a job gets a node before its commit.
+ * Throws the refusal `job-running`, after which clients wait and try again. Returns the changes with
+ * empty patches of the jobs' next tasks, as many as fit. If such a task starts during the commit, either
+ * its start fails or the transaction.
  */
-export function checkNoJobRuns(view: StateView, stack: string): readonly Change[] {
+export function sparingJobs(
+  view: StateView,
+  stack: string,
+  changes: readonly Change[],
+): readonly Change[] {
   const [job] = runningJobs(view, stack);
-  if (job === undefined)
-    return servicesOfStack(view, stack).flatMap(service => {
-      const next = tasksOfStep(view, service).find(
-        ({ status, desiredState }) =>
-          desiredState === "complete" && compareTaskStates(status.state, "assigned") < 0,
-      );
-      return next === undefined ? [] : patchOf("tasks", next, {});
-    });
+  if (job === undefined) {
+    const guards = servicesOfStack(view, stack)
+      .flatMap(service => tasksOfStep(view, service).filter(isNext))
+      .slice(0, MAX_CHANGES_PER_TRANSACTION - changes.length)
+      .map(task => patchOf("tasks", task, {}));
+    return [...guards, ...changes];
+  }
   throw new SwarmError(
     "failed_precondition",
     `job ${job} is still running: try again when it has ended, or add --interrupt-jobs`,
