@@ -20,6 +20,7 @@ import { MIB } from "../../src/base/units.ts";
 import { Catalog } from "../../src/bucket/catalog.ts";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
 import { ShadowCopies } from "../../src/bucket/host/shadow-copies.ts";
+import { BackupRepository } from "../../src/bucket/repository.ts";
 import { Restic } from "../../src/bucket/restic.ts";
 import { STALL_MINUTES } from "../../src/bucket/stall-watch.ts";
 import { BUCKET_ID, CLUSTER_BACKUP } from "../../src/model/state/bucket-rows.ts";
@@ -304,3 +305,20 @@ t.test(
     t.match(await eventually(passTime, { what: "restic ends" }), /no progress for 20 minutes/);
   },
 );
+
+t.test("each step of opening a bucket has its own time limit", { skip }, async t => {
+  const { bucket } = world(t);
+  const clock = new VirtualClock();
+  const catalog = new Catalog(join(t.testdirName, "cache"), clock, () => 0);
+  let stepMs = 20_000;
+  for (const step of ["create", "contents"] as const) {
+    const original = BackupRepository.prototype[step];
+    t.capture(BackupRepository.prototype, step, function (this: BackupRepository) {
+      clock.advance(stepMs);
+      return original.call(this);
+    });
+  }
+  await t.resolves(catalog.open(bucket, false, signal), "slow steps pass");
+  stepMs = 26_000;
+  await t.rejects(catalog.open(bucket, false, signal), /no valid answer from .* within 25 s/);
+});
