@@ -242,6 +242,8 @@ export class Life {
     }
     if (problems.some(({ kind }) => kind === "release" || kind === "update")) await deploy(owner);
     if (problems.some(({ kind }) => kind === "backup")) await swarmd(owner, ["bucket", "backup"]);
+    if (problems.some(({ detail }) => detail.includes("swarmd bucket check")))
+      await swarmd(owner, ["bucket", "check"]);
     await this.#settle();
   }
 
