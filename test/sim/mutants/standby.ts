@@ -75,7 +75,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "no-disarming",
     what: "a late round silences the service",
-    foundBy: 15,
+    foundBy: 12,
     edits: [{ file: LEASE, from: "!gate.mustOpen && ", to: "" }],
   },
   {

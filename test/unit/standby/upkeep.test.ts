@@ -18,6 +18,7 @@ function rig() {
     lack: "",
     pooled: "all",
     isLimited: false,
+    mustOpen: false,
     volumes: ["data", "files"],
     onMeasure: (): unknown => null,
   };
@@ -32,7 +33,8 @@ function rig() {
       throw new SwarmError("unavailable", "the node has no session");
     }
     if (question.kind === "pool") return home;
-    if (question.kind === "gate") return { ticket: {}, isLimited: home.isLimited, refusal: "" };
+    if (question.kind === "gate")
+      return { ticket: {}, isLimited: home.isLimited, mustOpen: home.mustOpen, refusal: "" };
     if (question.kind === "measure-volumes") {
       home.onMeasure();
       const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name, obstacle: "" }));
@@ -63,6 +65,13 @@ function rig() {
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
   return { scene, home, errors, dying, jobs, parents, lease, step, kept };
 }
+
+t.test("a home whose lease ends soon is disarmed, so that its services go on", async t => {
+  const { scene, home, lease } = rig();
+  Object.assign(home, { isLimited: true, mustOpen: true });
+  await lease.check(new AbortController().signal);
+  t.equal(scene.row.isArmed, false);
+});
 
 t.test("managers that do not vote disarm the standby only with a round", async t => {
   const { scene, home, lease, step } = rig();
