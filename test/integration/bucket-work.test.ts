@@ -312,7 +312,7 @@ t.test("each step of opening a bucket has its own time limit", { skip }, async t
   const catalog = new Catalog(join(t.testdirName, "cache"), clock, () => 0);
   let stepMs = 20_000;
   for (const step of ["create", "contents"] as const) {
-    const original = BackupRepository.prototype[step];
+    const original: () => Promise<unknown> = BackupRepository.prototype[step];
     t.capture(BackupRepository.prototype, step, function (this: BackupRepository) {
       clock.advance(stepMs);
       return original.call(this);
