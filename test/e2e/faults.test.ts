@@ -203,7 +203,13 @@ t.test("faults", { skip }, async t => {
       (await census(others)).filter(one => one.running && one.name.startsWith(`${service}.`))
         .length;
     await must(leader, "service", "rebalance", "--yes", "web");
-    t.ok((await onOthers("web")) < REPLICAS, "the worker has a replica");
+    // A task that is just starting would stay, because only the Engine knows whether it has a process.
+    const { ID } = await nodeOf(leader, worker.name);
+    await until("a replica runs on the worker, and none moves", async () => {
+      const running = await runningOf(leader, "web");
+      const here = running.filter(({ NodeID }) => NodeID === ID).length;
+      return here > 0 && running.length === REPLICAS && here + (await onOthers("web")) === REPLICAS;
+    });
 
     await worker.stopEngine();
     await until("all replicas run elsewhere", async () => (await onOthers("web")) === REPLICAS);
