@@ -192,7 +192,8 @@ export class Manager {
     const leaderAddr = (): string => leaderAddrOf(raft, view);
     const rights = new NodeRights(store, {
       isCurrent: () => raft.status().role === "leader" && leadership.dispatcher !== null,
-      isLed: () => leaderAddr() !== "",
+      // A manager that does not vote yet would not notice that its leader is silent.
+      isLed: () => leaderAddr() !== "" && raft.status().conf.voters.includes(raft.raftId),
     });
     this.rights = rights;
     this.#server = new RpcServer(

@@ -25,7 +25,7 @@ export interface Guidance {
    * Whether this manager leads, and its state contains everything that earlier leaders committed.
    */
   readonly isCurrent: () => boolean;
-  /** Whether this manager has a leader that its state knows as a member. */
+  /** Whether this manager follows a member of its state. Then the state is current, or soon will be. */
   readonly isLed: () => boolean;
 }
 
@@ -33,16 +33,14 @@ export interface Guidance {
  * Decides from this manager's state which nodes have lost the rights in their certificates. The
  * leader's state is current. A follower's state may be old, and then lacks new managers. The state
  * contains each certificate before its node gets it. So if a certificate is newer than everything
- * that a follower knows about the node, the node may be a new manager.
+ * that a follower knows about the node, the node may be a new manager. A wrong clock makes a new
+ * certificate look old, so times count only while the follower has a leader that will correct it.
  */
 export class NodeRights {
   readonly #store: StateStore;
   readonly #guidance: Guidance;
-  /**
-   * Deleted nodes with the time of their deletion. A node is forgotten when the age of its
-   * certificate is enough to refuse it.
-   */
-  readonly #removed = new Map<string, number>();
+  /** The nodes whose deletion this process has seen. */
+  readonly #removed = new Set<string>();
   /**
    * Certificates that were out of date when their nodes renewed them, by node. A node has no other if
    * the answer was lost.
@@ -73,13 +71,11 @@ export class NodeRights {
     const { view } = this.#store;
     if (this.#guidance.isCurrent()) return effectiveRole(view, nodeId) !== "manager";
     const node = view.table("nodes").get(nodeId);
-    if (node === undefined) {
-      const recordedMs = certificate.notBeforeMs + SURELY_RECORDED_MS;
-      return this.#removed.has(nodeId) || recordedMs < this.#stateMs;
-    }
-    if (effectiveRole(view, nodeId) === "manager" || node.certificatePem === "") return false;
-    // A node that was promoted again may still have its old certificate, and may be the new leader.
+    if (node === undefined && this.#removed.has(nodeId)) return true;
+    // The caller may be the leader, and the only source of the entries that made it a manager.
     if (!this.#guidance.isLed()) return false;
+    if (node === undefined) return certificate.notBeforeMs + SURELY_RECORDED_MS < this.#stateMs;
+    if (effectiveRole(view, nodeId) === "manager" || node.certificatePem === "") return false;
     const { notBeforeMs } = validityOf(new X509Certificate(node.certificatePem));
     return certificate.notBeforeMs <= notBeforeMs;
   }
@@ -114,13 +110,7 @@ export class NodeRights {
   #note(event: RowEvent, nowMs: number): void {
     if (event.table !== "nodes") return;
     this.#noteRenewal(event, nowMs);
-    const { id, after } = event;
-    if (after !== null) return;
-    this.#removed.set(id, nowMs);
-    for (const [old, removedMs] of this.#removed) {
-      if (removedMs + SURELY_RECORDED_MS >= this.#stateMs) break;
-      this.#removed.delete(old);
-    }
+    if (event.after === null) this.#removed.add(event.id);
   }
 
   /** A snapshot has no time, so this takes the time of its latest row. */

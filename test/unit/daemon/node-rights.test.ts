@@ -131,6 +131,19 @@ t.test("a follower refuses removed nodes, and learns about new ones", async t =>
   t.ok(isDemoted(restarted, removed), "a restarted manager knows the removal from its state");
 });
 
+t.test("a follower without a leader refuses an unknown manager only with proof", async t => {
+  const group = new Group(await TestCa.create());
+  const alone = new NodeRights(group.store, { ...FOLLOWER, isLed: () => false });
+  // The leader's clock is wrong: it is ahead when it writes, or behind when it signs.
+  const newLeader = await group.certificate("a".repeat(25), "manager");
+  const removed = await group.join("b".repeat(25), "manager");
+  group.remove(removed.nodeId);
+  group.clock.advance(3 * 60 * MINUTE_MS);
+  group.remove((await group.join("c".repeat(25), "worker")).nodeId);
+  t.notOk(isDemoted(alone, newLeader), "only this manager may have the rest of the log");
+  t.ok(isDemoted(alone, removed), "it has seen this removal, however long ago");
+});
+
 t.test("a node with a new certificate is in order when the old one ends", async t => {
   const group = new Group(await TestCa.create());
   const { nodeId, certPem } = await group.join("b".repeat(25), "worker");
