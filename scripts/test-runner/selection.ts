@@ -5,7 +5,9 @@ const SHORT_LEVELS = ["check", "unit", "process"];
 
 /** The files of those levels that take too long for it. */
 export const LONG_FILES = [
+  "test/process/page.test.ts",
   "test/process/slow-plan.test.ts",
+  "test/unit/compose/histories.test.ts",
   "test/unit/model/linear-work.test.ts",
   "test/unit/tests/sim-seeds.test.ts",
 ];
