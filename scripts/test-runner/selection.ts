@@ -5,11 +5,17 @@ const SHORT_LEVELS = ["check", "unit", "process"];
 
 /** The files of those levels that take too long for it. */
 export const LONG_FILES = [
+  "test/process/access-log.test.ts",
+  "test/process/commands-end.test.ts",
+  "test/process/first-hour.test.ts",
   "test/process/page.test.ts",
   "test/process/slow-plan.test.ts",
+  "test/process/wrong-clock.test.ts",
   "test/unit/compose/histories.test.ts",
+  "test/unit/daemon/lifecycle.test.ts",
   "test/unit/model/linear-work.test.ts",
   "test/unit/tests/sim-seeds.test.ts",
+  "test/unit/volumes/upheaval.test.ts",
 ];
 
 export const SHORT_E2E = e2e("cluster", "data", "edge", "order", "overlay-names");
