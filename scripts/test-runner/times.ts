@@ -8,8 +8,8 @@ import { availableParallelism } from "node:os";
 const FILE = "scripts/test-runner/times.json";
 /** For the many short files, which are left out of it. */
 const USUAL_S = 1;
-/** The processor time of the hosts of a lab, as a part of the test's time. */
-const LAB_LOAD = 0.4;
+/** The part of a processor that a test with a lab takes. Fitted to whole runs on two processors. */
+const LAB_LOAD = 0.85;
 const S_PER_MINUTE = 60;
 
 type Times = Readonly<Record<string, number>>;

@@ -75,5 +75,6 @@ t.test("the expected time depends on processors and on the longest step", async 
   t.equal(expectedMinutes({ busy: [300, 300], waiting: [] }, 2), 5);
   t.equal(expectedMinutes({ busy: [300, 300], waiting: [] }, 1), 10);
   t.equal(expectedMinutes({ busy: [300, 300], waiting: [] }, 16), 5);
-  t.equal(expectedMinutes({ busy: [], waiting: [600, 600, 600, 600] }, 2), 10);
+  t.equal(expectedMinutes({ busy: [], waiting: [600, 600, 600, 600] }, 2), 17);
+  t.equal(expectedMinutes({ busy: [], waiting: [600, 600, 600, 600] }, 4), 10);
 });
