@@ -15,7 +15,7 @@ import type { MoverDeps } from "../volumes/move-run.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import type { WorkItem } from "./core/agenda.ts";
+import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
 import { writerOf } from "./core/marks.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
 import { failure } from "./restic.ts";
@@ -74,10 +74,11 @@ export class BackupRun {
     const result = await this.#copy(bucket, run.id, signal).catch(errorMessage);
     signal.throwIfAborted();
     if (typeof result === "string") {
+      if (this.#isOutdated(run.id)) return this.#write(() => START_AGAIN, signal);
       logger.error("a backup has failed", { volumes: names, error: result });
       return this.#write(({ failure, generation }, i) => {
-        // A restore has replaced that data meanwhile, as after the loss of its host. A user may be waiting.
-        if (generation !== this.#rows[i]?.generation) return { run: null, isRequested: true };
+        // A restore has replaced that data meanwhile, as after the loss of its host.
+        if (generation !== this.#rows[i]?.generation) return START_AGAIN;
         return { run: null, failure: { atMs, message: result, count: (failure?.count ?? 0) + 1 } };
       }, signal);
     }
@@ -128,9 +129,17 @@ export class BackupRun {
     const { result } = await this.#jobs.run(nodeId, job, signal, id);
     if (result?.bytes.length !== volumes.length)
       throw failure("the node has backed up other volumes");
+    if (this.#isOutdated(id)) throw failure("a volume has moved during its backup");
     const { atMs } = result;
     if (atMs === undefined) return result;
     return { ...result, order: await catalog.complete(bucket, { names, atMs }, record, signal) };
+  }
+
+  #isOutdated(runId: string): boolean {
+    const { view } = this.#deps.store;
+    return this.#rows
+      .flatMap(({ id }) => backupOf(view, id) ?? [])
+      .some(row => row.run?.id !== runId || hasMovedDuringRun(view, row));
   }
 
   async #cleanUp(bucket: Bucket, signal: AbortSignal): Promise<void> {

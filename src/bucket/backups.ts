@@ -9,7 +9,14 @@ import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { BackupRun, type BackupRunDeps } from "./backup-run.ts";
-import { dueWorkItems, neededShadowCopies, RECHECK_MS, type WorkItem } from "./core/agenda.ts";
+import {
+  dueWorkItems,
+  hasMovedDuringRun,
+  neededShadowCopies,
+  RECHECK_MS,
+  START_AGAIN,
+  type WorkItem,
+} from "./core/agenda.ts";
 import { bucketView, newBackup } from "./core/bucket-view.ts";
 
 /** Runs on the leader. It starts backups and checks, one at a time on each node. */
@@ -46,11 +53,15 @@ export class Backups {
     if (bucketOf(view) === undefined && this.#shadowCopies.size === 0) return null;
     const nowMs = clock.nowMs();
     const { backups } = bucketView(view, nowMs, this.#read);
-    const rows = backups
-      .filter(({ name }) => backupOf(view, name) === undefined)
-      .map(({ name }): Change => ({ op: "create", table: "backups", row: newBackup(name, nowMs) }));
-    if (rows.length > 0) {
-      await store.submit(rows.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
+    const changes = backups.flatMap(({ name: id }): readonly Change[] => {
+      const row = backupOf(view, id);
+      if (row === undefined) return [{ op: "create", table: "backups", row: newBackup(id, nowMs) }];
+      if (!hasMovedDuringRun(view, row)) return [];
+      // Recorded at once, because the volume may move back before the job ends.
+      return [{ op: "patch", table: "backups", id, fields: START_AGAIN, ifVersion: row.version }];
+    });
+    if (changes.length > 0) {
+      await store.submit(changes.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
       return 0;
     }
     this.#removeShadowCopies(backups, group);

@@ -2,7 +2,7 @@ import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { BackupView } from "../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE } from "../../model/node/backup-work.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
-import { CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
+import { type Backup, CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
@@ -48,6 +48,15 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
   if (doubt !== "") return { nodeId: "", obstacle: doubt };
   const obstacle = runsOlder(`node ${hostnameOf(node)}`);
   return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
+}
+
+/** The fields of a backup that must start again. A user may be waiting for it. */
+export const START_AGAIN = { run: null, isRequested: true } as const;
+
+/** Whether another node has become the home of the volume, so that its job may read a stale copy. */
+export function hasMovedDuringRun(view: StateView, { id, run }: Backup): boolean {
+  if (run === null || run.nodeId === "") return false;
+  return homesOf(view, id).some(({ nodeId }) => nodeId !== run.nodeId);
 }
 
 /** In the order in which to start them. */

@@ -37,7 +37,7 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
   };
   store.put({ op: "create", table: "bucket", row });
   const jobs = new Map<string, LocalJob & { readonly nodeId: string }>();
-  const node = { error: "", isSlow: false, states: 0 };
+  const node = { error: "", faulty: /./, isSlow: false, states: 0 };
   const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
     if (question.kind !== "volume-job" || question.start === undefined)
       throw new Error(question.kind);
@@ -49,7 +49,8 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
       return { state: "running" };
     }
     const result = { pauseMs: 7, bytes: job.volumes.map(() => 100), atMs: clock.nowMs() };
-    return node.error === "" ? { state: "done", result } : { state: "failed", error: node.error };
+    const error = node.faulty.test(nodeId) ? node.error : "";
+    return error === "" ? { state: "done", result } : { state: "failed", error };
   };
   const cluster = {
     backUp: async () => ({ atMs: clock.nowMs(), bytes: ++node.states, fault: "" }),
@@ -366,6 +367,39 @@ for (const data of ["keep", "stateful"] as const) {
       t.same(sim.listing(), [`${home}/data left`, `${toId}/data in use`].sort());
     },
   );
+}
+
+for (const [what, path, error] of [
+  ["has moved", ["n1", "n2"], ""],
+  ["has moved away and back", ["n1", "n2", "n1"], ""],
+  ["has moved, and its old copy was removed", ["n1", "n2"], "no such volume"],
+] as const) {
+  t.test(`a backup starts again if its volume ${what}`, async t => {
+    const { sim, lead, done, status, node, bucket } = world(t, { host: "!=n3" });
+    t.equal(sim.wanted("db")[0]?.nodeId, "n1");
+    const failures = new Set();
+    sim.store.onCommit(() => failures.add(backupOf(sim.store.view, "data")?.failure ?? null));
+    node.isSlow = true;
+    const first = lead();
+    await elapse(sim.clock, 5_000);
+    for (const [i, to] of path.slice(1).entries()) {
+      sim.move(["data"], path[i] ?? "", to);
+      await elapse(sim.clock, 5_000);
+    }
+    if (path.length > 2) {
+      first.abort();
+      lead();
+    }
+    Object.assign(node, { isSlow: false, error, faulty: /n1/ });
+    await elapse(sim.clock, 5_000);
+    t.same(
+      done("backup").map(({ nodeId }) => nodeId),
+      ["n1", path.at(-1)],
+    );
+    t.equal(bucket.complete, 1, "the copy that was left behind does not count");
+    t.equal(status()?.isBusy, false);
+    t.same([...failures], [null], "a user who waits for it sees no failure");
+  });
 }
 
 t.test("a failed backup is repeated at once if its data was replaced meanwhile", async t => {
