@@ -335,6 +335,24 @@ t.test("backups of databases under load", { skip }, async t => {
     t.equal(await containerOf("lite"), before);
   });
 
+  await t.test("a backup that a move overtakes has the data of the new host", async t => {
+    await create("notes", ...keep, "--mount", "source=notes,target=/data", "swarmd/app:1");
+    await must(m1, "service", "update", "--constraint-rm", "node.hostname==w1", "notes");
+    const notes = async () => (await status()).backups.find(({ name }) => name === "notes");
+    await until("the first backup", async () => (await notes())?.last);
+    const { backup } = await s3.whileStalled(async () => {
+      const backup = swarmd(m1, ["volume", "backup", "notes"]);
+      await until("the backup has started", async () => (await notes())?.isBusy);
+      await must(m1, "volume", "move", "notes", "m1", "--yes");
+      const dir = await m1.docker(["volume", "inspect", "-f", "{{.Mountpoint}}", "notes"]);
+      await m1.exec(["touch", `${dir.trim()}/later`]);
+      return { backup };
+    });
+    t.match(await backup, { code: 0 });
+    const list = "set -o pipefail; swarmd volume export notes --at 0s | tar -t";
+    t.equal(await m1.exec(["bash", "-c", list]), "./\n./later\n");
+  });
+
   await t.test("no secret is in a log or an answer, and no copy stays", async t => {
     const [, password = ""] = /PASSWORD='(.+)'/.exec(await readFile(recoveryFile, "utf8")) ?? [];
     const logs = await Promise.all([m1, w1].map(host => readFile(host.logPath, "utf8")));

@@ -78,6 +78,12 @@ export class S3Server {
     return server;
   }
 
+  /** Requests wait until the work has ended. */
+  async whileStalled<T>(work: () => Promise<T>): Promise<T> {
+    this.#program?.kill("SIGSTOP");
+    return work().finally(() => this.#program?.kill("SIGCONT"));
+  }
+
   stop(): void {
     this.#program?.kill("SIGKILL");
   }
