@@ -4,7 +4,7 @@ import { MS_PER_MINUTE } from "../base/units.ts";
 import { askTraffic } from "../control/core/edge/site-traffic.ts";
 import { nodeHostname } from "../control/core/lookup.ts";
 import type { ManagerHealth } from "../control/core/problems/hosts.ts";
-import { isUnexamined } from "../control/core/problems/unexamined.ts";
+import { isUnexamined } from "../control/core/problems/kinds.ts";
 import { findProblems } from "../control/problems.ts";
 import { needsAttention, type Problem } from "../model/answers/problem.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";
@@ -129,8 +129,8 @@ export class Notifier {
       .table("receivers")
       .unordered()
       .flatMap(receiver => receiver.told);
-    const unexamined = told.filter(({ key }) =>
-      isUnexamined(store.view, { ...facts, listed }, key),
+    const unexamined = told.filter(one =>
+      isUnexamined({ ...facts, view: store.view, listed }, one),
     );
     // What a manager has just recorded gets its time to come back.
     const recorded = unknownTo(this.#told, told).filter(({ kind }) => kind === "quorum");

@@ -18,6 +18,7 @@ export interface Problem {
   readonly cause?: "down" | "drain";
 }
 
+/** `PROBLEM_KINDS` has the delay and the end of each. */
 export type ProblemKind =
   | "quorum"
   | "managers"

@@ -1,23 +1,9 @@
 import { backoffMs } from "../../base/backoff.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
-import type { Problem, ProblemKind } from "../../model/answers/problem.ts";
+import { PROBLEM_KINDS } from "../../control/core/problems/kinds.ts";
+import type { Problem } from "../../model/answers/problem.ts";
 import type { ToldProblem } from "../../model/state/receiver-rows.ts";
 
-/** A problem is sent after it has lasted this long. A restart of a daemon takes less. */
-const HOLD_MS = 20 * MS_PER_S;
-const LONGER_HOLDS_MS: { readonly [Kind in ProblemKind]?: number } = {
-  // A new site waits for its certificate, and a new cluster for its managers.
-  site: 2 * MS_PER_MINUTE,
-  managers: 10 * MS_PER_MINUTE,
-  // The next attempt may succeed.
-  backup: 5 * MS_PER_MINUTE,
-  // Somebody works on the host.
-  "drained-host": 15 * MS_PER_MINUTE,
-  // A second probe must agree.
-  network: MS_PER_MINUTE,
-  // The node removes images first.
-  disk: 40 * MS_PER_S,
-};
 /** A problem has ended after this time without it, which doubles each time that it comes back. */
 const QUIET = { baseMs: 30 * MS_PER_S, maxMs: 30 * MS_PER_MINUTE } as const;
 const FORGET_MS = MS_PER_HOUR;
@@ -77,8 +63,7 @@ export class Damper {
 
   hasBegun({ key, kind }: Problem): boolean {
     const episode = this.#episodes.get(key);
-    const holdMs = LONGER_HOLDS_MS[kind] ?? HOLD_MS;
-    return episode !== undefined && episode.lastMs - episode.firstMs >= holdMs;
+    return episode !== undefined && episode.lastMs - episode.firstMs >= PROBLEM_KINDS[kind].delayMs;
   }
 
   /** The grade of a problem that was sent, once a change of it has lasted. */

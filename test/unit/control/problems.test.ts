@@ -1,9 +1,9 @@
 import t from "tap";
 import { addStatusCommand } from "../../../cli/commands/status.ts";
 import { GIB, MS_PER_DAY, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { isUnexamined } from "../../../src/control/core/problems/kinds.ts";
 import { type ProblemFacts, problemsOf } from "../../../src/control/core/problems/problems.ts";
 import { problemsFor } from "../../../src/control/core/problems/sight.ts";
-import { isUnexamined } from "../../../src/control/core/problems/unexamined.ts";
 import type { BackupView } from "../../../src/model/answers/bucket-views.ts";
 import type { SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { Problem } from "../../../src/model/answers/problem.ts";
@@ -461,12 +461,14 @@ t.test(
         ...facts,
         listed: cluster.problems(facts),
       };
-      return isUnexamined(cluster.store.view, look, key);
+      const [topic = ""] = key.split("/");
+      const kind = { engine: "host", reboot: "drained-host" }[topic] ?? topic;
+      return isUnexamined({ ...look, view: cluster.store.view }, { kind, key });
     };
-    const keys = ["engine/w1", "disk/w1", "expiry/nodes", "tasks/s"];
+    const keys = ["engine/w1", "disk/w1", "reboot/w1", "network/w1", "expiry/nodes", "tasks/s"];
     const cluster = new Cluster().add();
     const open = (): readonly string[] =>
-      [...keys, "disk/removed"].filter(key => isOpen(cluster, key));
+      [...keys, "disk/removed", "host/w1", "unknown-kind/w1"].filter(key => isOpen(cluster, key));
     t.same(open(), []);
     cluster.setNode("w1", { status: DOWN });
     t.same(open(), keys);

@@ -1,0 +1,132 @@
+import { MS_PER_MINUTE, MS_PER_S } from "../../../base/units.ts";
+import type { Problem, ProblemKind } from "../../../model/answers/problem.ts";
+import type { ToldProblem } from "../../../model/state/receiver-rows.ts";
+import { isWanted } from "../../../model/state/task-state.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { isUpdating } from "../../../orchestrator/core/update.ts";
+import { releasesOf } from "../releases/history.ts";
+import { verdictOf } from "../services/verdict.ts";
+import type { ProblemFacts } from "./problems.ts";
+
+interface Observation extends Pick<ProblemFacts, "managers" | "nowMs"> {
+  readonly view: StateView;
+  readonly listed: readonly Problem[];
+}
+
+/** The parts of a problem's key, such as `disk` and the id of a node. */
+type KeyParts = readonly string[];
+
+interface KindRules {
+  /** A problem is sent after it has lasted this long. */
+  readonly delayMs: number;
+  /**
+   * Whether a problem that is no longer listed may last all the same: a greater one hides it, or the
+   * attempt to fix it has no result yet. Of something that was removed, nothing is left to examine.
+   */
+  readonly mayLast: (now: Observation, key: KeyParts) => boolean;
+}
+
+/** A restart of a daemon takes less. */
+const USUAL_DELAY_MS = 20 * MS_PER_S;
+
+/** For problems that the state always shows while they last. */
+const endsWhenUnlisted = (): boolean => false;
+
+/** When each kind of problem begins and ends for the receivers of notifications. */
+export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
+  quorum: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  // A new cluster waits for its managers.
+  managers: { delayMs: 10 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
+  host: {
+    delayMs: USUAL_DELAY_MS,
+    mayLast: (now, [topic, id = ""]) =>
+      topic === "engine" &&
+      (isAway(now, id) || now.view.table("nodes").get(id)?.description?.isEngineLost === true),
+  },
+  // Somebody works on the host.
+  "drained-host": {
+    delayMs: 15 * MS_PER_MINUTE,
+    mayLast: (now, [topic, id = ""]) => topic === "reboot" && isAway(now, id),
+  },
+  reboot: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  // The node removes images first.
+  disk: { delayMs: 40 * MS_PER_S, mayLast: (now, [, id = ""]) => isAway(now, id) },
+  // A second probe must agree.
+  network: {
+    delayMs: MS_PER_MINUTE,
+    mayLast: (now, [, id = ""]) =>
+      [id, ...(now.view.table("nodes").get(id)?.unreachableFrom ?? [])].some(one =>
+        isAway(now, one),
+      ),
+  },
+  tasks: { delayMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
+  "crash-loop": { delayMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
+  update: {
+    delayMs: USUAL_DELAY_MS,
+    mayLast: ({ view }, [, id = ""]) => {
+      const service = view.table("services").get(id);
+      return service !== undefined && isUpdating(service);
+    },
+  },
+  release: { delayMs: USUAL_DELAY_MS, mayLast: hasNoWorkingSuccessor },
+  run: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  data: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  standby: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  port: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  // A new site waits for its certificate.
+  site: {
+    delayMs: 2 * MS_PER_MINUTE,
+    mayLast: ({ view, listed }, key) =>
+      listed.some(one => one.key === key.join("/")) ||
+      view.table("maintenance").get(key[1] ?? "")?.isOn === true,
+  },
+  expiry: {
+    delayMs: USUAL_DELAY_MS,
+    mayLast: (now, [, subject]) => {
+      const nodes = now.view.table("nodes").unordered();
+      return (
+        subject === "nodes" && (isListed(now, "expiry/") || nodes.some(one => isAway(now, one.id)))
+      );
+    },
+  },
+  // The next attempt may succeed.
+  backup: { delayMs: 5 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
+  receiver: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  "old-swarm": { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+};
+
+/** Whether a problem that was sent may last, although it is not listed. */
+export function isUnexamined(
+  now: Observation,
+  { kind, key }: Pick<ToldProblem, "kind" | "key">,
+): boolean {
+  // A leader of a later release may have sent a kind that this one does not know.
+  const rules: Readonly<Partial<Record<string, KindRules>>> = PROBLEM_KINDS;
+  return rules[kind]?.mayLast(now, key.split("/")) ?? false;
+}
+
+function isAway({ view, managers }: Observation, nodeId: string): boolean {
+  return (
+    (view.table("nodes").get(nodeId)?.status.state ?? "ready") !== "ready" ||
+    managers.some(one => one.nodeId === nodeId && !one.reachable)
+  );
+}
+
+function isListed({ listed }: Observation, start: string): boolean {
+  return listed.some(({ key }) => key.startsWith(start));
+}
+
+function mayLackTasks(now: Observation, [, id = ""]: KeyParts): boolean {
+  const { view, nowMs } = now;
+  const service = view.table("services").get(id);
+  return (
+    (service !== undefined && verdictOf(view, service, nowMs).missing > 0) ||
+    view.tasksOfService(id).some(task => isWanted(task.desiredState) && isAway(now, task.nodeId))
+  );
+}
+
+function hasNoWorkingSuccessor(now: Observation, [, stack = "", number]: KeyParts): boolean {
+  const since = releasesOf(now.view, stack).filter(one => one.number >= Number(number));
+  if (since.some(({ state }) => state === "deployed")) return false;
+  return isListed(now, `release/${stack}/`) || since.at(-1)?.state === "deploying";
+}
