@@ -1,3 +1,4 @@
+import { csvText } from "../../../src/model/text/csv-pairs.ts";
 import { type Dict, dictOf, listOf, sortedEntries, textOf } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
 import { booleanOf } from "../../compose-file/core/interpolate.ts";
@@ -64,15 +65,11 @@ function argument([name, value]: readonly [string, unknown]): readonly Flag[] {
   return [{ words: ["--build-arg", name], variable: [name, textOf(value)] }];
 }
 
-function csv(...fields: readonly string[]): string {
-  return fields.map(one => (/[",]/.test(one) ? `"${one.replaceAll('"', '""')}"` : one)).join(",");
-}
-
 function secret(reference: unknown, i: number, { resolved, variable }: Project): Flag {
   const { source, target = source } = dictOf(reference);
   const { file, environment } = dictOf(dictOf(resolved["secrets"])[textOf(source)]);
   const id = `id=${textOf(target)}`;
-  if (typeof file === "string") return { words: ["--secret", csv(id, `src=${file}`)] };
+  if (typeof file === "string") return { words: ["--secret", csvText([id, `src=${file}`])] };
   const what = `build secret ${quoted(textOf(source))}`;
   if (typeof environment !== "string") {
     throw composeError(`${what} needs an entry in secrets, with file or environment`);
@@ -80,7 +77,7 @@ function secret(reference: unknown, i: number, { resolved, variable }: Project):
   const value = variable(environment);
   if (value === undefined) throw composeError(`${what}: the variable ${environment} is not set`);
   const name = `SWARMD_BUILD_SECRET_${i}`;
-  return { words: ["--secret", csv(id, `env=${name}`)], variable: [name, value] };
+  return { words: ["--secret", csvText([id, `env=${name}`])], variable: [name, value] };
 }
 
 function limit(value: unknown): string {

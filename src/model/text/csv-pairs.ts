@@ -1,10 +1,21 @@
 import { keyValue } from "../../base/text.ts";
 
-/** `a=b,c` as pairs; a word alone has an empty value. Double quotes protect commas. */
+/** Quotes around a whole word, as in CSV, or around its value. */
+const QUOTED = /^([^"]*=|\s*)"((?:[^"]|"")*)"$/;
+
+function unquoted(word: string): string {
+  const [, before, inside] = QUOTED.exec(word) ?? [];
+  return inside === undefined ? word : `${before}${inside.replaceAll('""', '"')}`;
+}
+
+/**
+ * `a=b,c` as pairs; a word alone has an empty value. Double quotes around a word or a value protect
+ * commas, and between them "" is a quote. All other quotes are part of the value.
+ */
 export function csvPairs(text: string): (readonly [string, string])[] {
   const words = text.match(/(?:"[^"]*"|[^,])+/g) ?? [];
   return words.map(word => {
-    const [key, value] = keyValue(word.replaceAll('"', ""));
+    const [key, value] = keyValue(unquoted(word));
     return [key.trim(), value];
   });
 }
@@ -21,4 +32,9 @@ export function csvFields(text: string): readonly string[] | null {
     if (!match[0].endsWith(",")) break;
   }
   return fields;
+}
+
+/** Writes fields with commas between them, and quotes where they are needed. */
+export function csvText(fields: readonly string[]): string {
+  return fields.map(one => (/[",]/.test(one) ? `"${one.replaceAll('"', '""')}"` : one)).join(",");
 }

@@ -1,5 +1,5 @@
 import type { Labels } from "../../api/service-spec.ts";
-import { csvPairs } from "../../text/csv-pairs.ts";
+import { csvPairs, csvText } from "../../text/csv-pairs.ts";
 
 /** Docker API `DeviceMapping`. */
 export interface DeviceMapping {
@@ -92,12 +92,9 @@ export function gpuText(request: DeviceRequest): string {
     ["count", Count === 0 ? "" : Count === ALL ? "all" : String(Count)],
     ["device", DeviceIDs.join(",")],
     ["capabilities", others.join(",")],
-    ["options", options.join(",")],
+    ["options", csvText(options)],
   ] as const;
-  return parts
-    .filter(([, value]) => value !== "")
-    .map(([key, value]) => (value.includes(",") ? `"${key}=${value}"` : `${key}=${value}`))
-    .join(",");
+  return csvText(parts.filter(([, value]) => value !== "").map(part => part.join("=")));
 }
 
 /** Several requests with `;` between them; null if one is invalid. */
