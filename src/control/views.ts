@@ -92,6 +92,7 @@ export interface NetworkService {
 /** The container of a task. */
 export interface TaskContainer {
   readonly name: string;
+  readonly serviceId: string;
   readonly nodeId: string;
   readonly containerId: string;
   /** Whether the person who asks may not read the values of its variables. */

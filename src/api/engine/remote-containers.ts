@@ -59,7 +59,7 @@ interface Place {
 }
 
 /** The container of a request, or of a command in it. */
-type Found = Pick<TaskContainer, "nodeId" | "containerId" | "hidesValues">;
+type Found = Pick<TaskContainer, "serviceId" | "nodeId" | "containerId" | "hidesValues">;
 
 /**
  * Finds containers of tasks on other nodes for clients of a manager's socket. Containers that the
@@ -228,6 +228,8 @@ export class RemoteContainers {
         ? this.#findOwn(asked, caller, signal)
         : this.#find(asked, caller, signal));
     if (found === null) return null;
+    if (awaitsRemoval(asked, query.join("?")))
+      await this.#checkServiceExists(found, caller, signal);
     const version = pathname.slice(0, pathname.length - path.length);
     const object = isExec ? `exec/${asked.ref.slice(ID_CHARS)}` : `containers/${found.containerId}`;
     const place = `/${object}/${asked.action}`;
@@ -240,6 +242,25 @@ export class RemoteContainers {
       containerId: found.containerId,
       hidesValues: found.hidesValues === true,
     };
+  }
+
+  /**
+   * Terraform removes a service, and then waits for its containers no longer than their grace period,
+   * which a container that is killed outlasts. In swarm mode, it does not find those of other nodes.
+   */
+  async #checkServiceExists(
+    { serviceId, nodeId, containerId }: Found,
+    { key }: Caller,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (serviceId === "" || nodeId === this.#deps.lifecycle.state().nodeId) return;
+    try {
+      // This manager's own copy of the state may not have the removal yet.
+      await managerOf(this.#deps).control.as(key).call("service.get", { ref: serviceId }, signal);
+    } catch (error) {
+      if (!isSwarmError(error, "not_found")) throw error;
+      throw new SwarmError("not_found", `No such container: ${containerId}`);
+    }
   }
 
   /**
@@ -331,6 +352,10 @@ export class RemoteContainers {
     if (!isCertain && (await isKnownHere(isNameOf(found.name, name)))) return null;
     return found;
   }
+}
+
+function awaitsRemoval({ action }: ReachableRequest, query: string): boolean {
+  return action === "wait" && new URLSearchParams(query).get("condition") === "removed";
 }
 
 /**

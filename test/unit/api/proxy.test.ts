@@ -9,7 +9,7 @@ import type { LogSource } from "../../../src/control/ports.ts";
 import { apiRig, controlRig } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 import { ask } from "../../support/fake-engine.ts";
-import { managerRig, message } from "../../support/manager-rig.ts";
+import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
 import { aService, aStatus, aTask } from "../../support/rows.ts";
 
 const MIB = 1024 * 1024;
@@ -492,6 +492,24 @@ t.test("a container on another node can be reached while this Engine is down", a
     /^503 Cannot connect to the Docker Engine/,
     "without the Engine, the answer says so instead of `not found`",
   );
+});
+
+t.test("a wait for the removal of a removed service's container ends at once", async t => {
+  const { ask, store, lifecycle } = await managerRig(t);
+  const { ID } = (await ask("POST", "/services/create", { json: SPEC })).body as { ID: string };
+  const containerId = "d".repeat(64);
+  const place = { serviceId: ID, serviceName: "web", slot: 1, nodeId: "far" };
+  const status = { ...aStatus("running"), containerId };
+  store.put({ op: "create", table: "tasks", row: aTask({ id: "t1", ...place, status }) });
+  lifecycle.reach = {
+    open: node => Promise.reject(new SwarmError("unavailable", `asked ${node}`)),
+  };
+  const wait = async (condition: string): Promise<string> =>
+    message(await ask("POST", `/containers/${containerId}/wait?condition=${condition}`));
+  t.equal(await wait("removed"), "503 asked far", "while the service exists, its node answers");
+  await ask("DELETE", `/services/${ID}`);
+  t.equal(await wait("removed"), `404 No such container: ${containerId}`);
+  t.equal(await wait("not-running"), "503 asked far", "docker wait still gets the exit code");
 });
 
 t.test("nothing goes on for a client that left while the Engine was slow", async t => {

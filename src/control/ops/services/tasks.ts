@@ -120,7 +120,8 @@ function taskContainer(
     person === null || roleOn(person, serviceName) !== null;
   const task = findTaskContainer(ctx.view, args.ref, isSeen);
   if (task === null) return null;
-  return { name: taskName(task), nodeId: task.nodeId, containerId: task.status.containerId };
+  const { serviceId, nodeId, status } = task;
+  return { name: taskName(task), serviceId, nodeId, containerId: status.containerId };
 }
 
 export const TASK_OPERATIONS = {
