@@ -1,4 +1,8 @@
-import { SwarmError } from "../../base/errors.ts";
+import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { mergeSwarmSpec } from "../../control/core/swarm-spec.ts";
+import { SWARM_SPEC_SHAPE } from "../../model/api/api-shapes.ts";
+import { sameSpec } from "../../model/service/spec-equality.ts";
+import { normalizeSwarmSpec, type SentSwarmSpec } from "../../model/validation/cluster.ts";
 import { swarmDto } from "../dto/swarm.ts";
 import type { Exchange } from "../exchange.ts";
 import { badVersion, boolParam, strictBoolParam, versionParam } from "../http/query.ts";
@@ -24,7 +28,47 @@ async function init(exchange: Exchange): Promise<void> {
   const body = decodeInitRequest(await exchange.json());
   if (body["ForceNewCluster"] !== true) refuseIfInSwarm(exchange);
   const request = readInitRequest(body);
-  exchange.reply(200, await exchange.deps.lifecycle.init(request, exchange.signal));
+  const { lifecycle } = exchange.deps;
+  const keepsState = lifecycle.state().localNodeState !== "inactive";
+  const nodeId = await lifecycle.init(request, exchange.signal);
+  if (keepsState) {
+    const sent = normalizeSwarmSpec(body["Spec"]);
+    await applyToForced(exchange, sent, request.autoLockManagers).catch((error: unknown) => {
+      throw new SwarmError(
+        isSwarmError(error) ? error.code : "internal",
+        `the new cluster runs, but without the requested settings: ${errorMessage(error)}. ` +
+          "Set them with `swarmd update`",
+      );
+    });
+  }
+  exchange.reply(200, nodeId);
+}
+
+/** A new leader may change the cluster's row between the read and the update. */
+const FORCED_UPDATE_TRIES = 5;
+
+/**
+ * A forced cluster has the spec of the old one, and gets the requested settings on top (moby
+ * initClusterSpec). Unlike in swarm mode, a request without autolock does not turn it off.
+ */
+async function applyToForced(
+  exchange: Exchange,
+  sent: SentSwarmSpec,
+  locks: boolean,
+): Promise<void> {
+  const keys = { rotateWorkerToken: false, rotateManagerToken: false, rotateUnlockKey: false };
+  const EncryptionConfig = locks ? { AutoLockManagers: true } : {};
+  for (let tries = 1; ; tries += 1) {
+    const { version, spec: present } = await exchange.run("swarm.get", {});
+    const spec = mergeSwarmSpec(present, { ...sent, EncryptionConfig });
+    if (sameSpec(SWARM_SPEC_SHAPE, spec, present)) return;
+    try {
+      await exchange.run("swarm.update", { version, spec, ...keys });
+      return;
+    } catch (error) {
+      if (!isSwarmError(error, "out_of_sequence") || tries === FORCED_UPDATE_TRIES) throw error;
+    }
+  }
 }
 
 async function join(exchange: Exchange): Promise<void> {

@@ -10,6 +10,7 @@ const ZERO_COUNTS: ReadonlySet<string> = new Set([
 
 function isSaid(name: string, value: unknown): boolean {
   if (value === undefined || value === null || value === "") return false;
+  if (Array.isArray(value)) return value.length > 0;
   return value !== 0 || ZERO_COUNTS.has(name);
 }
 
