@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { ifValid } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
-import { dotenvAdvice, pathAdvice } from "./core/compose-advice.ts";
+import { dotenvAdvice, pathAdvice, socketWarnings } from "./core/compose-advice.ts";
 import { composeError } from "./core/errors.ts";
 import { Faults, type Locate, type Place } from "./core/faults.ts";
 import type { LookUp } from "./core/interpolate.ts";
@@ -110,8 +110,8 @@ function load(
   );
   const locate = lastPlace(read);
   if (options.verb === "deploy") {
-    for (const note of [...passedOver(dicts), ...pathAdvice(file, dicts, workingDir)])
-      deps.warn(note);
+    const advice = [...pathAdvice(file, dicts, workingDir), ...socketWarnings(file)];
+    for (const note of [...passedOver(dicts), ...advice]) deps.warn(note);
     const faults = new Faults(locate);
     for (const [name, service] of Object.entries(file.services)) {
       const path = ["services", name, "image"];

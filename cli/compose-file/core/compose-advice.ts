@@ -1,10 +1,11 @@
 import { isSwarmError } from "../../../src/base/errors.ts";
+import { socketAdvice, socketText } from "../../../src/model/service/docker-socket.ts";
 import { type Dict, dictOf, listOf, textOf } from "./dict.ts";
 import { type ComposeFile, serviceOf } from "./model.ts";
 import { absolutePath, isWithin, relativePath } from "./paths.ts";
 import { readDotenv } from "./project/dotenv.ts";
 
-/** Names what `stack deploy` does not do with a file for `docker compose`. */
+/** Names what `stack deploy` does not do with a file for `docker compose` or for swarm mode. */
 
 const COMMAND = "swarmd compose up";
 
@@ -58,10 +59,19 @@ export function pathAdvice(
     .flatMap(service => serviceOf(service).volumes ?? [])
     .flatMap(({ type, source = "" }) => (type === "bind" ? [source] : []))
     .filter(path => relative.includes(path) || (directory !== "/" && isWithin(directory, path)))
-    .map(path => relativePath(directory, path) || ".");
+    .map(path => relativePath(directory, path) || directory);
   if (paths.length === 0) return [];
   return [
     `A stack does not send ${[...new Set(paths)].join(", ")}: each host needs them at the same ` +
       `absolute path. To send files and keep data, use ${COMMAND}`,
   ];
+}
+
+export function socketWarnings(file: ComposeFile): readonly string[] {
+  return Object.entries(file.services).flatMap(([name, service]) => {
+    const advice = socketAdvice(
+      serviceOf(service).volumes?.filter(({ type }) => type === "bind") ?? [],
+    );
+    return advice === null ? [] : `${socketText(`Service ${name}`)}. ${advice}`;
+  });
 }

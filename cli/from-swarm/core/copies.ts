@@ -1,4 +1,5 @@
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { isDockerSocket, SWARMD_SOCKET } from "../../../src/model/service/docker-socket.ts";
 import { withTargets } from "../../../src/model/service/edit-spec.ts";
 import { BACKUP_LABELS } from "../../../src/model/service/options/backup.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
@@ -9,21 +10,9 @@ import type { Network } from "../../../src/model/state/rows.ts";
 import { normalizeNetworkSpec } from "../../../src/model/validation/objects.ts";
 import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiService } from "../../types.ts";
-import {
-  type ApiNetwork,
-  type ApiSwarm,
-  type Choices,
-  ENGINE_SOCKET,
-  type OldSwarm,
-} from "./swarm.ts";
+import type { ApiNetwork, ApiSwarm, Choices, OldSwarm } from "./swarm.ts";
 
 /** The objects of a swarm, as swarmd gets them. */
-
-export const SWARMD_SOCKET = "/run/swarmd/swarmd.sock";
-
-export function isEngineSocket(path = ""): boolean {
-  return path === ENGINE_SOCKET || `/var${path}` === ENGINE_SOCKET;
-}
 
 /** The fields of `POST /swarm/init`. Keys and authorities are the new cluster's own. */
 export function clusterCopy({ Spec, DefaultAddrPool, SubnetSize, DataPathPort }: ApiSwarm): object {
@@ -59,7 +48,7 @@ export function serviceCopy(
   const container = spec.TaskTemplate?.ContainerSpec;
   if (socket !== "swarmd" || container?.Mounts === undefined) return spec;
   const Mounts = container.Mounts.map(mount =>
-    isEngineSocket(mount.Source) ? { ...mount, Source: SWARMD_SOCKET } : mount,
+    isDockerSocket(mount.Source) ? { ...mount, Source: SWARMD_SOCKET } : mount,
   );
   return {
     ...spec,

@@ -1,10 +1,11 @@
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { listed } from "../../../src/base/text.ts";
+import { isDockerSocket, SWARMD_SOCKET } from "../../../src/model/service/docker-socket.ts";
 import { isEncrypted } from "../../../src/model/state/rows.ts";
 import { validateNetworkSpec } from "../../../src/model/validation/objects.ts";
 import { validateServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiService, ApiTask } from "../../types.ts";
-import { isEngineSocket, networkCopy, SWARMD_SOCKET, serviceCopy } from "./copies.ts";
+import { networkCopy, serviceCopy } from "./copies.ts";
 import { byService, isLive } from "./slots.ts";
 import { isStandaloneOn, type Side } from "./standalone.ts";
 import {
@@ -232,11 +233,11 @@ export function findingsOfStandalone(
 function ofSocket({ old, engines, choices }: Survey): readonly Finding[] {
   const services = movedServices(old, choices)
     .map(settingsOf)
-    .filter(({ mounts }) => mounts.some(({ Source }) => isEngineSocket(Source)));
+    .filter(({ mounts }) => mounts.some(({ Source }) => isDockerSocket(Source)));
   const containers = engines
     .flatMap(engine => engine.containers)
     .filter(one => isStandaloneOn("swarm", one, old.networks))
-    .filter(({ Mounts }) => Mounts?.some(({ Source }) => isEngineSocket(Source)));
+    .filter(({ Mounts }) => Mounts?.some(({ Source }) => isDockerSocket(Source)));
   const names = [...services.map(({ name }) => name), ...containers.map(containerName)];
   if (names.length === 0) return [];
   const text = `docker.sock is mounted by ${names.join(", ")}`;

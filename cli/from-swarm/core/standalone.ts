@@ -1,5 +1,5 @@
+import { isDockerSocket, SWARMD_SOCKET } from "../../../src/model/service/docker-socket.ts";
 import { qualifiedName } from "../../../src/model/state/overlay.ts";
-import { isEngineSocket, SWARMD_SOCKET } from "./copies.ts";
 import {
   type ApiNetwork,
   type ContainerMount,
@@ -105,7 +105,7 @@ function mountsOf(
   socket: Side | null,
 ): object {
   const source = (path: string): string => {
-    if (socket === "swarmd" && isEngineSocket(path)) return SWARMD_SOCKET;
+    if (socket === "swarmd" && isDockerSocket(path)) return SWARMD_SOCKET;
     return socket === "swarm" && path === SWARMD_SOCKET ? ENGINE_SOCKET : path;
   };
   const binds = (HostConfig.Binds ?? [])

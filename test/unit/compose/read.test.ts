@@ -141,3 +141,30 @@ t.test("a stack names what only a project does", async t => {
     [/does not support build\./, /does not send conf, \.\.\/data:/, /\.env, which sets TAG\./],
   );
 });
+
+t.test("a stack names the services that mount the Engine's socket", async t => {
+  const cwd = writeProject(t, {
+    "compose.yaml": `services:
+      proxy: { image: app, volumes: ["/var/run/docker.sock:/var/run/docker.sock:ro"] }
+      cron: { image: app, volumes: [{ type: bind, source: /run/docker.sock, target: /d.sock }] }
+      right: { image: app, volumes: ["/run/swarmd/swarmd.sock:/var/run/docker.sock"] }
+      both: { image: app, volumes: ["/run/docker.sock:/d.sock", "/run/swarmd:/swarmd"] }
+      own: { image: app, volumes: [".:/app"] }`,
+  });
+  const told: string[] = [];
+  await loadStackFiles(
+    { files: ["compose.yaml"], verb: "deploy" },
+    {
+      cwd,
+      environment: {},
+      input: async () => Buffer.from(""),
+      warn: line => void told.push(line),
+    },
+  );
+  t.match(told.sort(), [
+    `A stack does not send ${cwd}: each host`,
+    /^Service cron mounts docker\.sock, .* \/run\/swarmd\/swarmd\.sock:\/d\.sock$/,
+    /^Service proxy mounts docker\.sock, .* \/run\/swarmd\/swarmd\.sock:\/var\/run\/docker\.sock$/,
+  ]);
+  t.equal(told.length, 3);
+});
