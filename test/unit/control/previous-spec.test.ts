@@ -68,7 +68,7 @@ t.test("an update of a version that works keeps that version, as in swarm mode",
   }
 });
 
-t.test("an update that changes nothing keeps the version before", async t => {
+t.test("an update that changes nothing keeps the present version if it has worked", async t => {
   const present = spec(2, {
     TaskTemplate: {
       ContainerSpec: { Image: "web:2", Mounts: [{ Target: "/a" }, { Target: "/b" }] },
@@ -81,9 +81,12 @@ t.test("an update that changes nothing keeps the version before", async t => {
       ContainerSpec: { Image: "web:2", Mounts: [{ Target: "/b" }, { Target: "/a" }] },
     },
   });
-  for (const state of ["completed", "paused"] as const) {
+  t.same(kept({ present, state: "completed", next }), present, "as image updaters expect");
+  t.same(kept({ previous: present, present: next, next }), next, "also the second time");
+  for (const state of ["updating", "paused"] as const) {
     t.same(kept({ present, state, next }), spec(1), state);
   }
+  t.same(kept({ present, next }), spec(1), "the update has not begun");
 });
 
 t.test("a version that has not worked is never the one to go back to", async t => {
@@ -102,6 +105,8 @@ t.test("a version that has not worked is never the one to go back to", async t =
   // A resumed update has no status if no task of the old version is left.
   const failing = { status: aStatus("failed"), endedAtMs: NOW_MS - 1 };
   t.same(kept({ present: spec(2), task: failing, next: spec(3) }), spec(1));
+  const heedless = spec(2, { UpdateConfig: { FailureAction: "continue" } });
+  t.same(kept({ present: heedless, state: "completed", task: failing, next: heedless }), spec(1));
   const started = { status: aStatus("running"), runningSinceMs: NOW_MS - 1 };
   t.same(kept({ present: spec(2), task: started, next: spec(3) }), spec(1));
   const stable = { status: aStatus("running"), runningSinceMs: 1 };
@@ -126,4 +131,7 @@ t.test("a job that has failed is not the one to go back to", async t => {
   const jobs = { previous: job(1), present: job(2), next: job(3) };
   t.same(kept({ ...jobs, task: ended("failed") }), job(1));
   t.same(kept({ ...jobs, task: ended("complete") }), job(2));
+  const again = { ...jobs, next: job(2) };
+  t.same(kept({ ...again, task: { slot: 0, status: aStatus("running") } }), job(1));
+  t.same(kept({ ...again, task: ended("complete") }), job(2));
 });

@@ -1,5 +1,6 @@
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
@@ -8,6 +9,7 @@ import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
 import { updatePolicyOf } from "../../../orchestrator/core/policy.ts";
+import { isPausedBySuccess } from "./single-runs.ts";
 
 type PreviousSpec = Pick<Service, "previousSpec" | "previousSpecVersion">;
 
@@ -19,8 +21,8 @@ interface Moment {
 
 /**
  * The spec to which a rollback returns after an update to `next`. As in swarm mode this is the
- * present one, with two exceptions that keep the version before it: the update changes nothing, such
- * as one that resumes a paused update, or the present version has never worked.
+ * present one, also if the update changes nothing: image updaters compare the two specs, and roll back
+ * after an error. Unlike in swarm mode, the version before it stays if the present one has never worked.
  */
 export function previousSpecAfter(
   service: Service,
@@ -28,23 +30,33 @@ export function previousSpecAfter(
   moment: Moment,
 ): PreviousSpec {
   const { previousSpec, previousSpecVersion, spec, specVersion } = service;
-  if (
-    previousSpec !== null &&
-    (sameService(spec, next) || !hasWorked(service, previousSpec, moment))
-  ) {
+  if (previousSpec !== null && !hasWorked(service, previousSpec, next, moment)) {
     return { previousSpec, previousSpecVersion };
   }
   return { previousSpec: spec, previousSpecVersion: specVersion };
 }
 
 /** Whether the present version has worked. Until its update has completed, it has not. */
-function hasWorked(service: Service, previous: ServiceSpec, { view, nowMs }: Moment): boolean {
-  if (readService(service.spec).isJob) return outcomeOfJob(view, service, nowMs) !== "failed";
+function hasWorked(
+  service: Service,
+  previous: ServiceSpec,
+  next: ServiceSpec,
+  { view, nowMs }: Moment,
+): boolean {
+  if (readService(service.spec).isJob) {
+    const outcome = outcomeOfJob(view, service, nowMs);
+    // A run goes on through an update that changes nothing, and may still fail.
+    const goesOn =
+      outcome === "running" && !isScheduled(service) && sameService(service.spec, next);
+    return outcome !== "failed" && !goesOn;
+  }
   const state = service.updateStatus?.state;
-  if (state === "updating" || state === "paused") return false;
-  if (state !== undefined || sameTasks(previous, service.spec)) return true;
-  // The update was resumed, or has not begun. It gets a status only if it replaces tasks.
-  const { monitorMs } = updatePolicyOf(service);
+  if (state === "updating" || state === "paused") return isPausedBySuccess(view, service, nowMs);
+  const { monitorMs, failureAction } = updatePolicyOf(service);
+  const isProven = state === "completed" ? failureAction !== "continue" : state !== undefined;
+  if (isProven || sameTasks(previous, service.spec)) return true;
+  // The update ignores failures, was resumed, or has not begun. It gets a status only if it replaces
+  // tasks.
   const check = new DirtyCheck(view, service);
   return view
     .tasksOfService(service.id)

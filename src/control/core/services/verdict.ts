@@ -19,6 +19,7 @@ import { hasCrashed, ranMs } from "../../../orchestrator/core/restart-delay.ts";
 import { waitText } from "../../../orchestrator/core/start-conditions.ts";
 import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
+import { isPausedBySuccess } from "./single-runs.ts";
 import { serviceStatus } from "./status.ts";
 
 /** The only judge of whether a service works (docs/design/releases.md). */
@@ -149,7 +150,10 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const present = new Set(tasks);
   const crash = evidence.loops.find(task => present.has(task));
   const { updateStatus, startWait } = service;
-  const isPaused = !startWait && updateStatus?.state.endsWith("paused") === true;
+  const isPaused =
+    !startWait &&
+    updateStatus?.state.endsWith("paused") === true &&
+    !isPausedBySuccess(view, service, nowMs);
   const stop = hopelessStatus(view, service, nowMs) ?? (isPaused ? updateStatus : null);
   if (stop) return { state: "failed", reason: updateText(stop.message) };
   const state = evidence.isShort ? "short" : "starting";
