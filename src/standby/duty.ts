@@ -7,18 +7,24 @@ import { isStale, patchOf } from "../model/state/change.ts";
 import { ROUND_MS } from "../model/volumes/standbys.ts";
 import { onChanges } from "../state/on-changes.ts";
 import type { MoverDeps } from "../volumes/move-run.ts";
-import { missingStandbys } from "./core/purpose.ts";
+import { Comparisons } from "./comparisons.ts";
+import { whyNotIntended } from "./core/arming.ts";
+import { Lapses } from "./core/lapses.ts";
+import { missingStandbys, purposeOf } from "./core/purpose.ts";
 import { Lease, type StandbyDeps, standbyRow } from "./lease.ts";
 import { Rounds } from "./rounds.ts";
 import { Upkeep } from "./upkeep.ts";
 
 /** A container's start waits about this long for the gate. */
 const CHECK_MS = 1_000;
+/** Five times in a round, so that the samples do not all meet the same step of it. */
+const LAPSE_SAMPLE_MS = ROUND_MS / 5;
 const REASON_CHARS = 500;
 
 interface Run {
   readonly lease: Lease;
   readonly rounds: Rounds;
+  readonly comparisons: Comparisons;
   readonly ended: AbortController;
   isStarted: boolean;
 }
@@ -32,9 +38,11 @@ export class Standbys {
     this.#deps = deps;
   }
 
-  readonly sendRound: MoverDeps["sendRound"] = ({ standbyId, toId, isLast }, signal) => {
+  readonly sendRound: MoverDeps["sendRound"] = async ({ standbyId, toId, isLast }, signal) => {
     const { names } = standbyRow(this.#deps, standbyId);
-    return this.#runOf(standbyId).rounds.send({ toId, names, isLast }, signal);
+    const { rounds, comparisons } = this.#runOf(standbyId);
+    await rounds.send({ toId, names, isLast }, signal);
+    await comparisons.require(signal);
   };
 
   /** Works until the signal aborts. */
@@ -72,7 +80,8 @@ export class Standbys {
     return remembered(this.#runs, id, () => {
       const lease = new Lease(id, this.#deps);
       const rounds = new Rounds(id, { ...this.#deps, lease });
-      return { lease, rounds, ended: new AbortController(), isStarted: false };
+      const comparisons = new Comparisons(id, { ...this.#deps, lease, rounds });
+      return { lease, rounds, comparisons, ended: new AbortController(), isStarted: false };
     });
   }
 
@@ -87,6 +96,7 @@ export class Standbys {
         if (!isPassing(error)) await this.#recordReason(id, errorMessage(error), signal);
         throw error;
       });
+    const lapses = new Lapses(LAPSE_SAMPLE_MS, standbyRow(this.#deps, id).hasLapsed === true);
     const loops = [
       {
         what: "check the gate of a standby",
@@ -95,6 +105,12 @@ export class Standbys {
       },
       { what: "update a standby", everyMs: ROUND_MS, work: step },
       { what: "clean up after a standby", everyMs: ROUND_MS, work: () => upkeep.tidy(signal) },
+      { what: "verify a standby", everyMs: ROUND_MS, work: () => run.comparisons.next(signal) },
+      {
+        what: "record that a standby is not armed",
+        everyMs: LAPSE_SAMPLE_MS,
+        work: () => this.#sample(id, lapses, signal),
+      },
     ];
     for (const loop of loops) group.start("standby", () => this.#repeat(id, loop, signal));
   }
@@ -119,6 +135,19 @@ export class Standbys {
       // It rejects only if the signal aborts, which ends the loop.
       await sleep(clock, Math.max(0, waitMs), signal).catch(() => undefined);
     }
+  }
+
+  async #sample(id: string, lapses: Lapses, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps;
+    const row = standbyRow(this.#deps, id);
+    lapses.add(
+      !row.isArmed &&
+        whyNotIntended(store.view, row, clock.nowMs()) === "" &&
+        purposeOf(store.view, row).state === "wanted",
+    );
+    const { hasLapsed } = lapses;
+    if (hasLapsed !== (row.hasLapsed ?? false))
+      await this.#runOf(id).lease.write(() => ({ hasLapsed }), signal);
   }
 
   async #recordReason(id: string, text: string, signal: AbortSignal): Promise<void> {

@@ -13,8 +13,10 @@ import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
 import {
+  AFTER_OUTAGE,
   type ArmingFacts,
   isInQuestion,
+  mayBeLifted,
   PROMOTE_AFTER_MS,
   promotion,
   whyNotArmed,
@@ -33,6 +35,8 @@ export interface StandbyDeps {
   readonly logger: Logger;
   /** The leader's own node. */
   readonly nodeId: string;
+  /** How long it knew no leader before this term. Infinite if it has known none since its start. */
+  readonly leaderlessMs: number;
 }
 
 /** A round that has arrived on the standby's disk. */
@@ -42,6 +46,8 @@ export interface ArrivedRound {
   readonly copy: StandbyCopy;
   /** From before the snapshot. */
   readonly ticket: Ticket;
+  /** What the standby's node lacks to start the services; empty if nothing. */
+  readonly lack: string;
 }
 
 export function standbyRow({ store }: Pick<StandbyDeps, "store">, id: string): Standby {
@@ -63,10 +69,15 @@ export class Lease {
   #seen = { round: "", atMs: 0 };
   /** Since when the home has answered no question. */
   #failingSinceMs: number | null = null;
+  /** The round from before an outage of the managers, if there was one. */
+  readonly #outdated: string | undefined;
 
   constructor(id: string, deps: StandbyDeps) {
     this.#id = id;
     this.#deps = deps;
+    const copy = deps.store.view.table("standbys").get(id)?.copy;
+    if (copy && mayBeLifted(copy, deps.leaderlessMs, deps.clock.nowMs()))
+      this.#outdated = copy.round;
   }
 
   async ticket(signal: AbortSignal): Promise<Ticket> {
@@ -74,7 +85,7 @@ export class Lease {
   }
 
   /** Commits the round, and renews the home's lease with it if the standby may be armed. */
-  record({ homeId, names, copy, ticket }: ArrivedRound, signal: AbortSignal): Promise<void> {
+  record({ homeId, names, copy, ticket, lack }: ArrivedRound, signal: AbortSignal): Promise<void> {
     return this.#alone.use(signal, async () => {
       const { store, raft } = this.#deps;
       if (!deepEqual(names, this.#row.names)) await this.#disarm(signal);
@@ -84,7 +95,8 @@ export class Lease {
       const next = { ...row, names, copy };
       const obstacle =
         this.#whyNotArmed(next, id => raft.reachable(id)) ||
-        new Places(store.view, names).objection(copy.nodeId);
+        new Places(store.view, names).objection(copy.nodeId) ||
+        lack;
       // Also with an obstacle: a home that has died meanwhile must stay armed.
       const order = obstacle === "" ? ({ action: "limit", ticket } as const) : undefined;
       const gate = await this.#ask(next, order, signal);
@@ -105,6 +117,11 @@ export class Lease {
       const row = this.#row;
       const sinceMs = this.#sinceRound();
       if (!this.#isSettled(row)) return;
+      if (row.isArmed && row.copy?.round === this.#outdated) {
+        const fields = { isArmed: false, reason: AFTER_OUTAGE };
+        await store.submit([patchOf("standbys", row, fields)], signal);
+        return;
+      }
       const mayPromote = sinceMs >= PROMOTE_AFTER_MS;
       if (isGone(nodeOf(store.view, row.homeId)))
         return mayPromote ? this.#promote(row, signal) : undefined;
@@ -120,6 +137,14 @@ export class Lease {
       const reason = row.isArmed ? this.#whyNotArmed(row, () => true) : "";
       const isFine = gate.isLimited ? row.isArmed && !gate.mustOpen && reason === "" : !row.isArmed;
       if (!isFine) await this.#open(row, gate, reason, signal);
+    });
+  }
+
+  /** Writes other fields of the row, without failing a round. It must not arm. */
+  write(fieldsOf: (row: Standby) => Partial<Standby>, signal: AbortSignal): Promise<void> {
+    return this.#alone.use(signal, async () => {
+      const row = this.#row;
+      await this.#deps.store.submit([patchOf("standbys", row, fieldsOf(row))], signal);
     });
   }
 

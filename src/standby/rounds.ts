@@ -4,17 +4,17 @@ import { Semaphore } from "../base/semaphore.ts";
 import { listed } from "../base/text.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
 import { askAll } from "../model/node/ask.ts";
-import { authOf } from "../model/service/edit-spec.ts";
-import { readService } from "../model/service/read-service.ts";
+import type { JobOnNode } from "../model/node/volume-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
 import { hostOf } from "../model/volumes/standbys.ts";
-import { groupOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isReplaceable } from "../volumes/core/move-plan.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
+import { chainOf, parentAmong, RETRY_AFTER_MS } from "./core/evidence.ts";
 import { Places } from "./core/places.ts";
+import { StandbyImages } from "./images.ts";
 import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
 
 /** After so many failed rounds in a row, other nodes are tried first. */
@@ -22,7 +22,7 @@ const FAILURES_MAX = 3;
 /** A round fails if no byte arrives for so long. */
 const STALL_MS = 5 * MS_PER_MINUTE;
 /** An error of btrfs, other than a stream that broke or a full disk. */
-const REFUSED = /^node \S+ ERROR: (?!.*(stream|pipe|No space))/;
+const REFUSED = /\bERROR: (?!.*(stream|pipe|No space))/;
 const MEASURE_WAIT_MS = 10_000;
 
 interface Round {
@@ -39,14 +39,16 @@ export class Rounds {
   readonly #alone = new Semaphore({ slots: 1 });
   /** By node id: the failed rounds since the last good one. */
   readonly #failures = new Map<string, number>();
-  /** As `nodeId/image`. */
-  readonly #pulled = new Set<string>();
+  readonly #images: StandbyImages;
   /** btrfs could not apply the changes to this round, so the next one is a whole copy. */
   #badParent = "";
+  /** The last whole copy that has replaced one that differed. */
+  #repair = { chainId: "", atMs: 0 };
 
   constructor(id: string, deps: StandbyDeps & { readonly lease: Lease }) {
     this.#id = id;
     this.#deps = deps;
+    this.#images = new StandbyImages(deps);
     this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
   }
 
@@ -75,21 +77,6 @@ export class Rounds {
   /** Works while no round is under way. */
   between<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return this.#alone.use(signal, work);
-  }
-
-  /** A failover must not wait for a registry. Other images come from the managers. */
-  async pullImages(signal: AbortSignal): Promise<void> {
-    const { store, carrier } = this.#deps;
-    const { copy, names } = this.#row;
-    for (const { service } of copy === null ? [] : groupOf(store.view, names, () => false).users) {
-      const { image, isClusterImage } = readService(service.spec);
-      const [nodeId = "", key] = [copy?.nodeId, `${copy?.nodeId}/${image}`];
-      if (isClusterImage || this.#pulled.has(key)) continue;
-      const question = { kind: "get-image", image, registryAuth: authOf(service.spec) } as const;
-      // The pull goes on after the answer. If it fails, the task tries again and reports it.
-      if ((await askAll(carrier, [nodeId], question, signal)).answers.size > 0)
-        this.#pulled.add(key);
-    }
   }
 
   get #row(): Standby {
@@ -144,37 +131,73 @@ export class Rounds {
     if (!nodeIds.includes(toId))
       await store.submit([patchOf("standbys", before, { nodeIds: [...nodeIds, toId] })], signal);
     const question = { kind: "pool", standbyId, names: [] } as const;
-    const { rounds: here } = await this.#jobs.ask(homeId, question, signal);
-    const { rounds: there } = await this.#jobs.ask(toId, question, signal);
-    const parent = here.find(one => there.includes(one) && one !== this.#badParent) ?? "";
+    const here = await this.#jobs.ask(homeId, { ...question, names, isSource: true }, signal);
+    const there = await this.#jobs.ask(toId, question, signal);
+    const shared = here.rounds.filter(one => there.rounds.includes(one));
+    const isRepair = this.#needsRepair(before);
+    const best = parentAmong(shared, before.copy);
+    const parent = isRepair || best === this.#badParent ? "" : best;
+    const recorded = before.copy?.round ?? "";
     const bytes = parent === "" ? await this.#bytesOf(homeId, names, signal) : 0;
     const [ticket, atMs] = [await lease.ticket(signal), clock.nowMs()];
     const job = { id: ids.newId(), standbyId, round: ids.newId() };
     const from = {
       nodeId: homeId,
-      job: { ...job, action: "send-round", names, parent, isLast },
+      job: { ...job, action: "send-round", names, parent, recorded, isLast },
     } as const;
     const to = { nodeId: toId, job: { ...job, action: "receive-round", bytes } } as const;
+    await this.#transfer({ from, to }, parent, onProgress, signal);
+    const arrived = { nodeId: toId, round: job.round };
+    const chain = chainOf(before.copy, { ...arrived, parent, epochs: [here.epoch, there.epoch] });
+    const copy = {
+      ...arrived,
+      hostname: hostOf(store.view, toId),
+      atMs,
+      ...(chain && { chain }),
+      ...(here.omitted !== "" && { omitted: here.omitted }),
+    };
+    const lack = await this.#images.lackOn(toId, names, signal);
+    await lease.record({ homeId, names, ticket, copy, lack }, signal);
+    if (isRepair) this.#repair = { chainId: job.round, atMs: clock.monoMs() };
+    // Only those that were there before the commit: a later leader may have recorded others by now.
+    const drop = { action: "drop-rounds", standbyId } as const;
+    for (const [nodeId, { rounds }] of [
+      [toId, there],
+      [homeId, here],
+    ] as const)
+      if (rounds.length > 0) await this.#jobs.run(nodeId, { ...drop, rounds }, signal);
+  }
+
+  /** If the repair differs too, changes are sent meanwhile: such a copy may still be better than none. */
+  #needsRepair({ copy }: Standby): boolean {
+    const { chainId, atMs } = this.#repair;
+    if (copy?.chain?.differs !== true) return false;
+    return copy.chain.id !== chainId || this.#deps.clock.monoMs() - atMs >= RETRY_AFTER_MS;
+  }
+
+  async #transfer(
+    ends: { readonly from: JobOnNode; readonly to: JobOnNode },
+    parent: string,
+    onProgress: () => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const nodeIds = [ends.from.nodeId, ends.to.nodeId];
     let arrived = 0;
     const watch = async (total: number): Promise<void> => {
-      if (this.#isLost(homeId) || this.#isLost(toId))
+      if (nodeIds.some(id => this.#isLost(id)))
         throw new SwarmError("unavailable", "a node went down during the copy");
       if (total > arrived) onProgress();
       arrived = Math.max(arrived, total);
     };
-    const endOn = await this.#jobs.connect({ from, to }, watch, signal);
+    const endOn = await this.#jobs.connect(ends, watch, signal);
     // A failure at one end breaks the other too, and either may have the cause.
-    const ends = await Promise.allSettled([endOn(homeId), endOn(toId)]);
-    const errors = ends.flatMap(end => (end.status === "rejected" ? errorMessage(end.reason) : []));
-    if (errors.some(text => REFUSED.test(text))) this.#badParent = parent;
+    const results = await Promise.allSettled(nodeIds.map(endOn));
+    const errors = results.flatMap(end =>
+      end.status === "rejected" ? errorMessage(end.reason) : [],
+    );
+    if (parent !== "" && errors.some(text => REFUSED.test(text))) this.#badParent = parent;
     if (errors.length > 0)
       throw new SwarmError("failed_precondition", listed([...new Set(errors)]));
-    const copy = { nodeId: toId, hostname: hostOf(store.view, toId), round: job.round, atMs };
-    await lease.record({ homeId, names, ticket, copy }, signal);
-    // Only those that were there before the commit: a later leader may have recorded others by now.
-    const drop = { action: "drop-rounds", standbyId } as const;
-    if (there.length > 0) await this.#jobs.run(toId, { ...drop, rounds: there }, signal);
-    if (parent !== "") await this.#jobs.run(homeId, { ...drop, rounds: [parent] }, signal);
   }
 
   async #bytesOf(nodeId: string, names: readonly string[], signal: AbortSignal): Promise<number> {

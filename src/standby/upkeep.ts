@@ -78,7 +78,6 @@ export class Upkeep {
     await this.#setAside(signal);
     const { copy, homeId, nodeIds } = this.#row;
     if (copy === null || isGone(nodeOf(store.view, homeId))) return;
-    await rounds.pullImages(signal);
     const former = nodeIds.filter(id => id !== copy.nodeId);
     if (former.length > 0) await rounds.between(() => this.#dropRounds(former, signal), signal);
   }

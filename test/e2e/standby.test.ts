@@ -70,7 +70,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
   const plan = await deploy("standby");
   t.match(
     plan,
-    /shop_db: standby on another node; fails over by itself, loses at most 30 s.*quorum/,
+    /shop_db: standby on another node; once that is armed, it fails over and loses at most 30 s.*quorum/,
   );
   t.notMatch(plan, "Cannot fail over");
   const first = await untilStandby(lab, m1, "shop_data");

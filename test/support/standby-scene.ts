@@ -28,7 +28,9 @@ export class Scene extends DataCluster {
     this.deploy("db", DB)
       .deploy("web", { volumes: ["files"] })
       .rest();
-    const copy = { nodeId: "n2", hostname: "n2", round: "r", atMs: this.clock.nowMs() };
+    const atMs = this.clock.nowMs();
+    const chain = { id: "first", epochs: "e,e", verifiedAtMs: atMs };
+    const copy = { nodeId: "n2", hostname: "n2", round: "r", atMs, chain };
     const [missing = { homeId: "", names: [] }] = missingStandbys(this.store.view);
     const row = { id: "s", ...missing, copy, nodeIds: ["n2"], isArmed: true, reason: "" };
     this.store.put({ op: "create", table: "standbys", row });

@@ -9,9 +9,10 @@ import {
   isWanted,
   type TaskState,
 } from "../../src/model/state/task-state.ts";
+import { duration } from "../../src/model/text/durations.ts";
 import { updatePolicyOf } from "../../src/orchestrator/core/policy.ts";
 import { taskLabel } from "./cluster.ts";
-import { duration, plural } from "./text.ts";
+import { plural } from "./text.ts";
 
 /** The progress of a rolling update or a rollback. */
 export interface Rollout {

@@ -1,6 +1,6 @@
 import type { SiteView } from "../../src/model/answers/edge-view.ts";
 import { errorShare, TRAFFIC_MINUTES, type Traffic } from "../../src/model/node/edge-traffic.ts";
-import { duration } from "./text.ts";
+import { duration } from "../../src/model/text/durations.ts";
 
 export function certificateText(
   { expiresAtMs, nextTryMs }: Pick<SiteView, "expiresAtMs" | "nextTryMs">,

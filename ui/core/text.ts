@@ -1,4 +1,3 @@
-import { MS_PER_S } from "../../src/base/units.ts";
 import type { FeedPort } from "../../src/feed/core/objects.ts";
 
 export { bytes, plural, rounded } from "../../src/model/text/amounts.ts";
@@ -16,24 +15,6 @@ export const byName = ORDER.compare;
 
 export function shortId(id: string): string {
   return id.slice(0, SHORT_ID);
-}
-
-/** "5 s", "12 min", "3 h 20 min", "4 d 2 h": the two largest units. */
-export function duration(ms: number): string {
-  const seconds = Math.max(0, Math.floor(ms / MS_PER_S));
-  const units = [
-    ["d", Math.floor(seconds / 86_400)],
-    ["h", Math.floor(seconds / 3_600) % 24],
-    ["min", Math.floor(seconds / 60) % 60],
-    ["s", seconds % 60],
-  ] as const;
-  const first = units.findIndex(([, count]) => count > 0);
-  if (first < 0) return "0 s";
-  return units
-    .slice(first, first + 2)
-    .filter(([, count]) => count > 0)
-    .map(([unit, count]) => `${count} ${unit}`)
-    .join(" ");
 }
 
 /** `2026-12-18 17:14:28`, in the time zone of the browser. */

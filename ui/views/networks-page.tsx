@@ -5,9 +5,10 @@ import type {
   NetworkStatus,
   NodeOnNetwork,
 } from "../../src/model/answers/data-path-status.ts";
+import { duration } from "../../src/model/text/durations.ts";
 import { callOwn } from "../access.ts";
 import { doctorMatrix, PROBED } from "../core/doctor.ts";
-import { duration, plural } from "../core/text.ts";
+import { plural } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { Commands, Fact } from "./parts.tsx";
 

@@ -1,8 +1,9 @@
 import { useState } from "preact/hooks";
 import type { FeedService, FeedTask } from "../../src/feed/core/objects.ts";
 import type { CronJob } from "../../src/model/answers/cron-job.ts";
+import { duration } from "../../src/model/text/durations.ts";
 import { callOwn, mayWrite } from "../access.ts";
-import { duration, time } from "../core/text.ts";
+import { time } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { type Change, ChangePane } from "./change-pane.tsx";
 import { Fact } from "./parts.tsx";

@@ -6,6 +6,7 @@ import { readService } from "../../src/model/service/read-service.ts";
 import { activeScale } from "../../src/model/service/replicas.ts";
 import { specChanges } from "../../src/model/service/spec-changes.ts";
 import { updateText } from "../../src/model/state/update-text.ts";
+import { duration } from "../../src/model/text/durations.ts";
 import { mayWrite } from "../access.ts";
 import {
   type ClusterView,
@@ -16,7 +17,7 @@ import {
 } from "../core/cluster.ts";
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
 import { siteText } from "../core/site-text.ts";
-import { bytes, duration, portText, rounded, time } from "../core/text.ts";
+import { bytes, portText, rounded, time } from "../core/text.ts";
 import { useAnswer, useOwnAnswer } from "../use-answer.ts";
 import { ChangeTable } from "./change-table.tsx";
 import { LogPane } from "./log-pane.tsx";

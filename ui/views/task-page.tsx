@@ -1,10 +1,11 @@
 import { useContext } from "preact/hooks";
 import type { FeedTask } from "../../src/feed/core/objects.ts";
 import { listedImage } from "../../src/model/service/options/project-files.ts";
+import { duration } from "../../src/model/text/durations.ts";
 import { mayWrite } from "../access.ts";
 import { type ClusterView, failureText, taskLabel, taskPhase } from "../core/cluster.ts";
 import type { LifeEvent } from "../core/life.ts";
-import { bytes, dateTime, duration, shortId } from "../core/text.ts";
+import { bytes, dateTime, shortId } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 import { useAnswer } from "../use-answer.ts";
 import { LogPane } from "./log-pane.tsx";

@@ -106,7 +106,7 @@ export async function deployProject(
   await dryRun.submit(writes);
   const ofServices = servicesOfStack(dryRun.view, stack).flatMap(one => [
     ...volumeWarnings(dryRun.view, one),
-    ...standbyNotes(dryRun.view, one),
+    ...standbyNotes(dryRun.view, one, ctx.nowMs),
     ...usersWarnings(dryRun.view, one.spec),
     ...affinityWarnings(dryRun.view, one.spec),
   ]);

@@ -18,6 +18,7 @@ import { PlannerLoop } from "../../orchestrator/loop.ts";
 import type { Stalls } from "../../orchestrator/stalls.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import { Standbys } from "../../standby/duty.ts";
+import type { StandbyDeps } from "../../standby/lease.ts";
 import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
@@ -53,10 +54,12 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
 export class LeaderDuties {
   readonly #deps: LeaderDeps;
   readonly #nodeId: string;
+  readonly #leaderlessMs: number;
   #dispatcher: Dispatcher | null = null;
 
-  constructor(options: { readonly nodeId: string }, deps: LeaderDeps) {
+  constructor(options: Pick<StandbyDeps, "nodeId" | "leaderlessMs">, deps: LeaderDeps) {
     this.#nodeId = options.nodeId;
+    this.#leaderlessMs = options.leaderlessMs;
     this.#deps = deps;
   }
 
@@ -110,7 +113,7 @@ export class LeaderDuties {
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
     group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
-    const standbys = new Standbys({ ...volumes, raft });
+    const standbys = new Standbys({ ...volumes, raft, leaderlessMs: this.#leaderlessMs });
     group.start("standbys", inner => standbys.run(inner));
     group.start("moves", inner => runMoves({ ...volumes, sendRound: standbys.sendRound }, inner));
     const { cluster, catalog } = this.#deps;

@@ -13,6 +13,8 @@ export class Leadership {
   readonly #deps: LeadershipDeps;
   #duties: LeaderDuties | null = null;
   #term = 0;
+  /** Since when this manager knows no leader; null while it knows one. */
+  #leaderlessSinceMs: number | null = Number.NEGATIVE_INFINITY;
   #ended: Promise<void> = Promise.resolve();
 
   constructor(options: { readonly nodeId: string }, deps: LeadershipDeps) {
@@ -37,11 +39,14 @@ export class Leadership {
   start(signal: AbortSignal): () => Promise<void> {
     let term = new AbortController();
     const stopListening = this.#deps.raft.onLeadership(event => {
+      const nowMs = this.#deps.clock.monoMs();
+      const sinceMs = this.#leaderlessSinceMs ?? nowMs;
+      this.#leaderlessSinceMs = event.leaderId === 0 ? sinceMs : null;
       if (event.role === "leader" && event.term !== this.#term) {
         this.#term = event.term;
         term.abort();
         term = new AbortController();
-        this.#lead(AbortSignal.any([term.signal, signal]), event.term);
+        this.#lead(AbortSignal.any([term.signal, signal]), event.term, nowMs - sinceMs);
       } else if (event.role !== "leader") term.abort();
     });
     return async () => {
@@ -51,10 +56,10 @@ export class Leadership {
     };
   }
 
-  #lead(signal: AbortSignal, term: number): void {
+  #lead(signal: AbortSignal, term: number, leaderlessMs: number): void {
     const { raft, clock, logger, onBroken } = this.#deps;
     logger.info("this manager is the leader", { term });
-    const work = (inner: AbortSignal): Promise<void> => this.#work(inner);
+    const work = (inner: AbortSignal): Promise<void> => this.#work(leaderlessMs, inner);
     const handOver = (inner: AbortSignal): Promise<void> => raft.transferLeadership(inner);
     const ended = this.#ended.then(async () => {
       await leadTerm(signal, { work, handOver, clock, logger });
@@ -63,8 +68,8 @@ export class Leadership {
     this.#ended = onBroken === undefined ? ended : ended.catch(onBroken);
   }
 
-  async #work(signal: AbortSignal): Promise<void> {
-    this.#duties = new LeaderDuties(this.#options, this.#deps);
+  async #work(leaderlessMs: number, signal: AbortSignal): Promise<void> {
+    this.#duties = new LeaderDuties({ ...this.#options, leaderlessMs }, this.#deps);
     await this.#duties.run(signal).finally(() => {
       this.#duties = null;
     });

@@ -129,7 +129,11 @@ export class WorkerSide {
     const { pulled, keptLogs } = this.#disk;
     const runDir = join(options.runDir, "volumes");
     const standbys = new NodeStandbys(
-      { runDir, gatesDir: join(workerDirOf(options.dataDir), "gates") },
+      {
+        runDir,
+        gatesDir: join(workerDirOf(options.dataDir), "gates"),
+        epochFile: join(workerDirOf(options.dataDir), "epoch"),
+      },
       { ...deps, ids: new RngIdSource(rng), perform: (...job) => this.#volumes.perform(...job) },
     );
     this.#standbys = standbys;

@@ -10,6 +10,7 @@ import type { Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
 
 /** The feature of the state (state-features.ts) that a service with such an image needs. */
 export const IMAGES_FEATURE = "images without a registry";
@@ -19,11 +20,17 @@ export function clusterImagesOf(spec: ServiceSpec | undefined): readonly string[
   return imagesOf(readService(spec)).filter(isClusterImage);
 }
 
-/** Whether managers may give the image to the node: for its own tasks, or as a manager for others. */
+/** Whether managers may give the image to the node: for its own tasks, as their standby, or as a manager. */
 export function mayTake(view: StateView, image: string, nodeId: string): boolean {
   for (const member of view.table("members").all()) if (member.nodeId === nodeId) return true;
-  const tasks = isClusterImage(image) ? view.tasksOfNode(nodeId) : [];
-  return tasks.some(task => clusterImagesOf(specOfTask(view, task)?.spec).includes(image));
+  if (!isClusterImage(image)) return false;
+  const tasks = view.tasksOfNode(nodeId);
+  if (tasks.some(task => clusterImagesOf(specOfTask(view, task)?.spec).includes(image)))
+    return true;
+  return view
+    .table("standbys")
+    .unordered()
+    .some(row => row.nodeIds.includes(nodeId) && imagesToTakeOver(view, row.names).has(image));
 }
 
 /**

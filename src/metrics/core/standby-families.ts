@@ -25,6 +25,11 @@ export function standbyFamilies(view: StateView): Family[] {
       ({ copy }) => (copy?.atMs ?? 0) / MS_PER_S,
     ),
     gauge(
+      "swarmd_standby_verified_timestamp_seconds",
+      "When a standby's copy was last found to equal the original. 0: it is not verified.",
+      ({ copy }) => (copy?.chain?.verifiedAtMs ?? 0) / MS_PER_S,
+    ),
+    gauge(
       "swarmd_failover_timestamp_seconds",
       "When a volume last failed over, in seconds since 1970. 0: never.",
       ({ failover }) => (failover?.atMs ?? 0) / MS_PER_S,

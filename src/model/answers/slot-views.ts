@@ -1,6 +1,7 @@
 import { MS_PER_S } from "../../base/units.ts";
 import type { VolumeSize } from "../node/volume-work.ts";
 import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
+import { duration } from "../text/durations.ts";
 
 /** Volumes, their moves, and the ties of replicas as users see them. */
 
@@ -27,16 +28,21 @@ export interface StandbyView {
   readonly atMs: number;
   /** Whether the volume fails over by itself. */
   readonly isArmed: boolean;
+  /** When the copy was last found to equal the original. Absent if nothing shows that it does. */
+  readonly verifiedAtMs?: number;
   /** When it last failed over, and the time of the data with which it continued. */
   readonly failover?: { readonly atMs: number; readonly dataAtMs: number };
 }
 
-/** Such as `m2, 4 s behind`. Empty for a volume without a standby. */
+/** Such as `m2, 4 s behind, verified 2 d 5 h ago`. Empty for a volume without a standby. */
 export function standbyText(standby: StandbyView | undefined, nowMs: number): string {
   if (standby === undefined) return "";
   if (standby.hostname === "") return "none yet";
   const seconds = Math.max(0, Math.round((nowMs - standby.atMs) / MS_PER_S));
-  return `${standby.hostname}, ${seconds} s behind${standby.isArmed ? "" : ", not armed"}`;
+  const { hostname, isArmed, verifiedAtMs } = standby;
+  const verified =
+    verifiedAtMs === undefined ? "not verified" : `verified ${duration(nowMs - verifiedAtMs)} ago`;
+  return `${hostname}, ${seconds} s behind${isArmed ? "" : ", not armed"}, ${verified}`;
 }
 
 /** A row of the list of all volumes. */

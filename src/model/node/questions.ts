@@ -23,6 +23,8 @@ import {
   type PathVolumeQuestion,
 } from "./path-volumes.ts";
 import {
+  type DigestReport,
+  decodeDigestReport,
   decodeGateReport,
   decodePoolReport,
   type GateOrder,
@@ -144,9 +146,14 @@ const KINDS = {
     decode: decodeGateReport,
   }),
   /** What the node's pool has of a standby, and of these volumes. */
-  pool: kind<{ readonly standbyId: string; readonly names: readonly string[] }, PoolReport>({
+  pool: kind<
+    { readonly standbyId: string; readonly names: readonly string[]; readonly isSource?: true },
+    PoolReport
+  >({ timeoutMs: 15_000, decode: decodePoolReport }),
+  /** The node reads all files of the round. It says how far it is after a second at most. */
+  "round-digest": kind<{ readonly standbyId: string; readonly round: string }, DigestReport>({
     timeoutMs: 15_000,
-    decode: decodePoolReport,
+    decode: decodeDigestReport,
   }),
   /** The node removes the containers of ended tasks that keep the volume. */
   "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),

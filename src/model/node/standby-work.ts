@@ -44,22 +44,51 @@ export function decodeGateReport(value: unknown): GateReport | null {
 }
 
 export interface PoolReport {
-  /** The ids of the standby's complete snapshots on the node. */
+  /** The ids of the standby's snapshots that are whole on the node's disk. */
   readonly rounds: readonly string[];
   /** How many of the volumes are in the pool. `all`: also in one subvolume, as a snapshot needs it. */
   readonly pooled: "all" | "some" | "none";
   /** Why the node lacks the data of one of them; empty if it has all. */
   readonly lack: string;
+  /** Changes after an unclean boot of the host. COMPAT(0.4): empty from that release. */
+  readonly epoch: string;
+  /** What a snapshot would leave out of the volumes; empty if nothing, or if it was not asked for. */
+  readonly omitted: string;
 }
 
 const ROUNDS_MAX = 100;
 const ID = /^\w{1,64}$/;
 
 export function decodePoolReport(value: unknown): PoolReport | null {
-  const { rounds, pooled, lack } = fieldsOf(value);
+  const { rounds, pooled, lack, epoch, omitted } = fieldsOf(value);
   if (pooled !== "all" && pooled !== "some" && pooled !== "none") return null;
   const idOf = (one: unknown): string | null => ID.exec(boundedText(one))?.[0] ?? null;
-  return { rounds: itemsOf(rounds, ROUNDS_MAX, idOf), pooled, lack: boundedText(lack) };
+  return {
+    rounds: itemsOf(rounds, ROUNDS_MAX, idOf),
+    pooled,
+    lack: boundedText(lack),
+    epoch: idOf(epoch) ?? "",
+    omitted: boundedText(omitted),
+  };
+}
+
+/** Sums over all files of a round. */
+export interface Digest {
+  /** Of their names, kinds, sizes, modes and owners, and the targets of links. */
+  readonly entries: string;
+  readonly contents: string;
+}
+
+export interface DigestReport extends Digest {
+  readonly state: "running" | "done" | "failed";
+  readonly error: string;
+}
+
+export function decodeDigestReport(value: unknown): DigestReport | null {
+  const { state, error, entries, contents } = fieldsOf(value);
+  if (state !== "running" && state !== "done" && state !== "failed") return null;
+  const sums = { entries: boundedText(entries), contents: boundedText(contents) };
+  return { state, error: boundedText(error), ...sums };
 }
 
 /** The two ends of a round. */
@@ -73,6 +102,8 @@ export type RoundJob = {
       readonly names: readonly string[];
       /** An earlier round that both nodes have, or empty. */
       readonly parent: string;
+      /** The recorded round. It stays, in case its node is the standby again. */
+      readonly recorded?: string;
       /** No container may be running on the volumes. */
       readonly isLast: boolean;
     }

@@ -1,5 +1,17 @@
 import type { RowMeta } from "./row-meta.ts";
 
+/** Rounds that build on each other. A comparison of one of them holds for the later ones. */
+export interface CopyChain {
+  /** Of its first round. */
+  readonly id: string;
+  /** Of its two nodes. After an unclean boot of either, a new chain begins. */
+  readonly epochs: string;
+  /** When a round last had the same files on both nodes. */
+  readonly verifiedAtMs?: number;
+  /** One had not, so a whole copy must replace them. */
+  readonly differs?: true;
+}
+
 /** A snapshot of all volumes of a standby, which another node has on its disk. */
 export interface StandbyCopy {
   readonly nodeId: string;
@@ -9,6 +21,10 @@ export interface StandbyCopy {
   readonly round: string;
   /** The snapshot has all that was written before this time of the leader. */
   readonly atMs: number;
+  /** COMPAT(0.4): absent if the leader or one of the nodes is of that release. */
+  readonly chain?: CopyChain;
+  /** What the snapshot leaves out of the volumes. */
+  readonly omitted?: string;
 }
 
 export interface Failover {
@@ -35,6 +51,14 @@ export interface Standby extends RowMeta {
   readonly isArmed: boolean;
   /** Why the last round has failed, or was not armed. Empty if there is no lasting reason. */
   readonly reason: string;
+  /** It was not armed for most of the last 15 minutes. */
+  readonly hasLapsed?: boolean;
+  /** The last comparison that has not shown equal files. */
+  readonly failedComparison?: {
+    readonly chainId: string;
+    readonly atMs: number;
+    readonly failure: string;
+  };
   readonly failover?: Failover;
   /** The home has lacked the data of a volume since the last round. No later round may replace the copy. */
   readonly isHomeEmpty?: boolean;

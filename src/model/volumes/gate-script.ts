@@ -1,4 +1,5 @@
-import { MS_PER_S } from "../../base/units.ts";
+import { SwarmError } from "../../base/errors.ts";
+import { MS_PER_DAY, MS_PER_S } from "../../base/units.ts";
 
 /** The rules of a gate, for `nft -f` in the network namespace of a container. */
 
@@ -6,6 +7,31 @@ export const GATE_TABLE = "inet swarmd_gate";
 
 /** Works whether or not there is one. */
 export const NO_GATE = `table ${GATE_TABLE}\ndelete table ${GATE_TABLE}\n`;
+
+/** With it, a container could remove its gate. */
+const POWERFUL = /^(CAP_)?(NET_ADMIN|ALL)$/i;
+
+/** Why no gate can silence such a container. Empty if one can. */
+export function gateEscape(container: {
+  readonly networks: readonly string[];
+  readonly isPrivileged: boolean;
+  readonly capabilities: readonly string[];
+}): string {
+  const { networks, isPrivileged, capabilities } = container;
+  if (networks.includes("host")) return "uses the host's network";
+  return isPrivileged || capabilities.some(one => POWERFUL.test(one)) ? "has NET_ADMIN" : "";
+}
+
+/** Tests shift the daemon's clock by years. Another unit is off by far more. */
+const PLAUSIBLE_MS = 5 * 365 * MS_PER_DAY;
+
+/** Reads the output of `date +%s`. nft takes any number, and a wrong one closes a gate at random. */
+export function kernelTimeOf(output: string, nowMs: number): number {
+  const ms = /^\d+\n?$/.test(output) ? Number(output) * MS_PER_S : Number.NaN;
+  if (Math.abs(ms - nowMs) < PLAUSIBLE_MS) return ms;
+  const text = `"date +%s" prints ${JSON.stringify(output.trim())}, which is not the time in seconds`;
+  throw new SwarmError("failed_precondition", text);
+}
 
 /**
  * Replaces the gate in one step. It needs both conditions: the time-out counts from when nft runs, which

@@ -10,6 +10,7 @@ export function standbyView(view: StateView, { copy, isArmed, failover }: Standb
     hostname: copy ? hostOf(view, copy.nodeId) : "",
     atMs: copy?.atMs ?? 0,
     isArmed,
+    ...(copy?.chain?.verifiedAtMs !== undefined && { verifiedAtMs: copy.chain.verifiedAtMs }),
     ...(failover && { failover: { atMs: failover.atMs, dataAtMs: failover.dataAtMs } }),
   };
 }

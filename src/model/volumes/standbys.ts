@@ -1,9 +1,12 @@
 import { isIn } from "../../base/lookups.ts";
+import { authOf } from "../service/edit-spec.ts";
+import { imagesOf } from "../service/images.ts";
 import { readService } from "../service/read-service.ts";
 import { type Change, patchOf } from "../state/change.ts";
 import { hostnameOf } from "../state/rows.ts";
 import type { Standby } from "../state/standby-rows.ts";
-import type { StateView } from "../state/view.ts";
+import { isWanted } from "../state/task-state.ts";
+import { type StateView, specOfTask } from "../state/view.ts";
 import type { VolumeMove } from "../state/volume-rows.ts";
 import { homesOf } from "./homes.ts";
 import { groupOf, isKept, mountedNames } from "./users.ts";
@@ -14,6 +17,9 @@ import { groupOf, isKept, mountedNames } from "./users.ts";
 export const ROUND_MS = 10_000;
 /** The gate of an armed home closes this long after the start of the last recorded round. */
 export const LEASE_MS = 30_000;
+
+/** Why a standby is not armed. It lasts only if a task fails again and again. */
+export const STARTING = "a container is starting (see swarmd ps)";
 
 export function hostOf(view: StateView, nodeId: string): string {
   const node = view.table("nodes").get(nodeId);
@@ -31,6 +37,21 @@ export function standbyGroups(view: StateView): ReadonlyMap<string, readonly str
     for (const name of names) groups.set(name, names);
   }
   return groups;
+}
+
+/** With their credentials. The successor of a task that a paused update has not reached keeps its image. */
+export function imagesToTakeOver(
+  view: StateView,
+  names: readonly string[],
+): ReadonlyMap<string, string> {
+  const images = new Map<string, string>();
+  for (const { service } of groupOf(view, names, () => false).users) {
+    const tasks = view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
+    const specs = [...tasks.flatMap(task => specOfTask(view, task)?.spec ?? []), service.spec];
+    for (const spec of specs)
+      for (const image of imagesOf(readService(spec))) images.set(image, authOf(spec));
+  }
+  return images;
 }
 
 /** Those of the volumes that have their only home on the node. */

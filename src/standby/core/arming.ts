@@ -2,17 +2,18 @@ import { deepEqual } from "../../base/deep-equal.ts";
 import { MS_PER_HOUR } from "../../base/units.ts";
 import { type Change, patchOf } from "../../model/state/change.ts";
 import type { Node } from "../../model/state/rows.ts";
-import type { Standby } from "../../model/state/standby-rows.ts";
+import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
 import { isHolding, moveOf } from "../../model/volumes/moves.ts";
-import { LEASE_MS, standbysOf } from "../../model/volumes/standbys.ts";
+import { LEASE_MS, STARTING, standbysOf } from "../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { doubtAboutCopy } from "./evidence.ts";
 import { Places } from "./places.ts";
 import { purposeOf } from "./purpose.ts";
 
@@ -24,9 +25,9 @@ export const PROMOTE_AFTER_MS = LEASE_MS + 5_000;
 export const REST_AFTER_FAILOVER_MS = MS_PER_HOUR;
 const MANAGERS_MIN = 3;
 
-export const FEW_MANAGERS = `the cluster has fewer than ${MANAGERS_MIN} managers`;
+const FEW_MANAGERS = `the cluster has fewer than ${MANAGERS_MIN} managers`;
 
-export function hasFewManagers(view: StateView): boolean {
+function hasFewManagers(view: StateView): boolean {
   return view.table("members").size < MANAGERS_MIN;
 }
 
@@ -41,20 +42,42 @@ export interface ArmingFacts {
   readonly votes: (raftId: number) => boolean;
 }
 
+/** Why no failover is intended at present. Empty if the user must be told when there can be none. */
+export function whyNotIntended(view: StateView, row: Standby | undefined, nowMs: number): string {
+  if (hasFewManagers(view)) return FEW_MANAGERS;
+  const isResting = row?.failover && elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS;
+  return isResting ? "it has failed over within the last hour" : "";
+}
+
 /** Why the standby must not be armed, whatever its home says. Empty if it may. */
 export function whyNotArmed(view: StateView, row: Standby, { nowMs, votes }: ArmingFacts): string {
-  if (hasFewManagers(view)) return FEW_MANAGERS;
-  if (row.failover && elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS)
-    return "it has failed over within the last hour";
+  const intention = whyNotIntended(view, row, nowMs);
+  if (intention !== "") return intention;
   // The next loss would silence the services, and nobody could promote the copy.
   const members = view.table("members").unordered();
   const present = members.filter(one => isPresent(nodeOf(view, one.nodeId)) && votes(one.raftId));
-  if (present.length - 1 <= members.length / 2) return "the cluster cannot lose another manager";
-  if (isGone(nodeOf(view, row.copy?.nodeId ?? ""))) return "its standby is down";
+  if (present.length - 1 <= members.length / 2)
+    return "the cluster cannot lose another manager (see swarmd node ls)";
+  const keeper = nodeOf(view, row.copy?.nodeId ?? "");
+  if (isGone(keeper))
+    return "its standby is down: start that host, or add one that can run the services";
+  if (keeper?.spec.Availability !== "active")
+    return "its standby takes no tasks: make that node active, or add another";
   // The Engine may still start a container after its node has given up waiting for that.
   const tasks = tasksMounting(view, row.homeId, row.names);
-  if (tasks.some(({ status }) => status.state === "starting")) return "a container is starting";
-  return mismatchOf(view, row);
+  if (tasks.some(({ status }) => status.state === "starting")) return STARTING;
+  return mismatchOf(view, row) || (row.copy ? doubtAboutCopy(row.copy) : "");
+}
+
+export const AFTER_OUTAGE =
+  "the managers had no quorum after its last copy, so somebody may have lifted its gate";
+
+/**
+ * Whether the services fell silent for lack of a leader. Nothing records `swarmd volume lift-gate` then, and
+ * the copy may lack hours of writes. The time of day alone would be wrong between clocks that differ.
+ */
+export function mayBeLifted(copy: StandbyCopy, leaderlessMs: number, nowMs: number): boolean {
+  return leaderlessMs > LEASE_MS && elapsedMs(nowMs, copy.atMs) > LEASE_MS;
 }
 
 function mismatchOf(view: StateView, row: Standby): string {

@@ -4,15 +4,12 @@ import type { Writable } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import { orMissing, orNull } from "../../base/errors.ts";
 import { syncDir } from "../../files/durable.ts";
-import { gateScript, NO_GATE } from "../../model/volumes/gate-script.ts";
+import { gateEscape, gateScript, kernelTimeOf, NO_GATE } from "../../model/volumes/gate-script.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
 import { failureOf, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import { hasEnded } from "../../worker/docker/processes.ts";
 import type { GateRules, Writer } from "./gates.ts";
-
-/** With it, a container could remove its gate. */
-const POWERFUL = /^(CAP_)?(NET_ADMIN|ALL)$/i;
 
 /** A gate is a table of nftables in the network namespace of a container. */
 export class KernelGateRules implements GateRules {
@@ -32,14 +29,16 @@ export class KernelGateRules implements GateRules {
       const found = await orNull(docker.getContainer(Id).inspect());
       if (!found?.State.Running) continue;
       const { NetworkMode, Privileged, CapAdd } = found.HostConfig;
-      const capabilities: readonly string[] = CapAdd ?? [];
-      const [, why] =
-        [
-          [found.Config.Labels[CLUSTER_LABEL] === undefined, "is not a task, and uses the volume"],
-          [NetworkMode === "host", "uses the host's network"],
-          [Privileged === true || capabilities.some(one => POWERFUL.test(one)), "has NET_ADMIN"],
-        ].find(([isSo]) => isSo) ?? [];
-      const obstacle = why === undefined ? "" : `container ${found.Name.slice(1)} ${why}`;
+      const why =
+        found.Config.Labels[CLUSTER_LABEL] === undefined
+          ? "is not a task, and uses the volume"
+          : gateEscape({
+              networks: [NetworkMode ?? ""],
+              isPrivileged: Privileged === true,
+              capabilities: CapAdd ?? [],
+            });
+      const obstacle =
+        why && `container ${found.Name.slice(1)} ${why}: stop it, or run it without the volume`;
       writers.push({ id: Id, pid: found.State.Pid, obstacle });
     }
     return writers;
@@ -51,12 +50,15 @@ export class KernelGateRules implements GateRules {
     signal: AbortSignal,
   ): Promise<void> {
     if (writers.length === 0) return;
+    const script = untilMs === null ? NO_GATE : await this.#scriptUntil(untilMs, signal);
+    for (const writer of writers) await applyIn(writer, script, signal);
+  }
+
+  async #scriptUntil(untilMs: number, signal: AbortSignal): Promise<string> {
     const { clock } = this.#deps;
     // The kernel's own time, read first: any delay from here on only shortens the lease.
-    const kernelMs = Number(await outputOf(["date", "+%s%3N"], signal));
-    const leftMs = (untilMs ?? 0) - clock.monoMs();
-    const script = untilMs === null ? NO_GATE : gateScript(kernelMs, leftMs);
-    for (const writer of writers) await applyIn(writer, script, signal);
+    const kernelMs = kernelTimeOf(await outputOf(["date", "+%s"], signal), clock.nowMs());
+    return gateScript(kernelMs, untilMs - clock.monoMs());
   }
 
   async load(): Promise<readonly string[]> {

@@ -6,7 +6,7 @@ import { Semaphore } from "../../base/semaphore.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type { GateOrder, GateReport, Ticket } from "../../model/node/standby-work.ts";
-import { LEASE_MS, ROUND_MS } from "../../model/volumes/standbys.ts";
+import { LEASE_MS, ROUND_MS, STARTING } from "../../model/volumes/standbys.ts";
 
 /** With less than this left of its lease, the home asks to be disarmed. */
 const MARGIN_MS = 10_000;
@@ -14,7 +14,7 @@ const MARGIN_MS = 10_000;
 const OPEN_WAIT_MS = 10_000;
 /** If no leader has asked about a volume for so long, it has another home, or nobody can open its gate. */
 const FORGOTTEN_MS = 2 * LEASE_MS;
-const LATE = `a round took more than ${ROUND_MS / MS_PER_S} s`;
+const LATE = `a round took more than ${ROUND_MS / MS_PER_S} s: lower the load of its two hosts`;
 
 /** A running container that mounts one of the volumes. */
 export interface Writer {
@@ -124,7 +124,10 @@ export class Gates {
       for (const name of names)
         this.#gates.set(name, { untilMs: 0, askedAtMs, limits: 0, writers: null });
     });
-    return this.#loading;
+    return this.#loading.catch((error: unknown) => {
+      this.#loading = undefined;
+      throw error;
+    });
   }
 
   #of(names: readonly string[]): readonly Gate[] {
@@ -135,7 +138,7 @@ export class Gates {
   #objection(names: readonly string[]): string {
     if (this.#isStopping) return "the daemon of its node is stopping";
     const isStarting = [...this.#starts].some(one => one.names.some(name => names.includes(name)));
-    if (isStarting) return "a container is starting";
+    if (isStarting) return STARTING;
     const soonMs = this.#deps.clock.monoMs() + MARGIN_MS;
     return this.#of(names).some(({ untilMs }) => untilMs < soonMs) ? LATE : "";
   }

@@ -9,9 +9,11 @@ import type { NodeDescription } from "../../model/state/rows.ts";
 import type { HostVolumes, PoolWorker } from "../../volumes/host/host-volumes.ts";
 import type { TaskStandbys } from "../../worker/docker/executor.ts";
 import type { CreatedContainer } from "../../worker/executor.ts";
+import { bootId, Epoch } from "./epoch.ts";
 import { KernelGateRules } from "./gate-rules.ts";
 import { Gates } from "./gates.ts";
 import { standbyLack } from "./lack.ts";
+import { omittedFrom } from "./omissions.ts";
 import { Pool, type PoolDeps, removeSubvolume } from "./pool.ts";
 import {
   Pooling,
@@ -31,19 +33,20 @@ export interface NodeStandbysDeps extends Omit<PoolingDeps, "pool">, PoolDeps {
 
 /** What a node does for standbys, as a home and as the keeper of a copy (docs/design/standby.md). */
 export class NodeStandbys implements PoolWorker, TaskStandbys {
-  readonly answers: Answerers<"gate" | "pool">;
+  readonly answers: Answerers<"gate" | "pool" | "round-digest">;
   readonly #deps: NodeStandbysDeps;
   readonly #pool: Pool;
   readonly #pooling: Pooling;
   readonly #snapshots: Snapshots;
   readonly #gates: Gates;
+  readonly #epoch: Epoch;
   readonly #creations = new Turns();
   /** A copy that has failed must not delay each later start. */
   readonly #failedEntries = new Set<string>();
   #lack = { text: "", untilMs: 0 };
 
   constructor(
-    options: { readonly runDir: string; readonly gatesDir: string },
+    options: { readonly runDir: string; readonly gatesDir: string; readonly epochFile: string },
     deps: NodeStandbysDeps,
   ) {
     const { clock, ids } = deps;
@@ -54,18 +57,21 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     this.#snapshots = new Snapshots({ ...deps, pool });
     const rules = new KernelGateRules(options.gatesDir, deps);
     this.#gates = new Gates(ids.newId(), { rules, clock });
+    this.#epoch = new Epoch(options.epochFile, { ...deps, bootId });
     this.answers = {
       gate: (question, signal) => this.#gates.answer(question, signal),
       pool: (question, signal) => this.#report(question, signal),
+      "round-digest": (question, signal) => this.#snapshots.digests.answer(question, signal),
     };
   }
 
   run(signal: AbortSignal): Promise<void> {
-    return this.#pool.run(signal);
+    return this.#pool.run(signal).finally(() => this.#snapshots.digests.close());
   }
 
   /** The daemon is about to end, and the containers must not fall silent for that. */
   async stop(): Promise<void> {
+    await this.#epoch.stop();
     if (await this.#gates.openForGood()) return;
     this.#deps.logger.warn(
       "no leader has paused the failover: services with a standby fall silent",
@@ -119,7 +125,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     return this.#gates.whileOpen(names, start, signal);
   }
 
-  /** One moment of the volumes, without a pause. Null unless they are in one subvolume. */
+  /** One moment of the volumes, without a pause. Null unless one snapshot has all their files. */
   async snapshot(names: readonly string[], signal: AbortSignal): Promise<VolumeSnapshot | null> {
     const volumes = await placesOf(this.#deps, names, signal);
     const source = subvolumeOf(volumes);
@@ -127,6 +133,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
       return null;
     await this.#pool.find(signal);
     for (const { volume } of volumes) await dataFolderOf(volume);
+    if ((await omittedFrom(volumes, signal)) !== "") return null;
     const subvolume = await this.#pool.snapshotForBackup(source, this.#deps.ids.newId(), signal);
     const folders = names.map(name => {
       const { folder = "" } = volumes.find(({ volume }) => volume.Name === name)?.place ?? {};
@@ -135,7 +142,10 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     return { folders, remove: () => removeSubvolume(subvolume, new AbortController().signal) };
   }
 
-  async #report({ standbyId, names }: Question<"pool">, signal: AbortSignal): Promise<PoolReport> {
+  async #report(
+    { standbyId, names, isSource }: Question<"pool">,
+    signal: AbortSignal,
+  ): Promise<PoolReport> {
     const rounds = await this.#snapshots.list(standbyId, signal);
     const volumes = names.length === 0 ? [] : await placesOf(this.#deps, names, signal);
     const missing = names.find(name => volumes.every(({ volume }) => volume.Name !== name));
@@ -144,7 +154,8 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
       () => (missing ? `volume ${missing} is missing` : ""),
       errorMessage,
     );
-    return { rounds, pooled: pooledPart(volumes), lack };
+    const omitted = isSource && lack === "" ? await omittedFrom(volumes, signal) : "";
+    return { rounds, pooled: pooledPart(volumes), lack, epoch: await this.#epoch.read(), omitted };
   }
 
   /** Returns whether it has tried. After a failure the task runs all the same, and the leader reports it. */

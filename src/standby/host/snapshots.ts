@@ -1,32 +1,44 @@
 import { constants } from "node:fs";
-import { access, lstat, readdir, readFile, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { access, lstat, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import type { Duplex } from "node:stream";
 import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import { dataFolderOf } from "../../engine/pool-links.ts";
-import { flush, replaceFile } from "../../files/durable.ts";
+import { flush, replaceFile, syncDir } from "../../files/durable.ts";
 import { boundedText, fieldsOf, jsonOf, textMapOf } from "../../model/api/untrusted.ts";
 import type { PromoteJob, RoundJob } from "../../model/node/standby-work.ts";
 import { checkUnused } from "../../volumes/host/folders.ts";
 import { failureOf, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import { Stages } from "../../volumes/host/stages.ts";
+import { digestOf } from "./digest.ts";
+import { omittedFrom } from "./omissions.ts";
 import { btrfs, removeSubvolume } from "./pool.ts";
 import { type PlacedVolume, type PoolingDeps, placesOf, straysOf, subvolumeOf } from "./pooling.ts";
+import { RoundDigests } from "./round-digests.ts";
 
 const LABELS_MAX = 100;
+/** The suffix of an empty file beside a round whose data may not be on the disk yet. */
+const PENDING = ".pending";
 
 /** The stream comes from another node. It can reach nothing but the snapshots of its own standby. */
 const RECEIVE = 'mount --bind "$0" "$0" && exec btrfs receive -e --chroot "$0" <&3';
 
 /** Sends, receives and promotes the snapshots of standbys. Those of one are in `rounds-ID`. */
 export class Snapshots {
+  readonly digests: RoundDigests;
   readonly #deps: PoolingDeps;
   readonly #stages: Stages;
 
   constructor(deps: PoolingDeps) {
     this.#deps = deps;
     this.#stages = new Stages(deps.engine);
+    this.digests = new RoundDigests({
+      clock: deps.clock,
+      find: async (standbyId, round, signal) =>
+        (await this.#all(standbyId, signal)).get(round) ?? null,
+      digest: digestOf,
+    });
   }
 
   /** The ids of the complete ones. */
@@ -37,22 +49,31 @@ export class Snapshots {
     return complete;
   }
 
-  /** Removes these, and the incomplete ones, which are never recorded. */
+  /** Removes these, and the incomplete ones, which are never recorded. One that is being read waits. */
   async drop(standbyId: string, rounds: readonly string[], signal: AbortSignal): Promise<void> {
-    for (const [round, path] of await this.#all(standbyId, signal))
-      if (rounds.includes(round) || !(await isComplete(path))) await removeSubvolume(path, signal);
+    const all = await this.#all(standbyId, signal);
+    // After the last round, nobody would ask again.
+    if ((await this.list(standbyId, signal)).every(round => rounds.includes(round)))
+      this.digests.cancel(standbyId);
+    for (const [round, path] of all) {
+      if (round === this.digests.readOf(standbyId)) continue;
+      if (rounds.includes(round) || !(await isComplete(path))) await removeRound(path, signal);
+    }
   }
 
   transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void> {
     return this.#deps.pool.use(async mount => {
       const dir = roundsIn(mount, job.standbyId);
       if ((await orMissing(stat(dir))) === null) await btrfs(["subvolume", "create", dir], signal);
-      // Left by rounds that have failed. A home needs only the parent, because it has the data itself.
+      // Left by rounds that have failed. A home needs only parents, because it has the data itself.
       for (const [round, path] of await this.#all(job.standbyId, signal)) {
         const isNeeded =
-          job.action === "send-round" ? round === job.parent : await isComplete(path);
-        if (!isNeeded) await removeSubvolume(path, signal);
+          job.action === "send-round"
+            ? [job.parent, job.recorded, this.digests.readOf(job.standbyId)].includes(round)
+            : await isComplete(path);
+        if (!isNeeded) await removeRound(path, signal);
       }
+      if (job.action === "receive-round") await markPending(dir, job.round);
       const command =
         job.action === "send-round"
           ? await this.#prepareSend(job, dir, signal)
@@ -61,9 +82,11 @@ export class Snapshots {
       const said = end.stderr.replace(/^(At subvol|At snapshot|Chroot to) .*\n/gm, "");
       if (end.code !== 0) throw failureOf("btrfs", { ...end, stderr: said });
       if (job.action === "send-round") return;
-      if (!(await isComplete(join(dir, job.round))))
+      if (!(await isReadOnly(join(dir, job.round))))
         throw new SwarmError("failed_precondition", "the snapshot has not arrived");
       await flush(dir, signal);
+      await rm(join(dir, job.round + PENDING));
+      await syncDir(dir);
     }, signal);
   }
 
@@ -102,7 +125,11 @@ export class Snapshots {
     if (subvolume === undefined || volumes.length < names.length || straysOf(volumes).length > 0)
       throw new SwarmError("failed_precondition", "not all volumes are in the pool");
     for (const { volume } of volumes) await dataFolderOf(volume);
-    if (isLast) await checkUnused(this.#deps.engine, names, signal);
+    if (isLast) {
+      await checkUnused(this.#deps.engine, names, signal);
+      const omitted = await omittedFrom(volumes, signal);
+      if (omitted !== "") throw new SwarmError("failed_precondition", omitted);
+    }
     await writeManifest(manifestIn(subvolume, standbyId), volumes);
     await btrfs(["subvolume", "snapshot", "-r", subvolume, join(dir, round)], signal);
     const base = parent === "" ? [] : ["-p", join(dir, parent)];
@@ -152,8 +179,26 @@ function roundsIn(mount: string, standbyId: string): string {
   return join(mount, `rounds-${standbyId}`);
 }
 
-/** `btrfs receive` makes a snapshot read-only at its very end. */
+/** The marks of rounds that never began go: a stream may break before its first byte. */
+async function markPending(dir: string, round: string): Promise<void> {
+  const names = await readdir(dir);
+  for (const name of names.filter(one => one.endsWith(PENDING)))
+    if (!names.includes(basename(name, PENDING))) await rm(join(dir, name));
+  await writeFile(join(dir, round + PENDING), "");
+  await syncDir(dir);
+}
+
+async function removeRound(path: string, signal: AbortSignal): Promise<void> {
+  await removeSubvolume(path, signal);
+  await rm(path + PENDING, { force: true });
+}
+
+/** `btrfs receive` commits the read-only flag while the data of the files is still in the page cache. */
 async function isComplete(path: string): Promise<boolean> {
+  return (await isReadOnly(path)) && (await orMissing(lstat(path + PENDING))) === null;
+}
+
+async function isReadOnly(path: string): Promise<boolean> {
   try {
     await access(path, constants.W_OK);
     return false;

@@ -8,7 +8,7 @@ import { errnoOf, SwarmError } from "../../base/errors.ts";
 import { MIB, MS_PER_S } from "../../base/units.ts";
 import { readExactly } from "../../tunnel/stream.ts";
 import { hasMetChanges } from "./folders.ts";
-import { failureOf, outputOf, runProgram } from "./programs.ts";
+import { failureOf, outputOf, recordsOf, runProgram } from "./programs.ts";
 
 /**
  * rsync takes a file with the same size and time for unchanged. Its inode and ctime tell better, so each
@@ -174,12 +174,3 @@ export class FileLists {
 }
 
 const NOT_IN_COPY: readonly string[] = ["ENOENT", "ENOTDIR", "ELOOP"];
-
-async function* recordsOf(output: Readable): AsyncGenerator<string> {
-  let rest = "";
-  for await (const chunk of output.setEncoding("latin1")) {
-    const records = `${rest}${chunk}`.split("\0");
-    rest = records.pop() ?? "";
-    yield* records;
-  }
-}

@@ -136,6 +136,16 @@ export async function outputOf(command: readonly string[], signal: AbortSignal):
   return end.stdout;
 }
 
+/** With one character for each byte, because the name of a file need not be UTF-8. */
+export async function* recordsOf(output: Readable, end = "\0"): AsyncGenerator<string> {
+  let rest = "";
+  for await (const chunk of output.setEncoding("latin1")) {
+    const records = `${rest}${chunk}`.split(end);
+    rest = records.pop() ?? "";
+    yield* records;
+  }
+}
+
 export function failureOf(program: string, { code, stderr }: ProgramEnd): SwarmError {
   const said = stderr.trim().split("\n").slice(0, QUOTED_LINES_MAX).join("; ");
   const text = said || `${program} ended with ${code === null ? "a signal" : `code ${code}`}`;

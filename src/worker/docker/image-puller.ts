@@ -72,7 +72,8 @@ export class ImagePuller {
 
   /** Pulls an image that is missing. Returns why it still is, or nothing. A slow pull continues. */
   async lackOf(image: string, registryAuth: string, signal: AbortSignal): Promise<string> {
-    if ((await this.#find(image, signal)) !== null) return "";
+    // The Engine does not know the names of the cluster's images.
+    if (!isClusterImage(image) && (await this.#find(image, signal)) !== null) return "";
     return withDeadline(this.#deps.clock, "the pull", REGISTRY_PATIENCE_MS, signal, inner =>
       this.pull(image, registryAuth, inner),
     ).then(

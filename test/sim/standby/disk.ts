@@ -2,8 +2,9 @@ import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { remembered } from "../../../src/base/lookups.ts";
 import type { Answerers } from "../../../src/model/node/questions.ts";
-import type { RoundJob } from "../../../src/model/node/standby-work.ts";
+import type { Digest, RoundJob } from "../../../src/model/node/standby-work.ts";
 import type { LocalJob } from "../../../src/model/node/volume-work.ts";
+import { RoundDigests } from "../../../src/standby/host/round-digests.ts";
 import { Jobs } from "../../../src/volumes/host/jobs.ts";
 import type { Chance } from "../chance.ts";
 import type { SimProcess } from "../process.ts";
@@ -15,6 +16,7 @@ const ROOM = { bytes: 2 ** 40, files: 2 ** 20 };
 /** The connection of a round. */
 export interface Wire {
   data: Data | null;
+  parent: string;
   readonly isOpen: () => boolean;
 }
 
@@ -22,10 +24,13 @@ export interface Wire {
 export class Disk {
   readonly volumes = new Map<string, { data: Data }>();
   readonly rounds = new Map<string, Data>();
+  /** Changes with each power cut. */
+  epoch = 0;
   /** The longest time that it needs for a job. */
   slowestMs = 1_000;
   readonly #ledger: Ledger;
   readonly #chance: Chance;
+  readonly #digests = new WeakMap<SimProcess, RoundDigests>();
   readonly #queues = new WeakMap<SimProcess, Jobs>();
 
   constructor(ledger: Ledger, chance: Chance) {
@@ -36,7 +41,9 @@ export class Disk {
   answers(daemon: SimProcess): Partial<Answerers> {
     const present = (names: readonly string[]) => names.filter(name => this.volumes.has(name));
     const measured = { obstacle: "", isEmpty: false, size: SIZE, labels: {}, containers: [] };
+    const digests = this.#digestsOf(daemon);
     return {
+      "round-digest": (question, signal) => digests.answer(question, signal),
       "mark-volumes": async () => ({}),
       "find-volumes": async ({ names }) => ({
         volumes: present(names).map(name => ({ name, changedAtMs: 1 })),
@@ -46,9 +53,16 @@ export class Disk {
         room: ROOM,
         hasRsync: true,
       }),
-      pool: async () => ({ rounds: [...this.rounds.keys()], pooled: "all", lack: "" }),
+      pool: async () => ({
+        rounds: [...this.rounds.keys()],
+        pooled: "all",
+        lack: "",
+        epoch: `e${this.epoch}`,
+        omitted: "",
+      }),
       "volume-job": ({ id, start }, signal) => {
-        if (start !== undefined) this.#start(daemon, { id, stageId: "" }, () => this.#work(start));
+        if (start !== undefined)
+          this.#start(daemon, { id, stageId: "" }, () => this.#work(daemon, start));
         return this.#jobsOf(daemon).report(id, signal);
       },
     };
@@ -59,7 +73,11 @@ export class Disk {
     this.#start(daemon, order, async signal => {
       if (job.action === "send-round") {
         const volume = this.#volume(job.names[0] ?? "", job.isLast);
-        for (const round of this.rounds.keys()) if (round !== job.parent) this.rounds.delete(round);
+        const unneeded = [...this.rounds.keys()].filter(
+          id => ![job.parent, job.recorded].includes(id),
+        );
+        this.#drop(daemon, job.standbyId, unneeded);
+        wire.parent = job.parent;
         this.#ledger.write();
         wire.data = volume.data;
       }
@@ -67,8 +85,36 @@ export class Disk {
         await sleep(daemon.clock, this.#chance.float(10, this.slowestMs / 2), signal);
         if (!wire.isOpen()) throw new SwarmError("failed_precondition", "the stream broke");
       } while (wire.data === null);
-      this.rounds.set(job.round, wire.data);
+      // Changes do not repair what is wrong in their parent.
+      const isTorn =
+        job.action === "receive-round" && this.rounds.get(wire.parent)?.isTorn === true;
+      this.rounds.set(job.round, isTorn ? { ...wire.data, isTorn } : wire.data);
     });
+  }
+
+  /** A power cut of a disk that has lied about its last flush. */
+  tear(): void {
+    for (const [round, data] of this.rounds) this.rounds.set(round, { ...data, isTorn: true });
+  }
+
+  #drop(daemon: SimProcess, standbyId: string, rounds: readonly string[]): void {
+    const read = this.#digestsOf(daemon).readOf(standbyId);
+    for (const round of rounds) if (round !== read) this.rounds.delete(round);
+  }
+
+  #digestsOf(daemon: SimProcess): RoundDigests {
+    const digest = async (round: string, signal: AbortSignal): Promise<Digest> => {
+      await sleep(daemon.clock, this.#chance.logUniform(100, 25_000), signal);
+      const data = this.rounds.get(round);
+      if (data === undefined) throw new Error("the round was removed while it was read");
+      return { entries: "", contents: JSON.stringify(data) };
+    };
+    const find = async (_: string, round: string) => (this.rounds.has(round) ? round : null);
+    return remembered(
+      this.#digests,
+      daemon,
+      () => new RoundDigests({ clock: daemon.clock, find, digest }),
+    );
   }
 
   #jobsOf(daemon: SimProcess): Jobs {
@@ -104,8 +150,8 @@ export class Disk {
     this.volumes.delete(name);
   }
 
-  #work(job: LocalJob): void {
-    if (job.action === "drop-rounds") for (const round of job.rounds) this.rounds.delete(round);
+  #work(daemon: SimProcess, job: LocalJob): void {
+    if (job.action === "drop-rounds") this.#drop(daemon, job.standbyId, job.rounds);
     else if (job.action === "set-aside") this.#setAside(job.name, job.keptAs);
     else if (job.action === "promote") {
       const data = this.rounds.get(job.round);

@@ -32,6 +32,7 @@ export const FAULTS = {
     server.isOn = false;
     server.host.crash("power");
     server.engine.crash();
+    server.disk.epoch += 1;
     return () => {
       server.isOn = true;
       server.engine.setReachable(true);

@@ -7,6 +7,8 @@ export interface Data {
   readonly branch: number;
   /** It has the writes of so much time. Time without an open container does not count. */
   readonly writtenMs: number;
+  /** A power cut has damaged this copy. */
+  readonly isTorn?: true;
 }
 
 /** A container of the service. It acknowledges writes all the time, unless its gate is closed. */
@@ -66,6 +68,7 @@ export class Ledger {
       return;
     }
     const { data } = first.volume;
+    if (data.isTorn) witness.fail("whole-copy", `${first.host} runs on a damaged copy`);
     const lostMs = this.#newest.writtenMs - data.writtenMs;
     if (data.branch === this.#newest.branch && lostMs === 0) return;
     // The lease is counted on the clock of the home, which may be slow.

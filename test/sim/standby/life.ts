@@ -16,6 +16,8 @@ import { Ledger } from "./ledger.ts";
 import { Server, type Surroundings, VOLUME } from "./server.ts";
 
 const EPISODES = 3;
+/** Three rounds. */
+const NOTICE_MS = 30_000;
 const FAILOVER_MS = 60_000;
 /** A stalled round ends after five minutes. */
 const RECOVERY_MS = 8 * 60_000;
@@ -89,7 +91,9 @@ export class Life implements Surroundings {
     for (let episode = 0; episode < EPISODES; episode += 1) {
       await this.#untilArmed();
       await this.cluster.world.sleep(this.chance.float(0, 10_000));
-      await this.chance.pick([this.#fatal, this.#harmless, this.#storm, this.#ambush]).call(this);
+      await this.chance
+        .pick([this.#fatal, this.#harmless, this.#storm, this.#ambush, this.#spoil])
+        .call(this);
     }
     await this.#untilArmed();
     const kept = this.servers.flatMap(({ disk }) =>
@@ -181,6 +185,25 @@ export class Life implements Surroundings {
         "no-needless-silence",
         `${name} of the ${role} has silenced the service`,
       );
+  }
+
+  /** Something happens to the standby. Its host dies as soon as a failover is promised again. */
+  async #spoil(): Promise<void> {
+    const { chance, cluster } = this;
+    const standby = this.#serverOf("standby");
+    if (chance.is(0.5)) {
+      cluster.trace.note(`the image is pruned on ${standby.host.name}`);
+      Object.assign(standby, { hasImage: false, reachesRegistry: false });
+      await cluster.world.sleep(NOTICE_MS);
+      if (this.#row?.isArmed && !this.#serverOf("standby").hasImage)
+        cluster.witness.fail("promise-holds", "it is armed, and the standby lacks the image");
+      standby.reachesRegistry = true;
+    } else {
+      await this.#inject("power-cut", "standby", async () => standby.disk.tear());
+      await cluster.world.sleep(NOTICE_MS);
+    }
+    await this.#untilArmed();
+    await this.#fatal();
   }
 
   async #storm(): Promise<void> {

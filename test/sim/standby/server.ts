@@ -49,6 +49,8 @@ export class Server implements DaemonParts {
   readonly engine: SimExecutor;
   readonly outside = () => NO_OUTSIDE;
   isOn = true;
+  hasImage = true;
+  reachesRegistry = true;
   /** An order for a gate waits up to this long before the daemon reads it. */
   orderDelayMs = 0;
   /** And nft so long before it runs. */
@@ -119,7 +121,10 @@ export class Server implements DaemonParts {
     );
     const answerers: Partial<Answerers> = {
       ...this.disk.answers(daemon),
-      "get-image": async () => ({ lack: "" }),
+      "get-image": async () => {
+        this.hasImage ||= this.reachesRegistry;
+        return { lack: this.hasImage ? "" : "the registry does not answer" };
+      },
       "relay-volume": question => this.#relay(question, daemon),
       gate: async question => {
         if (question.order && chance.is(0.5))
@@ -201,7 +206,7 @@ export class Server implements DaemonParts {
     const ends = [endOf(from), endOf(to)];
     const isOpen = () =>
       ends.every(({ server, process }) => process.alive && this.#reaches(server));
-    const wire: Wire = { data: null, isOpen };
+    const wire: Wire = { data: null, parent: "", isOpen };
     for (const { server, process, job } of ends) {
       const hosts = { from: this.host.id, to: server.host.id };
       await cluster.network.call(hosts, { caller: daemon, callee: process }, async () =>

@@ -71,7 +71,7 @@ t.test("the duties end if the term was over before all of them had started", asy
     ids: new RngIdSource(new SeededRng(1)),
     logger: silentLogger,
   };
-  const duties = new LeaderDuties({ nodeId: "n1" }, deps);
+  const duties = new LeaderDuties({ nodeId: "n1", leaderlessMs: 0 }, deps);
   await duties.run(term.signal);
   t.equal(duties.dispatcher, null);
 });

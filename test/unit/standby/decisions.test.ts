@@ -72,11 +72,11 @@ t.test("the plan promises a failover only if another node can run all the servic
   const scene = new Scene();
   const notes = () => {
     const db = scene.store.view.serviceByName("db");
-    return db && standbyNotes(scene.store.view, db).join();
+    return db && standbyNotes(scene.store.view, db, scene.clock.nowMs()).join();
   };
-  t.match(notes(), /^db: standby on n2; fails over by itself/);
+  t.match(notes(), /^db: standby on n2; once that is armed, it fails over/);
   scene.deploy("web", { volumes: ["files"], host: "!=n2" });
-  t.match(notes(), /^db: standby on another node; fails over by itself/);
+  t.match(notes(), /^db: standby on another node; once that is armed, it fails over/);
   scene.deploy("web", { volumes: ["files"], host: "==n1" });
   t.match(notes(), /^db: it has no standby and does not fail over: node n2 cannot run the tasks/);
 });

@@ -16,6 +16,7 @@ function rig() {
   const home = {
     rounds: ["r"],
     lack: "",
+    epoch: "e",
     pooled: "all",
     isLimited: false,
     mustOpen: false,
@@ -58,6 +59,7 @@ function rig() {
     ids: new RngIdSource(scene.rng),
     logger: silentLogger,
     nodeId: "n3",
+    leaderlessMs: 0,
   };
   const lease = new Lease("s", deps);
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
@@ -81,7 +83,7 @@ t.test("managers that do not vote disarm the standby only with a round", async t
   t.equal(scene.row.isArmed, true, "a leader that hears nobody leaves the failover possible");
   scene.unreachable.delete(1);
   await step();
-  t.match(scene.row, { isArmed: false, reason: "the cluster cannot lose another manager" });
+  t.match(scene.row, { isArmed: false, reason: /the cluster cannot lose another manager/ });
 });
 
 t.test(

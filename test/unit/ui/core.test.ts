@@ -4,6 +4,7 @@ import { Picture } from "../../../src/feed/core/picture.ts";
 import type { DoctorReport } from "../../../src/model/answers/data-path-status.ts";
 import { specChanges } from "../../../src/model/service/spec-changes.ts";
 import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
+import { duration } from "../../../src/model/text/durations.ts";
 import {
   COLOURS,
   clusterView,
@@ -23,7 +24,7 @@ import { rolloutOf } from "../../../ui/core/rollout.ts";
 import { settingsOf } from "../../../ui/core/settings.ts";
 import { certificateText } from "../../../ui/core/site-text.ts";
 import { stacksOf } from "../../../ui/core/stacks.ts";
-import { bytes, duration } from "../../../ui/core/text.ts";
+import { bytes } from "../../../ui/core/text.ts";
 import { aNode, aService, aStatus, aTask } from "../../support/rows.ts";
 
 const META = { version: 1, createdAtMs: 0, updatedAtMs: 0 };

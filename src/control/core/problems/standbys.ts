@@ -11,7 +11,10 @@ import { hostOf, LEASE_MS } from "../../../model/volumes/standbys.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { REST_AFTER_FAILOVER_MS } from "../../../standby/core/arming.ts";
+import { doubtAboutCopy, RETRY_AFTER_MS } from "../../../standby/core/evidence.ts";
+import { LAPSE_WINDOW_MS } from "../../../standby/core/lapses.ts";
 import { Places } from "../../../standby/core/places.ts";
+import { purposeOf } from "../../../standby/core/purpose.ts";
 
 /** An older copy needs attention. */
 const BEHIND_MS = MS_PER_MINUTE;
@@ -27,10 +30,12 @@ export function standbyProblems(
   return currentStandbys(view).flatMap(row => {
     const common = { ...COMMON, owner: row.names[0] ?? "" };
     const isLost = isGone(nodeOf(view, row.homeId)) || (row.isHomeEmpty && row.copy !== null);
-    const usual = isLost ? ofLostHome(view, row) : ofCopy(row, nowMs);
+    const usual = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
     const state = row.isArmed && !hasLeader ? ofClosingGate(view, row) : usual;
     const failover = row.failover && ofFailover(view, row.failover, nowMs);
+    const comparison = ofComparison(row, nowMs);
     return [
+      ...(comparison ? [{ ...common, key: `comparison/${row.id}`, ...comparison }] : []),
       ...(state ? [{ ...common, key: `standby/${row.id}`, ...state }] : []),
       ...(failover
         ? [{ ...common, key: `failover/${row.id}/${row.failover?.atMs}`, ...failover }]
@@ -52,27 +57,53 @@ function titleOf({ names: [first = "", ...others] }: Pick<Standby, "names">): st
   return others.length === 0 ? first : `${first} (and ${others.length} more)`;
 }
 
-function ofCopy(row: Standby, nowMs: number): Finding {
-  const { copy, reason, isArmed } = row;
+function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
+  const { copy, reason, isArmed, hasLapsed } = row;
   const name = titleOf(row);
+  if (copy === null && reason !== "")
+    return { level: "warning", text: `${name} has no standby`, detail: reason };
   if (copy === null) {
-    if (reason !== "") return { level: "warning", text: `${name} has no standby`, detail: reason };
-    return {
-      level: "note",
-      text: `${name} has no standby yet`,
-      detail: "the first copy is being made",
-    };
+    const level = hasLapsed ? "warning" : "note";
+    return { level, text: `${name} has no standby yet`, detail: "the first copy is being made" };
   }
   const ageMs = Math.max(0, nowMs - copy.atMs);
   const age = formatDuration(Math.round(ageMs / MS_PER_S) * NS_PER_S);
   const where = `its standby on ${copy.hostname} is ${age} behind`;
+  if (hasLapsed) {
+    const minutes = LAPSE_WINDOW_MS / MS_PER_MINUTE;
+    return {
+      level: "warning",
+      text: `${name} could not fail over for most of the last ${minutes} minutes: ${where}`,
+      detail: isArmed
+        ? "it is armed again. This ends if it stays so for a minute"
+        : reason || "its containers keep starting, or its copies are too slow (see swarmd ps)",
+    };
+  }
   if (isArmed) {
     const detail = `${where}, and at most ${LEASE_MS / MS_PER_S} s of writes are lost`;
     return { level: "note", text: `${name} fails over by itself`, detail };
   }
-  const level = ageMs > BEHIND_MS ? "warning" : "note";
+  const isSerious = ageMs > BEHIND_MS || copy.omitted !== undefined;
+  // Its services were removed, so there is nothing to fail over.
+  if (!isSerious && purposeOf(view, row).state === "unused") return null;
   const text = `${name} cannot fail over by itself: ${where}`;
-  return { level, text, detail: reason };
+  return { level: isSerious ? "warning" : "note", text, detail: copy.omitted ?? reason };
+}
+
+/** It stays for a while after the repair, so that somebody hears of it. */
+function ofComparison(row: Standby, nowMs: number): Finding | null {
+  const { copy, failedComparison } = row;
+  if (failedComparison === undefined) return null;
+  const { atMs, failure, chainId } = failedComparison;
+  const { verifiedAtMs = 0, id, differs } = copy?.chain ?? {};
+  const isRepaired = id === chainId ? verifiedAtMs > atMs : verifiedAtMs > 0;
+  if (isRepaired && elapsedMs(nowMs, atMs) >= RETRY_AFTER_MS) return null;
+  const next = differs || id !== chainId ? "A new whole copy replaces it" : "The copy is kept";
+  return {
+    level: "warning",
+    text: `The standby of ${titleOf(row)} failed its verification at ${timeOfDay(atMs)}`,
+    detail: `${failure}. ${isRepaired ? "The present copy is verified" : next}. Check the kernel log of that host for disk errors`,
+  };
 }
 
 /** The manager that says this may be the only one without a leader. */
@@ -93,7 +124,8 @@ function ofLostHome(view: StateView, row: Standby): Finding | null {
   if (copy === null || nodeOf(view, copy.nodeId) === undefined) return null;
   const [name, host, home] = [titleOf(row), hostOf(view, copy.nodeId), hostOf(view, row.homeId)];
   const objection = new Places(view, names).objection(copy.nodeId);
-  const data = `the standby on ${host} has the data of ${timeOfDay(copy.atMs)}`;
+  const doubt = doubtAboutCopy(copy);
+  const data = `the standby on ${host} has the data of ${timeOfDay(copy.atMs)}${doubt && `, but ${doubt}`}`;
   // A host that has joined again shares its name with its former node.
   const ref = view.nodesByHostname(host).length > 1 ? copy.nodeId : host;
   const isAway = isGone(nodeOf(view, copy.nodeId));

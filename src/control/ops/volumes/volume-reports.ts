@@ -113,7 +113,10 @@ export async function dataWarnings(
   const names =
     service === undefined ? [] : [...mountedNames(service).keys()].slice(0, COMPARED_MAX);
   if (service === undefined || names.length === 0) return {};
-  const warnings = [...volumeWarnings(ctx.view, service), ...standbyNotes(ctx.view, service)];
+  const warnings = [
+    ...volumeWarnings(ctx.view, service),
+    ...standbyNotes(ctx.view, service, ctx.nowMs),
+  ];
   if (keepsData(service) && readService(before).data !== "keep" && ctx.asker !== null) {
     const reports = await reportsOf(ctx, readyNodes(ctx), names, WARNING_WAIT_MS);
     const volumes = allVolumes(ctx.view, answered(reports));
