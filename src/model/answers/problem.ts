@@ -35,6 +35,7 @@ export type ProblemKind =
   | "data"
   | "standby"
   | "port"
+  | "socket"
   | "site"
   | "expiry"
   | "backup"

@@ -73,6 +73,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   data: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   standby: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   port: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  socket: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // A new site waits for its certificate.
   site: {
     delayMs: 2 * MS_PER_MINUTE,

@@ -1,12 +1,14 @@
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { publicDatabasePorts } from "../../../model/service/database-ports.ts";
+import { socketAdvice, socketText } from "../../../model/service/docker-socket.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import { isAutomaticRollback, updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
+import { isPausedBySuccess } from "../services/single-runs.ts";
 import { type Finding, lastFailure, taskFinding } from "./tasks.ts";
 
 export function serviceProblems(view: StateView, nowMs: number): readonly Problem[] {
@@ -19,10 +21,11 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
       if (found !== null) problems.push({ ...found, key: `${topic}/${service.id}`, link, owner });
     };
     add("tasks", taskFinding(view, service, nowMs));
-    add("update", failedUpdate(service));
+    add("update", isPausedBySuccess(view, service, nowMs) ? null : failedUpdate(service));
     add("run", failedRun(view, service));
     add("data", lackOfData(view, service), "#/storage");
     add("port", publicDatabase(service));
+    add("socket", dockerSocket(service));
   }
   return problems;
 }
@@ -81,6 +84,18 @@ function publicDatabase({ spec }: Service): Finding | null {
       "Unless a firewall blocks it, anybody can connect. Remove the port, or publish it at 127.0.0.1.",
     command: `swarmd service inspect --pretty ${spec.Name}`,
   };
+}
+
+/** Programs of compose projects expect an Engine without swarm mode, and their plan has a note. */
+function dockerSocket({ spec }: Service): Finding | null {
+  const { isCompose, mounts } = readService(spec);
+  const binds = mounts.filter(({ Type }) => Type === "bind");
+  const detail = socketAdvice(
+    binds.map(({ Source = "", Target = "" }) => ({ source: Source, target: Target })),
+  );
+  if (isCompose || detail === null) return null;
+  const command = `swarmd service inspect --pretty ${spec.Name}`;
+  return { kind: "socket", level: "note", text: socketText(spec.Name), detail, command };
 }
 
 /** A site without a ready task adds nothing to the problem of its service. */

@@ -1,0 +1,54 @@
+import t from "tap";
+import { api, serviceOf, tasksOf, until } from "../support/e2e.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { startProcessLab } from "./test-lab.ts";
+
+/** What image updaters, external schedulers and proxies do, with a real daemon. */
+
+t.setTimeout(NO_TIMEOUT);
+
+t.test("tools for swarm mode", async t => {
+  const lab = await startProcessLab(t, "tools", { managers: 1, workers: 0, mode: "cluster" });
+  const m1 = lab.host("m1");
+  const service = (...args: string[]): Promise<string> => m1.swarmd(["service", ...args]);
+
+  await t.test("the rollback of an update that changed nothing keeps the version", async t => {
+    const quick = ["--update-monitor", "100ms", "--rollback-monitor", "100ms"];
+    await service("create", "--name", "app", ...quick, "swarmd/app:1");
+    for (const _ of [1, 2]) await service("update", "--image", "swarmd/app:2", "app");
+    const shown = await api<{ Spec: object; PreviousSpec: object }>(m1, "GET", "/services/app");
+    t.same(shown.PreviousSpec, shown.Spec);
+    await service("rollback", "app");
+    t.match((await serviceOf(m1, "app")).Spec.TaskTemplate?.ContainerSpec?.Image, "swarmd/app:2");
+  });
+
+  await t.test("only a run that fails is a problem", async t => {
+    const run = async (image: string): Promise<string> => {
+      await service("update", "--detach", "--force", "--image", image, "run");
+      await until("the pause", async () => {
+        return (await serviceOf(m1, "run")).UpdateStatus?.State === "paused";
+      });
+      return JSON.stringify(await api(m1, "GET", "/swarmd/v1/problems"));
+    };
+    const once = ["--restart-condition", "none", "--update-monitor", "10m"];
+    await service("create", "--detach", "--name", "run", ...once, "swarmd/app:done");
+    await until("the first run", async () => {
+      return (await tasksOf(m1, "run")).some(task => task.Status.State === "complete");
+    });
+    t.equal(await run("swarmd/app:done"), "[]");
+    t.match(await run("swarmd/app:fail"), "The update of run is paused");
+    await service("rm", "run");
+  });
+
+  await t.test("status names the mount of the Engine's socket", async t => {
+    const mount = (source: string): string => `type=bind,src=${source},dst=/var/run/docker.sock`;
+    const idle = ["--detach", "--replicas", "0"];
+    const engine = mount("/var/run/docker.sock");
+    await service("create", ...idle, "--name", "proxy", "--mount", engine, "swarmd/app:1");
+    const status = await m1.swarmd(["status"]);
+    t.match(status, "Note: proxy mounts docker.sock");
+    t.match(status, "/run/swarmd/swarmd.sock:/var/run/docker.sock");
+    await service("update", ...idle, "--mount-add", mount("/run/swarmd/swarmd.sock"), "proxy");
+    t.equal(await m1.swarmd(["status"]), "No problems.\n");
+  });
+});
