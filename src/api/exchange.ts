@@ -21,6 +21,7 @@ import { onlyAdmins } from "./access/refusals.ts";
 import type { EngineProxy } from "./engine/proxy.ts";
 import type { SharedNetworks } from "./engine/shared-networks.ts";
 import { parseJson, readBody } from "./http/json-body.ts";
+import { jsonText } from "./http/json-text.ts";
 import type { Params } from "./http/router.ts";
 import { managerOf } from "./node-state.ts";
 import type { AuditStore, LocalNode } from "./ports.ts";
@@ -142,7 +143,7 @@ export class Exchange {
   }
 
   reply(status: number, body: unknown): void {
-    const text = Buffer.from(`${JSON.stringify(body)}\n`);
+    const text = Buffer.from(`${jsonText(body)}\n`);
     this.response.writeHead(status, {
       "Content-Type": "application/json",
       "Content-Length": text.length,

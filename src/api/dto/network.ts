@@ -23,8 +23,18 @@ function ipamConfig(network: Network): readonly IpamConfig[] {
   if (network.subnets.length === 0) return list;
   return network.subnets.map(({ subnet, gateway }) => {
     const own = list.find(({ Subnet = "" }) => isSameNetwork(Subnet, subnet));
-    return { Subnet: subnet, ...optional("IPRange", own?.IPRange), Gateway: gateway };
+    return {
+      Subnet: subnet,
+      ...optional("IPRange", own?.IPRange),
+      Gateway: gateway,
+      ...optional("AuxiliaryAddresses", orNull(own?.AuxiliaryAddresses)),
+    };
   });
+}
+
+/** Swarm mode does not store an empty map. */
+function orNull<T extends object>(map: T | undefined): T | null {
+  return map !== undefined && Object.keys(map).length > 0 ? map : null;
 }
 
 /** The user may have written the subnet with bits after its prefix. */
@@ -75,7 +85,7 @@ export function networkDto(
     EnableIPv6: network.subnets.some(({ subnet }) => familyOf(subnet) === "ipv6"),
     IPAM: {
       Driver: spec.IPAM?.Driver || "default",
-      Options: null,
+      Options: orNull(spec.IPAM?.Options),
       Config: ipamConfig(network),
     },
     Internal: spec.Internal === true,

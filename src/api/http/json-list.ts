@@ -1,4 +1,5 @@
 import type { ServerResponse } from "node:http";
+import { jsonText } from "./json-text.ts";
 import { writeChunk } from "./stream.ts";
 
 /** After this many characters, the text is written and other work gets a turn. */
@@ -17,7 +18,7 @@ export async function replyList<T>(
   const type = { "Content-Type": "application/json" };
   let part = "[";
   for (const [i, item] of items.entries()) {
-    part += `${i === 0 ? "" : ","}${JSON.stringify(toJson(item))}`;
+    part += `${i === 0 ? "" : ","}${jsonText(toJson(item))}`;
     if (part.length < PART_LENGTH) continue;
     if (!response.headersSent) response.writeHead(200, type);
     if (!(await writeChunk(response, part))) return;

@@ -106,7 +106,7 @@ export const PRIVILEGES = struct("swarm.Privileges", {
     struct("swarm.SeccompOpts", { Mode: named("swarm.SeccompMode"), Profile: BYTES }),
   ),
   AppArmor: since(44, struct("swarm.AppArmorOpts", { Mode: named("swarm.AppArmorMode") })),
-  NoNewPrivileges: since(44, BOOL),
+  NoNewPrivileges: since(44, shown(BOOL)),
 });
 
 const FILE_TARGET = {

@@ -36,7 +36,7 @@ interface Notes {
   readonly zero?: "value" | "shown";
   /** The word with the same meaning as an absent field. */
   readonly usual?: string;
-  /** The field is checked and has no effect. */
+  /** The field is checked, has no effect, and is not in answers. */
   readonly unused?: boolean;
 }
 

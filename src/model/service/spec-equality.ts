@@ -13,7 +13,7 @@ import { readService } from "./read-service.ts";
  */
 
 function isNothing(shape: Shape | undefined, value: unknown): boolean {
-  if (value === undefined || value === null || value === "") return true;
+  if (value === undefined || value === null || value === "" || shape?.unused) return true;
   if (value === 0 || value === false) return shape?.zero !== "value";
   if (value === shape?.usual) return true;
   if (typeof value !== "object") return false;

@@ -34,7 +34,7 @@ export function asGoJson(shape: Shape | undefined, value: unknown): unknown {
 
 /** Empty maps are left out. Empty objects such as `Limits` or `Global` are not. */
 function isPrinted(shape: Shape | undefined, value: unknown): boolean {
-  if (value === undefined || value === null) return false;
+  if (value === undefined || value === null || shape?.unused) return false;
   if (value === "" || value === 0 || value === false) return shape?.zero !== undefined;
   if (Array.isArray(value)) return value.length > 0;
   return shape?.kind !== "map" || Object.keys(value).length > 0;

@@ -264,9 +264,15 @@ function resources({ resources, container }: ServiceSettings): Readonly<Record<s
     ...(limits.Pids && { PidsLimit: limits.Pids }),
     ...(swap !== undefined && swap !== null && { MemorySwap: memorySwap(limits, swap) }),
     ...(typeof swappiness === "number" && swappiness >= 0 && { MemorySwappiness: swappiness }),
-    ...((container.Ulimits?.length ?? 0) > 0 && { Ulimits: container.Ulimits }),
+    ...((container.Ulimits?.length ?? 0) > 0 && { Ulimits: container.Ulimits?.map(engineUlimit) }),
     ...(container.OomScoreAdj && { OomScoreAdj: container.OomScoreAdj }),
   };
+}
+
+/** The largest int64 stands for "no limit". It is stored rounded up, which the Engine would refuse. */
+function engineUlimit<T extends object>(ulimit: T): T {
+  const largest = Object.entries(ulimit).filter(([, value]) => value === 2 ** 63);
+  return { ...ulimit, ...Object.fromEntries(largest.map(([name]) => [name, -1])) };
 }
 
 /** The Engine expects the sum of memory and swap; -1 means no limit. */

@@ -127,7 +127,10 @@ t.test("options of resources and rights", async t => {
       Sysctls: { "net.core.somaxconn": "1024" },
       CapabilityAdd: ["CAP_NET_ADMIN"],
       CapabilityDrop: ["ALL"],
-      Ulimits: [{ Name: "nofile", Soft: 10, Hard: 20 }],
+      Ulimits: [
+        { Name: "nofile", Soft: 10, Hard: 20 },
+        { Name: "memlock", Soft: 1, Hard: 2 ** 63 },
+      ],
       OomScoreAdj: 500,
       Hosts: ["10.0.0.9 db database", "10.0.0.8 cache"],
       DNSConfig: { Nameservers: ["1.1.1.1"], Search: ["lan"], Options: ["ndots:1"] },
@@ -157,7 +160,10 @@ t.test("options of resources and rights", async t => {
     PidsLimit: 50,
     MemorySwap: 65_000_000,
     MemorySwappiness: 10,
-    Ulimits: [{ Name: "nofile", Soft: 10, Hard: 20 }],
+    Ulimits: [
+      { Name: "nofile", Soft: 10, Hard: 20 },
+      { Name: "memlock", Soft: 1, Hard: -1 },
+    ],
     OomScoreAdj: 500,
     ReadonlyRootfs: true,
     Init: false,

@@ -1,0 +1,20 @@
+/**
+ * Clients send the largest integers of 64 bits for "no limit". JSON.parse rounds them up, and Go's
+ * clients would refuse the whole answer with the rounded number.
+ */
+const LIMITS: ReadonlyMap<string, string> = new Map([
+  [String(2 ** 63), "9223372036854775807"],
+  [String(-(2 ** 63)), "-9223372036854775808"],
+  [String(2 ** 64), "18446744073709551615"],
+]);
+/** A quote inside a string follows a backslash, so this finds only the values of fields. */
+const LONG_NUMBER = /(\w":)(-?\d{19,20})(?=[,}])/g;
+
+/** The JSON of an answer. */
+export function jsonText(value: unknown): string {
+  const text = String(JSON.stringify(value));
+  if (![...LIMITS.keys()].some(number => text.includes(number))) return text;
+  return text.replace(LONG_NUMBER, (_all, name: string, number: string) => {
+    return name + (LIMITS.get(number) ?? number);
+  });
+}
