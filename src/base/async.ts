@@ -1,4 +1,6 @@
 import { assert, SwarmError } from "./errors.ts";
+import { firstOf } from "./first-of.ts";
+import { LinkedController } from "./linked-controller.ts";
 
 /** A promise that other code resolves or rejects. */
 export interface Deferred<T> {
@@ -39,7 +41,7 @@ export function withSignal<T>(promise: Promise<T>, signal: AbortSignal): Promise
   });
 }
 
-/** Resolves when the signal aborts. */
+/** Resolves when the signal aborts. Its listener stays until then, so do not call it in a loop. */
 export function aborted(signal: AbortSignal): Promise<void> {
   if (signal.aborted) return Promise.resolve();
   return new Promise(resolve => {
@@ -156,7 +158,7 @@ export async function* grouped<T>(
       const pause = turn().then(() => null);
       while (size < maxSize) {
         // An error belongs after this group.
-        const more = await Promise.race([next, pause]).catch(() => null);
+        const more = await firstOf([next, pause]).catch(() => null);
         if (more === null || more.done) break;
         group.push(more.value);
         size += sizeOf(more.value);
@@ -175,7 +177,7 @@ export async function* grouped<T>(
  * `close` and `done` throw the first failure.
  */
 export class TaskGroup {
-  readonly #controller = new AbortController();
+  readonly #controller: LinkedController;
   readonly #running = new Set<Promise<void>>();
   readonly #finished = newDeferred<void>();
   #failure: unknown = null;
@@ -184,15 +186,7 @@ export class TaskGroup {
   /** The group aborts when `parent` aborts. */
   constructor(parent?: AbortSignal) {
     this.#finished.promise.catch(() => undefined);
-    if (parent === undefined) return;
-    if (parent.aborted) this.#controller.abort(parent.reason);
-    else {
-      const onAbort = (): void => this.#controller.abort(parent.reason);
-      parent.addEventListener("abort", onAbort, { once: true });
-      this.signal.addEventListener("abort", () => parent.removeEventListener("abort", onAbort), {
-        once: true,
-      });
-    }
+    this.#controller = new LinkedController(...(parent === undefined ? [] : [parent]));
   }
 
   get signal(): AbortSignal {
@@ -202,6 +196,11 @@ export class TaskGroup {
   /** Rejects as soon as a task fails. Never resolves before `close`. */
   get done(): Promise<void> {
     return this.#finished.promise;
+  }
+
+  /** Resolves when the group aborts, and rejects if a failed task is the reason. */
+  ended(): Promise<void> {
+    return firstOf([this.done, aborted(this.signal)]);
   }
 
   /** Starts a task. If it fails, the group aborts, unless the group had already aborted. */

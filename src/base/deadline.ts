@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "./clock.ts";
 import { SwarmError } from "./errors.ts";
+import { LinkedController } from "./linked-controller.ts";
 import { MS_PER_S } from "./units.ts";
 
 /** A signal that also aborts after a time. `done` must be called when the work has ended. */
@@ -19,11 +20,8 @@ export function startDeadline(
   limitMs: number,
   parent: AbortSignal,
 ): Deadline {
-  const controller = new AbortController();
+  const controller = new LinkedController(parent);
   let expired = false;
-  const onAbort = (): void => controller.abort(parent.reason);
-  if (parent.aborted) onAbort();
-  else parent.addEventListener("abort", onAbort, { once: true });
   const startTimer = (forMs: number): Timer =>
     clock.setTimer(what, forMs, () => {
       expired = true;
@@ -41,7 +39,7 @@ export function startDeadline(
     },
     done: () => {
       timer.cancel();
-      parent.removeEventListener("abort", onAbort);
+      controller.unlink();
     },
   };
 }

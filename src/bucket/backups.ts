@@ -1,4 +1,4 @@
-import { aborted, TaskGroup } from "../base/async.ts";
+import { TaskGroup } from "../base/async.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { BackupView } from "../model/answers/bucket-views.ts";
 import type { ReadDueTimes } from "../model/service/schedule.ts";
@@ -44,7 +44,7 @@ export class Backups {
       },
     } as const;
     group.start("backups", inner => onChanges(duty, this.#deps, inner));
-    await Promise.race([group.done, aborted(signal)]).finally(() => group.close());
+    await group.ended().finally(() => group.close());
   }
 
   async #step(group: TaskGroup): Promise<number | null> {

@@ -1,6 +1,8 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { type Deadline, startDeadline } from "../base/deadline.ts";
 import { isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import type { Logger } from "../base/logger.ts";
 import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import type { PeerInfo, RaftNode } from "../raft/ports.ts";
@@ -167,19 +169,18 @@ export class ForwardingClient implements ControlClient {
       return;
     }
     this.#mustAskWho(leader);
-    const ended = new AbortController();
-    const both = AbortSignal.any([signal, ended.signal]);
+    const ended = new LinkedController(signal);
     const lost = new SwarmError("not_leader", "the leader was lost while logs were being read");
-    this.#untilReplaced(leader, LOG_POLL_MS, both).then(
+    this.#untilReplaced(leader, LOG_POLL_MS, ended.signal).then(
       () => ended.abort(lost),
       // The logs have ended before.
       () => undefined,
     );
     try {
-      yield* transport.logs(leader, request, this.#from(both));
-      if (ended.signal.aborted) throw lost;
+      yield* transport.logs(leader, request, this.#from(ended.signal));
+      if (ended.signal.reason === lost) throw lost;
     } catch (error) {
-      throw ended.signal.aborted ? lost : error;
+      throw ended.signal.reason === lost ? lost : error;
     } finally {
       ended.abort();
     }
@@ -276,14 +277,13 @@ export class ForwardingClient implements ControlClient {
     ask: (signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const ended = new AbortController();
-    const both = AbortSignal.any([signal, ended.signal]);
+    const ended = new LinkedController(signal);
     const replaced = async (): Promise<never> => {
-      await this.#untilReplaced(leader, LEADER_POLL_MS, both);
+      await this.#untilReplaced(leader, LEADER_POLL_MS, ended.signal);
       throw new SwarmError("unknown_outcome", "the leader was lost before it answered");
     };
     try {
-      return await Promise.race([ask(both), replaced()]);
+      return await firstOf([ask(ended.signal), replaced()]);
     } finally {
       ended.abort();
     }

@@ -7,7 +7,7 @@ import type {
   RestoreRequest,
 } from "../api/ports.ts";
 import { newDeferred } from "../base/async.ts";
-import { timeoutSignal } from "../base/deadline.ts";
+import { timeoutSignal, withDeadline } from "../base/deadline.ts";
 import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { fetchCluster } from "../bucket/cluster-backup.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
@@ -266,17 +266,10 @@ export class Lifecycle implements NodeLifecycle {
         const state: NodeState = { format: 1, ...addresses, raftId, raftJoined: false, managers };
         await this.#files.begin(founding.certificate, state);
         const running = this.#start(state, "bootstrap", local);
-        const limit = AbortSignal.any([
-          signal,
-          timeoutSignal(this.#deps.clock, "forming the cluster", INIT_WAIT_MS),
-        ]);
         const { nodeId, clusterId } = this.#identity.current();
-        await foundCluster(
-          running,
-          founding,
-          { nodeId, clusterId, hostNetworks },
-          limit,
-          this.#deps,
+        const first = { nodeId, clusterId, hostNetworks };
+        await withDeadline(this.#deps.clock, "forming the cluster", INIT_WAIT_MS, signal, limit =>
+          foundCluster(running, founding, first, limit, this.#deps),
         );
         return nodeId;
       });
@@ -320,12 +313,10 @@ export class Lifecycle implements NodeLifecycle {
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }
-      const limit = AbortSignal.any([
-        signal,
-        timeoutSignal(this.#deps.clock, "leaving the cluster", LEAVE_WAIT_MS),
-      ]);
       try {
-        await running.node.endTasks(limit);
+        await withDeadline(this.#deps.clock, "leaving the cluster", LEAVE_WAIT_MS, signal, limit =>
+          running.node.endTasks(limit),
+        );
       } catch (error) {
         // The user has interrupted the command, so the node stays.
         if (!force || signal.aborted) throw error;

@@ -8,6 +8,7 @@ import { AuditLog } from "../api/audit/audit-log.ts";
 import { ApiServer } from "../api/server.ts";
 import { newDeferred } from "../base/async.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
 import { PRODUCT_VERSION } from "../base/version.ts";
 import { SwarmEventRelay } from "../control/event-relay.ts";
@@ -211,7 +212,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
       logger.info("ready", { socket: config.socket });
       await trimmer.start();
       await watchdog.start(process.env, process.pid);
-      const signal = await Promise.race([stopped.promise, lifecycle.failed]);
+      const signal = await firstOf([stopped.promise, lifecycle.failed]);
       logger.info("stopping", { signal });
     } finally {
       // The API still answers while leadership is handed over.

@@ -5,6 +5,7 @@ import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { startDeadline, withDeadline } from "../base/deadline.ts";
 import { SwarmError } from "../base/errors.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import {
   type ApiVersion,
   compareApiVersions,
@@ -91,9 +92,15 @@ export class DockerEngine {
     const never = new AbortController().signal;
     const deadline = startDeadline(this.#clock, nameOf(call), limitMs, never);
     // The stream listens to this signal for as long as it is open.
-    const either = AbortSignal.any([signal, deadline.signal]);
+    const either = new LinkedController(signal, deadline.signal);
     try {
-      return await this.#attempt(either, ({ prefix }) => this.#request(prefix, call, either));
+      const stream = await this.#attempt(either.signal, ({ prefix }) =>
+        this.#request(prefix, call, either.signal),
+      );
+      return stream.once("close", () => either.unlink());
+    } catch (error) {
+      either.unlink();
+      throw error;
     } finally {
       deadline.done();
     }

@@ -1,5 +1,7 @@
 import type { Clock } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
+import { firstOf } from "../base/first-of.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import { remembered } from "../base/lookups.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { StateStore, WatchEvent } from "../state/ports.ts";
@@ -68,9 +70,9 @@ export class Feed {
     const { store } = this.#deps;
     const watch = store.watch({ maxCommits: MAX_WAITING_COMMITS });
     const end = (): void => watch.close();
-    const both = AbortSignal.any([signal, this.#closed.signal]);
-    both.addEventListener("abort", end, { once: true });
-    if (both.aborted) end();
+    const both = new LinkedController(signal, this.#closed.signal);
+    both.signal.addEventListener("abort", end, { once: true });
+    if (both.signal.aborted) end();
     try {
       const isOther = cluster !== "" && cluster !== this.#cluster;
       const missed = since === null || isOther ? null : this.#since(since);
@@ -85,7 +87,7 @@ export class Feed {
         } else if (event.commit.index > index) yield this.#textOf(event.commit);
       }
     } finally {
-      both.removeEventListener("abort", end);
+      both.unlink();
       watch.close();
     }
   }
@@ -178,7 +180,7 @@ async function orNothing<T>(promise: Promise<T>, clock: Clock, waitMs: number): 
     cancel = () => timer.cancel();
   });
   try {
-    return await Promise.race([promise, passed]);
+    return await firstOf([promise, passed]);
   } finally {
     cancel();
   }

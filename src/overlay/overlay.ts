@@ -1,8 +1,9 @@
-import { TaskGroup } from "../base/async.ts";
+import { aborted, TaskGroup } from "../base/async.ts";
 import { type Clock, sleep, type Timer } from "../base/clock.ts";
 import type { Commands, LinePrograms } from "../base/commands.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
@@ -345,7 +346,7 @@ export class Overlay implements DataPath {
         this.#program(this.#table.networkIds());
         return this.programmed();
       });
-      await Promise.race([ready, sleep(clock, START_TIMEOUT_MS, this.#stop.signal)]);
+      await firstOf([ready, sleep(clock, START_TIMEOUT_MS, this.#stop.signal)]);
       this.#phase = "running";
       await this.#guard.update();
       this.#local.facts = { ...this.#local.facts, problem: await this.#listen() };
@@ -366,10 +367,7 @@ export class Overlay implements DataPath {
   async run(signal: AbortSignal): Promise<void> {
     const group = new TaskGroup(signal);
     if (this.problem === "") group.start("overlay audit", inner => this.#auditor.run(inner));
-    await new Promise<void>(done => {
-      if (group.signal.aborted) done();
-      group.signal.addEventListener("abort", () => done(), { once: true });
-    });
+    await aborted(group.signal);
     this.#stop.abort(new SwarmError("canceled", "shutting down"));
     this.#saveTimer?.cancel();
     this.#meshKeeper.close();

@@ -2,6 +2,7 @@ import { newDeferred, withSignal } from "../base/async.ts";
 import { Backoff, type BackoffOptions } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 
@@ -67,7 +68,7 @@ export class RetryingWorker {
    * Returns false if the last run failed.
    */
   async tried(): Promise<boolean> {
-    if (this.#error === "") await Promise.race([this.settled(), this.#failed.promise]);
+    if (this.#error === "") await firstOf([this.settled(), this.#failed.promise]);
     return this.#error === "";
   }
 

@@ -1,6 +1,7 @@
 import { withSignal } from "../base/async.ts";
 import { type Clock, sleep, type Timer } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import type { Logger } from "../base/logger.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
@@ -302,7 +303,7 @@ export class TaskNetworkAttachments {
     work: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
     const { clock, programs, meshKeeper } = this.#deps;
-    const over = new AbortController();
+    const over = new LinkedController(signal);
     const check = (): Timer =>
       clock.setTimer("network", READY_TIMEOUT_MS, () => {
         const problem = (encrypted && meshKeeper.problem) || programs.problems().get(id) || "";
@@ -313,8 +314,9 @@ export class TaskNetworkAttachments {
       });
     let timer = check();
     try {
-      await work(AbortSignal.any([signal, over.signal]));
+      await work(over.signal);
     } finally {
+      over.unlink();
       timer.cancel();
     }
   }

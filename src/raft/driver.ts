@@ -1,6 +1,7 @@
 import { aborted, type Deferred, newDeferred } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
 import { newMessage } from "./core/message.ts";
 import { isOnlyVoter } from "./core/only-voter.ts";
 import type { ConfState, Message, RaftCoreApi, RaftId, RaftStatus, Ready } from "./core/types.ts";
@@ -210,8 +211,8 @@ export class RaftDriver implements RaftNode {
     const pump = this.#pump();
     this.#wake();
     try {
-      await Promise.race([aborted(signal), this.#failed.promise]);
-      await Promise.race([this.#leaveOffice(), this.#failed.promise]);
+      await firstOf([aborted(signal), this.#failed.promise]);
+      await firstOf([this.#leaveOffice(), this.#failed.promise]);
     } catch (error) {
       this.#pending.rejectAll(unknownOutcome(errorMessage(error)));
       throw error;
@@ -229,7 +230,7 @@ export class RaftDriver implements RaftNode {
     if (this.#leadership.role !== "leader") return;
     const timeout = new AbortController();
     const drain = sleep(clock, SHUTDOWN_DRAIN_MS, timeout.signal).catch(() => undefined);
-    await Promise.race([this.#pending.drained(), drain]);
+    await firstOf([this.#pending.drained(), drain]);
     timeout.abort();
     if (this.#handover.bestSuccessor() === null) return;
     const limit = new AbortController();

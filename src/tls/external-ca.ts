@@ -3,6 +3,7 @@ import https from "node:https";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 import type { Clock } from "../base/clock.ts";
+import { startDeadline } from "../base/deadline.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { readBytes } from "../base/read-bytes.ts";
@@ -148,15 +149,14 @@ export class ExternalCa implements ExternalSigner {
   }
 
   async #inTime<T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const late = new AbortController();
-    const timer = this.#deps.clock.setTimer("external CA", REQUEST_TIMEOUT_MS, () => late.abort());
+    const late = startDeadline(this.#deps.clock, "external CA", REQUEST_TIMEOUT_MS, signal);
     try {
-      return await work(AbortSignal.any([signal, late.signal]));
+      return await work(late.signal);
     } catch (error) {
-      if (!late.signal.aborted || signal.aborted) throw error;
+      if (!late.expired || signal.aborted) throw error;
       throw new SwarmError("unavailable", `no answer within ${REQUEST_TIMEOUT_MS / MS_PER_S} s`);
     } finally {
-      timer.cancel();
+      late.done();
     }
   }
 

@@ -2,6 +2,8 @@ import { newDeferred } from "../base/async.ts";
 import { Backoff, type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { NodeRole } from "../model/state/rows.ts";
@@ -172,13 +174,12 @@ export class Renewer {
 
   /** Also ends at once if there was a call since the last sleep. */
   async #sleepOrWake(delayMs: number, signal: AbortSignal): Promise<void> {
-    const controller = new AbortController();
-    const limit = AbortSignal.any([signal, controller.signal]);
+    const limit = new LinkedController(signal);
     try {
-      await Promise.race([sleep(this.#deps.clock, delayMs, limit), this.#wake.promise]);
+      await firstOf([sleep(this.#deps.clock, delayMs, limit.signal), this.#wake.promise]);
     } finally {
       this.#wake = newDeferred();
-      controller.abort(new SwarmError("canceled", "woken"));
+      limit.abort(new SwarmError("canceled", "woken"));
     }
   }
 

@@ -1,6 +1,7 @@
-import { aborted, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
+import { newDeferred, TaskGroup, withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
 import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { FoundVolume } from "../model/node/volume-work.ts";
@@ -63,7 +64,7 @@ export class VolumeFinder {
     });
     try {
       for (const task of store.view.table("tasks").all()) this.#add(task, group);
-      await Promise.race([group.done, aborted(signal)]);
+      await group.ended();
     } finally {
       stop();
       await group.close();
@@ -141,7 +142,7 @@ export class VolumeFinder {
     const slow = newDeferred<void>();
     const timer = clock.setTimer("slow volume search", SLOW_MS, () => slow.resolve());
     try {
-      if (questions.size > 0) await withSignal(Promise.race([all.promise, slow.promise]), signal);
+      if (questions.size > 0) await withSignal(firstOf([all.promise, slow.promise]), signal);
       const late = [...questions].filter(([id]) => !answers.has(id));
       await this.#settle(ids, answers, signal);
       if (late.length === 0) return;

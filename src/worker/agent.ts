@@ -1,7 +1,8 @@
 import { setMaxListeners } from "node:events";
-import { aborted, type Deferred, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
+import { type Deferred, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { assert, errorMessage, SwarmError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
 import type {
   AgentPort,
   AssignedTask,
@@ -118,7 +119,7 @@ export class Agent implements AgentPort {
     group.start("engine watch", inner => this.#engine.run(inner));
     group.start("container audit", inner => this.#audit.run(inner));
     try {
-      await Promise.race([group.done, aborted(group.signal)]);
+      await group.ended();
     } finally {
       try {
         await group.close();
@@ -275,7 +276,7 @@ export class Agent implements AgentPort {
   /** A node may leave right after it has joined or started. */
   async #untilFirstListing(signal: AbortSignal): Promise<void> {
     const waited = sleep(this.#deps.clock, FIRST_LISTING_WAIT_MS, signal);
-    await Promise.race([this.#firstListing.promise, waited]);
+    await firstOf([this.#firstListing.promise, waited]);
     if (this.#started) return;
     throw new SwarmError(
       "unavailable",

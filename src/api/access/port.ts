@@ -4,7 +4,9 @@ import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import { groupBy } from "../../base/group-by.ts";
+import { LinkedController } from "../../base/linked-controller.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Right } from "../../model/access/person.ts";
 import { USE_STEP_MS } from "../../model/state/access-entries.ts";
@@ -86,11 +88,10 @@ export class PeoplePort {
         changed = newDeferred();
         await this.#follow(signal).catch((error: unknown) => this.#fail(errorMessage(error)));
         this.#recheck(signal);
-        const waiting = new AbortController();
-        const both = AbortSignal.any([signal, waiting.signal]);
+        const waiting = new LinkedController(signal);
         const pauseMs = this.#problem === "" ? SWEEP_MS : RETRY_MS;
-        const slept = sleep(clock, pauseMs, both).catch(() => undefined);
-        await Promise.race([changed.promise, slept]);
+        const slept = sleep(clock, pauseMs, waiting.signal).catch(() => undefined);
+        await firstOf([changed.promise, slept]);
         waiting.abort();
       }
     } finally {

@@ -1,5 +1,6 @@
 import { BoundedQueue } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { LinkedController } from "../../base/linked-controller.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
 import type { SwarmEvent, SwarmEventFeed } from "../../control/swarm-events.ts";
@@ -239,10 +240,9 @@ async function follow(
   const push = (text: string): void => {
     if (!queue.push(text)) queue.close();
   };
-  const ended = new AbortController();
-  const both = AbortSignal.any([signal, ended.signal]);
+  const ended = new LinkedController(signal);
   const end = (): void => queue.close();
-  both.addEventListener("abort", end, { once: true });
+  ended.signal.addEventListener("abort", end, { once: true });
   const stop = feed.subscribe(event => {
     if (matches(event, filters)) push(lineOf(event).text);
   });
@@ -253,9 +253,9 @@ async function follow(
     if (begun === null) return;
     const told = new Set(begun.local.map(({ text }) => text));
     reading = deps.engine
-      .lines(begun.url, both, async line => {
+      .lines(begun.url, ended.signal, async line => {
         if (!seesLine(exchange, line)) return;
-        const text = await deps.networks.eventLine(hideOwnMarks(line), both);
+        const text = await deps.networks.eventLine(hideOwnMarks(line), ended.signal);
         if (!told.has(text)) push(text);
       })
       .then(end, (error: unknown) => queue.close(error));

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import type { Clock } from "../../base/clock.ts";
 import { startDeadline } from "../../base/deadline.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { BEFORE_LABEL, PAUSE_LABEL } from "../../model/service/options/backup.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
@@ -138,7 +139,7 @@ async function startGuard(
     detached: true,
   });
   guard.stdin.on("error", () => undefined); // It has ended at the limit.
-  const isReady = await Promise.race([
+  const isReady = await firstOf([
     once(guard.stdout, "data").then(() => true),
     once(guard, "exit").then(() => false),
   ]);

@@ -4,6 +4,7 @@ import type { InitRequest } from "../../api/ports.ts";
 import type { Clock } from "../../base/clock.ts";
 import { startDeadline } from "../../base/deadline.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Rng } from "../../base/rng.ts";
 import { NS_PER_MS } from "../../base/units.ts";
@@ -97,7 +98,7 @@ export async function foundCluster(
   signal: AbortSignal,
   deps: FoundingDeps,
 ): Promise<void> {
-  const manager = await Promise.race([node.whenOpen(signal), failed]);
+  const manager = await firstOf([node.whenOpen(signal), failed]);
   await manager.raft.readBarrier(signal);
   const { advertiseAddr } = node.state;
   const founder = { ...first, certificatePem: certificate.certPem, advertiseAddr };

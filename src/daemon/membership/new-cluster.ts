@@ -1,6 +1,7 @@
 import type { InitRequest, RestoreRequest } from "../../api/ports.ts";
-import { timeoutSignal } from "../../base/deadline.ts";
+import { withDeadline } from "../../base/deadline.ts";
 import { SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import { PRODUCT_VERSION } from "../../base/version.ts";
 import { loadBackup, takeBackup } from "../../recovery/backup.ts";
 import type { NodeState, NodeStateFile } from "../disk/node-state.ts";
@@ -146,8 +147,9 @@ async function lead(
   { node, failed }: RunningNode,
   signal: AbortSignal,
 ): Promise<string> {
-  const limit = AbortSignal.any([signal, timeoutSignal(clock, "the first election", LEAD_WAIT_MS)]);
-  await Promise.race([node.whenManager(limit), failed]);
-  await node.manager?.raft.readBarrier(limit);
+  await withDeadline(clock, "the first election", LEAD_WAIT_MS, signal, async limit => {
+    await firstOf([node.whenManager(limit), failed]);
+    await node.manager?.raft.readBarrier(limit);
+  });
   return identity.current().nodeId;
 }

@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
-import { aborted, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
+import { newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { timeoutSignal } from "../../base/deadline.ts";
+import { timeoutSignal, withDeadline } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -198,7 +198,7 @@ export class ClusterNode {
     group.start("renewer", inner => this.#renewer.run(inner));
     group.start("manager", inner => this.#managerSide.run(inner, start));
     try {
-      await Promise.race([group.done, aborted(signal)]);
+      await group.ended();
     } catch (error) {
       this.#managerSide.fail(error);
       throw error;
@@ -322,11 +322,14 @@ export class ClusterNode {
   #onRemoved(signal: AbortSignal): void {
     this.#removed = true;
     this.#deps.logger.warn("this node was removed from the cluster; stopping its tasks");
-    const limit = AbortSignal.any([
+    const { clock } = this.#deps;
+    const stopped = withDeadline(
+      clock,
+      "stopping the tasks",
+      STOP_TASKS_TIMEOUT_MS,
       signal,
-      timeoutSignal(this.#deps.clock, "stopping the tasks", STOP_TASKS_TIMEOUT_MS),
-    ]);
-    const stopped = this.#worker?.stopTasks(limit) ?? Promise.resolve();
+      async limit => this.#worker?.stopTasks(limit),
+    );
     this.#tasksEnded = stopped.catch((error: unknown) => {
       this.#deps.logger.warn("could not stop every task", { error: errorMessage(error) });
     });

@@ -1,8 +1,9 @@
 import { dirname } from "node:path";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
-import { aborted, type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
+import { type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import { sleep } from "../../base/clock.ts";
 import { errorMessage, isDiskFull, SwarmError, toSwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import { isNodeRemoved } from "../../model/node/removed-node.ts";
@@ -195,7 +196,7 @@ export class ManagerSide {
       this.#serve(manager);
     });
     try {
-      await Promise.race([group.done, aborted(signal)]);
+      await group.ended();
     } finally {
       await group.close().finally(() => this.#serve(null));
     }
@@ -234,8 +235,8 @@ export class ManagerSide {
       });
       const demoted = this.#untilRole("worker", signal).then(() => null);
       const retired = admitted.promise.then(() => untilRetired(asking, group.signal));
-      const ended = [group.done.then(() => null), aborted(signal).then(() => null)];
-      return await Promise.race([...ended, demoted, retired]);
+      const ended = group.ended().then(() => null);
+      return await firstOf([ended, demoted, retired]);
     } finally {
       // This manager still answers while leadership is handed over.
       await group.close().finally(() => this.#serve(null));

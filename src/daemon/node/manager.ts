@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { aborted, TaskGroup } from "../../base/async.ts";
+import { TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
@@ -343,7 +343,7 @@ export class Manager {
       group.start("images", inner => keepCopies({ ...this.#deps, store: this.store }, inner));
     }
     try {
-      await Promise.race([group.done, aborted(signal)]);
+      await group.ended();
     } finally {
       stopListening();
       stopCommits();

@@ -1,7 +1,8 @@
 import { newDeferred } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { timeoutSignal } from "../../base/deadline.ts";
+import { startDeadline } from "../../base/deadline.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
 import { ClusterNode, type ClusterNodeDeps, type ClusterNodeOptions } from "./cluster-node.ts";
 
@@ -64,13 +65,15 @@ export class RunningNode {
     signal: AbortSignal,
     until: (limit: AbortSignal) => Promise<void>,
   ): Promise<boolean> {
-    const timeout = timeoutSignal(this.#clock, "the start", waitMs);
+    const deadline = startDeadline(this.#clock, "the start", waitMs, signal);
     try {
-      await Promise.race([until(AbortSignal.any([signal, timeout])), this.failed]);
+      await firstOf([until(deadline.signal), this.failed]);
       return true;
     } catch (error) {
-      if (!timeout.aborted) throw error;
+      if (!deadline.expired) throw error;
       return false;
+    } finally {
+      deadline.done();
     }
   }
 }

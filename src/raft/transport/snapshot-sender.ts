@@ -2,6 +2,7 @@ import { type ClientWritableStream, Metadata, status } from "@grpc/grpc-js";
 import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
 import { type Clock, sleep, type Timer } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { RaftClient, SnapshotChunk } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Message } from "../core/types.ts";
 import { crc32c } from "../storage/crc32c.ts";
@@ -179,6 +180,6 @@ class Transfer {
     });
     if (this.#call.write(chunk)) return;
     this.#drained = newDeferred();
-    await Promise.race([this.#drained.promise, this.#reply.promise]);
+    await firstOf([this.#drained.promise, this.#reply.promise]);
   }
 }

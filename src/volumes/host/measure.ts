@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { Logger } from "../../base/logger.ts";
 import { remembered } from "../../base/lookups.ts";
 import { Semaphore } from "../../base/semaphore.ts";
@@ -70,7 +71,7 @@ export class VolumeMeter {
         const content = await contentOf(volume);
         const isMeasured = content.obstacle === "" && waitMs > 0;
         const size = isMeasured
-          ? await Promise.race([this.#sizeOf(await dataFolderOf(volume)), late.promise])
+          ? await firstOf([this.#sizeOf(await dataFolderOf(volume)), late.promise])
           : null;
         return {
           name,

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, orNull, SwarmError } from "../../base/errors.ts";
+import { LinkedController } from "../../base/linked-controller.ts";
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
 import type { Engine } from "./folders.ts";
 
@@ -51,8 +52,8 @@ export async function watchUsers<T>(
   { engine, clock }: WatchDeps,
   outer: AbortSignal,
 ): Promise<T> {
-  const ended = new AbortController();
-  const signal = AbortSignal.any([outer, ended.signal]);
+  const ended = new LinkedController(outer);
+  const { signal } = ended;
   const since = (sinceMs ?? clock.nowMs()) / MS_PER_S;
   const ask = (
     until: { readonly until?: number },

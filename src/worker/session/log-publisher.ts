@@ -1,5 +1,6 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import { toSwarmError } from "../../base/errors.ts";
+import { LinkedController } from "../../base/linked-controller.ts";
 import type { AgentPort, LogSubscription } from "../../model/node/assignment.ts";
 import type { LogLine } from "../../rpc/gen/swarmd/v1/control.ts";
 import type { DispatcherClient, LogChunk } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
@@ -58,10 +59,10 @@ export class LogPublisher {
   }
 
   async #publish(subscription: LogSubscription, signal: AbortSignal): Promise<void> {
-    const ended = new AbortController();
+    const ended = new LinkedController(signal);
     const upstream = this.#client.publishLogs(() => ended.abort());
     upstream.on("error", () => ended.abort());
-    const both = AbortSignal.any([signal, ended.signal]);
+    const both = ended.signal;
     let problem = "";
     try {
       const lines = this.#agent.readLogs(subscription, both);
@@ -75,6 +76,7 @@ export class LogPublisher {
     }
     if (!both.aborted) upstream.write(lastChunk(subscription.id, problem));
     upstream.end();
+    ended.unlink();
     if (signal.aborted || !subscription.options.follow) this.#readers.delete(subscription.id);
   }
 }

@@ -2,6 +2,7 @@ import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep, type Timer } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { AgentPort, LogSubscription } from "../../model/node/assignment.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
@@ -142,7 +143,7 @@ export class ManagerSession {
     this.#answered = newDeferred();
     this.#sayHeartbeat(restarts);
     const waited = sleep(this.#deps.clock, ANSWER_WAIT_MS);
-    await Promise.race([this.#answered.promise, waited]);
+    await firstOf([this.#answered.promise, waited]);
   }
 
   /** Sends the description if it has changed. */
