@@ -144,7 +144,7 @@ export class Restic {
     ];
     await this.#must(["restore", "--no-lock", id, "--target", dirname(dir), ...flags]);
     if (!lstatSync(dir).isDirectory()) throw failure(`snapshot ${id} does not have a directory`);
-    const missing = paths.find(path => !lstatSync(join(dir, path), { throwIfNoEntry: false }));
+    const missing = paths.find(path => !hasEntry(dir, path));
     if (missing !== undefined)
       throw new SwarmError("not_found", `the backup has no file ${missing}`);
   }
@@ -244,4 +244,15 @@ export class Restic {
     const advice = isDiskFull(stderr) ? DISK_ADVICE : "";
     return failure(`restic: ${withoutKeys(said, { ...credentials, password })}${advice}`);
   }
+}
+
+/** Follows no link of the volume, because that may lead to the files of the host. */
+function hasEntry(dir: string, path: string): boolean {
+  let parent = dir;
+  for (const name of path.split("/").filter(one => one !== "" && one !== ".")) {
+    if (!lstatSync(parent).isDirectory()) return false;
+    parent = join(parent, name);
+    if (!lstatSync(parent, { throwIfNoEntry: false })) return false;
+  }
+  return true;
 }

@@ -195,7 +195,7 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   await t.rejects(backUp(), /does not have the bucket: mount it/);
   await open();
   sh(
-    'cd "$1"; chown 999:998 .; chmod 700 .; echo a >a; chown 7:8 a; chmod 4750 a; ln a b; ln -s /x c; mkfifo d',
+    'cd "$1"; chown 999:998 .; chmod 700 .; echo a >a; chown 7:8 a; chmod 4750 a; ln a b; ln -s /x c; ln -s / root; mkfifo d',
     source,
   );
   const described = sh(DESCRIBE_FILES, source);
@@ -220,6 +220,11 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
     await work.download({ ...part, paths: ["./a", "/c"] }, dir, signal);
     t.same(readdirSync(dir).sort(), ["a", "c"]);
     await t.rejects(work.download({ ...part, paths: ["*"] }, dir, signal), /has no file \*/);
+    await t.rejects(
+      work.download({ ...part, paths: ["root", "root/etc"] }, dir, signal),
+      { message: "the backup has no file root/etc" },
+      "a link does not lead to the files of the host",
+    );
   });
 
   await t.test(

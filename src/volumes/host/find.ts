@@ -4,6 +4,7 @@ import { type EngineVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type { FoundVolume } from "../../model/node/volume-work.ts";
 import { isLocalFileSystem } from "../../model/service/local-volumes.ts";
+import { Directory } from "../../worker/project-files/directory.ts";
 import { type Engine, listVolumes } from "./folders.ts";
 import { readMark } from "./marks.ts";
 
@@ -43,17 +44,24 @@ async function changedAt(volume: EngineVolume): Promise<number> {
 
 /** Returns the last change below the folder, breadth first; 0 if it is empty. */
 async function newestChange(dir: string): Promise<number> {
-  const folders = [dir];
+  const folders: string[] = [];
   let newestMs = 0;
   let left = ENTRIES_MAX;
-  for (const folder of folders) {
-    for await (const entry of await opendir(folder)) {
-      if (left === 0) return newestMs;
+  const read = async (path: string, prefix: string): Promise<void> => {
+    for await (const entry of await opendir(path)) {
+      if (left === 0) return;
       left -= 1;
-      const path = join(folder, entry.name);
-      newestMs = Math.max(newestMs, Math.floor((await lstat(path)).mtimeMs));
-      if (entry.isDirectory()) folders.push(path);
+      newestMs = Math.max(newestMs, Math.floor((await lstat(join(path, entry.name))).mtimeMs));
+      if (entry.isDirectory()) folders.push(prefix + entry.name);
     }
+  };
+  await read(dir, "");
+  for (const folder of folders) {
+    if (left === 0) break;
+    // The volume's own folder may be a link into the pool. Any other may have become a link by now.
+    await Directory.use(`${dir}/.`, root =>
+      root.below(folder, ({ path }) => read(path, `${folder}/`)),
+    );
   }
   return newestMs;
 }
