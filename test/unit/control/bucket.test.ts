@@ -294,3 +294,14 @@ t.test(
     t.same([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
   },
 );
+
+t.test("the list of backups is refused for a name that nobody knows", async t => {
+  const rig = await world();
+  t.equal(await refusal(rig, "volume.snapshots", { name: "removed" }), "done", "the bucket has it");
+  rig.bucket.snapshots = [];
+  t.same(await rig.client.call("volume.snapshots", { name: "data" }, never), []);
+  t.match(
+    await refusal(rig, "volume.snapshots", { name: "dtaa" }),
+    "no service has volume dtaa, and the bucket has no backup of it",
+  );
+});

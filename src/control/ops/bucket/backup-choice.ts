@@ -11,6 +11,7 @@ import { hasShrunk } from "../../../bucket/core/snapshots.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import { formatBytes } from "../../../model/service/resources.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import { namesInCluster } from "../../../volumes/core/listing.ts";
 import type { OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
 import { checkName } from "../volumes/volume-data.ts";
@@ -19,10 +20,7 @@ import { theBucket } from "./bucket.ts";
 /** Reads the bucket, and chooses the backups for a restore or an export. */
 
 /** The complete backups, the newest first. */
-export async function listBackups(
-  ctx: OperationContext,
-  { name }: { readonly name: string },
-): Promise<readonly ListedBackup[]> {
+async function backupsOf(ctx: OperationContext, name: string): Promise<readonly ListedBackup[]> {
   checkName(name);
   return ctx.catalog.list(theBucket(ctx.view), name, ctx.signal).catch((error: unknown) => {
     ctx.signal.throwIfAborted();
@@ -30,12 +28,23 @@ export async function listBackups(
   });
 }
 
+/** A name that neither the cluster nor the bucket knows is probably mistyped. */
+export async function listBackups(
+  ctx: OperationContext,
+  { name }: { readonly name: string },
+): Promise<readonly ListedBackup[]> {
+  const all = await backupsOf(ctx, name);
+  const isKnown = backupOf(ctx.view, name) !== undefined || namesInCluster(ctx.view).includes(name);
+  if (all.length > 0 || isKnown) return all;
+  return refuse(`no service has volume ${name}, and the bucket has no backup of it`);
+}
+
 async function historyOf(
   ctx: OperationContext,
   name: string,
   atMs: number | null,
 ): Promise<History> {
-  const all = await listBackups(ctx, { name });
+  const all = await backupsOf(ctx, name);
   const { schedule, pauseLimitMs } = backupPolicyOf(ctx.view, name);
   return { name, policy: `${schedule} ${pauseLimitMs}`, all, candidates: preferred(all, atMs) };
 }
