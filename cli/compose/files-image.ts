@@ -6,7 +6,7 @@ import { type Headers, pack } from "tar-stream";
 import { contentDigest } from "../../src/images/content.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import { FILES_PATH } from "../../src/model/service/options/project-files.ts";
-import { ACCESS_LABEL, markLabels } from "../../src/model/volumes/file-marks.ts";
+import { ACCESS_LABEL, traitLabels } from "../../src/model/volumes/file-traits.ts";
 import { type FileTree, SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
 import { CliError } from "../errors.ts";
 import type { FileSource } from "./core/sources.ts";
@@ -118,7 +118,7 @@ async function imageOf(
       }),
     );
   const image = `${source.name}@${digest}`;
-  return { image, bytes, leftOut, databases, labels: markLabels(all), tree, archive };
+  return { image, bytes, leftOut, databases, labels: traitLabels(all), tree, archive };
 }
 
 /** The Engine cannot create a mount point in a read-only mount. */

@@ -11,9 +11,9 @@ import {
 import { isAbsolute, join, posix, relative, resolve, sep } from "node:path";
 import { errnoOf } from "../../src/base/errors.ts";
 import { MB } from "../../src/base/units.ts";
-import type { FileMarks } from "../../src/model/node/file-entry.ts";
+import type { FileTraits } from "../../src/model/node/file-entry.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/project-files.ts";
-import { accessText } from "../../src/model/volumes/file-marks.ts";
+import { accessText } from "../../src/model/volumes/file-traits.ts";
 import { CliError } from "../errors.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
@@ -26,7 +26,7 @@ const PLACEHOLDERS = new Set([".gitkeep", ".gitignore", ".keep"]);
 /** In a layer of an image, such a name removes a file. */
 const WHITEOUT = ".wh.";
 
-export interface PathEntry extends FileMarks {
+export interface PathEntry extends FileTraits {
   /** Relative; empty for the mounted path itself. */
   readonly path: string;
   readonly kind: "file" | "directory" | "link";
@@ -250,14 +250,14 @@ class Listing implements PathContent {
     if (!this.#isVolume) return entry;
     const isExecutable = this.#tracked.get(path);
     const access = kind === "link" ? "" : accessOf(found, this.#project);
-    // `chmod -R 777` makes all files executable. The mark carries that, and the image stays the same.
+    // `chmod -R 777` makes all files executable. The trait carries that, and the image stays the same.
     const isOpen = kind === "file" && (found.mode & constants.S_IWOTH) !== 0;
     const mode = isOpen ? (isExecutable ? 0o755 : 0o644) : entry.mode;
-    const marks = {
+    const traits = {
       ...(isExecutable !== undefined && { isTracked: true }),
       ...(access && { access }),
     };
-    return { ...entry, mode, ...marks };
+    return { ...entry, mode, ...traits };
   }
 
   #add(entry: PathEntry): void {

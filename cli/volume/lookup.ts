@@ -13,7 +13,7 @@ export function usersText({ service, slot, data = "stateful", users = [] }: Volu
 }
 
 /** Whether tasks wait for the volume's node instead of starting without it. */
-export function isAwaited({ state, data = "stateful" }: Volume): boolean {
+export function tiesTasks({ state, data = "stateful" }: Volume): boolean {
   return state === "in use" && (data === "stateful" || data === "kept");
 }
 

@@ -2,7 +2,7 @@ import { canBeLeftBehind } from "../../src/model/answers/slot-views.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { isAwaited, usersText, type Volume, volumesOn } from "./lookup.ts";
+import { tiesTasks, usersText, type Volume, volumesOn } from "./lookup.ts";
 
 /** What the commands for nodes say about their volumes. */
 
@@ -19,7 +19,7 @@ export function leftBehindText(volume: Volume): string {
 /** Names the volumes for which tasks will wait, and those that they will leave. Returns the latter. */
 export async function tellDrain(context: CliContext, node: string): Promise<readonly Volume[]> {
   const volumes = await volumesOn(context.client(), node);
-  for (const volume of volumes.filter(isAwaited)) {
+  for (const volume of volumes.filter(tiesTasks)) {
     context.warn(`${usersText(volume)} will wait for this node, which has volume ${volume.name}`);
   }
   const behind = volumes.filter(canBeLeftBehind);
@@ -40,7 +40,7 @@ export async function confirmDrain(
 
 /** Throws if the host has data that services cannot run without. */
 export async function refuseKeptData(context: CliContext, node: string): Promise<void> {
-  const kept = (await volumesOn(context.client(), node)).filter(isAwaited);
+  const kept = (await volumesOn(context.client(), node)).filter(tiesTasks);
   if (kept.length === 0) return;
   const lines = kept.map(
     volume => `${volume.hostname} has volume ${volume.name} of ${usersText(volume)}`,

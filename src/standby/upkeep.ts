@@ -11,9 +11,9 @@ import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isUpdating } from "../orchestrator/core/update.ts";
 import { occupiesNode } from "../scheduler/core/node-info.ts";
-import { recordKept } from "../volumes/core/move-end.ts";
+import { asideName } from "../volumes/aside-name.ts";
+import { recordAside } from "../volumes/core/move-end.ts";
 import { lackOfRoom, obstacleNow } from "../volumes/core/move-plan.ts";
-import { keptName } from "../volumes/kept-name.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { isInQuestion } from "./core/arming.ts";
 import { lackOf } from "./core/places.ts";
@@ -187,15 +187,15 @@ export class Upkeep {
     if (nodeOf(view, fromId)?.status.state !== "ready" || isInUse || runs) return;
     const present = names.filter(name => recordOn(view, fromId, name) !== undefined);
     for (const name of present) {
-      const volume = { name, keptAs: keptName(name, atMs) };
-      await store.submit([recordKept(view, fromId, volume)], signal);
+      const volume = { name, keptAs: asideName(name, atMs) };
+      await store.submit([recordAside(view, fromId, volume)], signal);
       await this.#jobs.run(fromId, { action: "set-aside", ...volume }, signal);
     }
     const gone = present.flatMap((name): readonly Change[] => {
       const record = recordOn(view, fromId, name);
       return record && !isHome(record) ? [{ op: "delete", table: "volumes", id: record.id }] : [];
     });
-    const keptAs = present.map(name => keptName(name, atMs));
+    const keptAs = present.map(name => asideName(name, atMs));
     if (this.#row.failover?.atMs !== atMs) return;
     await store.submit(
       [...gone, patchOf("standbys", this.#row, { failover: { ...failover, keptAs } })],
@@ -221,9 +221,9 @@ export class Upkeep {
     signal: AbortSignal,
   ): Promise<void> {
     const { store, ids, logger } = this.#deps;
-    const volumes = row.names.map(name => ({ name, as: keptName(name, atMs) }));
+    const volumes = row.names.map(name => ({ name, as: asideName(name, atMs) }));
     const records = volumes.map(({ name, as }) =>
-      recordKept(store.view, nodeId, { name, keptAs: as }),
+      recordAside(store.view, nodeId, { name, keptAs: as }),
     );
     await store.submit(records, signal);
     const job = { stageId: ids.newId(), standbyId: row.id, round, volumes };

@@ -2,8 +2,8 @@ import { askAll } from "../model/node/ask.ts";
 import type { Change } from "../model/state/change.ts";
 import { inParts } from "../model/state/change.ts";
 import { onChanges } from "../state/on-changes.ts";
+import { nextInquiry, trustChanges } from "./core/inquiry.ts";
 import { dueMarks } from "./core/marks.ts";
-import { nextInquiry, verdicts } from "./core/verdict.ts";
 import type { VolumeFinderDeps } from "./finder.ts";
 
 /** A node that has not answered is asked again after this time. */
@@ -55,7 +55,7 @@ export class VolumeMarker {
         logger.info("a node did not say which volumes it has", { node, error });
         failed.add(node);
       }
-      await this.#submit(verdicts(store.view, { ...inquiry, homes }, answers), signal);
+      await this.#submit(trustChanges(store.view, { ...inquiry, homes }, answers), signal);
     }
     for (const id of inquiry.nodeIds) if (!failed.has(id)) this.#heard.add(id);
     return failed;

@@ -12,9 +12,9 @@ import { heldTasks, type MoveStep, patchMove } from "../orchestrator/core/move-p
 import { resticRepository } from "../recovery/repositories.ts";
 import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
-import { announceCopies, commitChanges, forgetChanges, recordKept } from "./core/move-end.ts";
+import { asideName } from "./aside-name.ts";
+import { announceCopies, commitChanges, forgetChanges, recordAside } from "./core/move-end.ts";
 import { isReplaceable } from "./core/move-plan.ts";
-import { keptName } from "./kept-name.ts";
 import { NodeJobs, type NodeJobsDeps } from "./node-jobs.ts";
 
 export interface MoverDeps extends Omit<NodeJobsDeps, "view"> {
@@ -230,13 +230,13 @@ export class MoveRun {
     const homeId = view.table("standbys").get(standbyId)?.homeId ?? "";
     const volumes = names.map((name, i) => {
       const copy = present.find(one => one.name === name && !one.isEmpty);
-      const keptAs = backups?.[i]?.keptAs ?? keptName(name, this.#deps.clock.nowMs());
+      const keptAs = backups?.[i]?.keptAs ?? asideName(name, this.#deps.clock.nowMs());
       const isOlder = copy !== undefined && isReplaceable(view, homeId, this.#toId, copy);
       return { name, keptAs, hasData: copy !== undefined, isOlder };
     });
     const kept = volumes.filter(({ hasData, isOlder }) => hasData && !isOlder);
     const records = (): readonly Change[] => [
-      ...kept.map(one => recordKept(view, this.#toId, one)),
+      ...kept.map(one => recordAside(view, this.#toId, one)),
       patchMove(this.#move, { phase: this.#move.phase }),
     ];
     await this.#write(records, signal);

@@ -5,7 +5,7 @@ import { givenName } from "../../../src/model/service/options/cluster-image.ts";
 import { FILES_TAG, filesOf } from "../../../src/model/service/options/project-files.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped, unscoped } from "../../../src/model/state/stack-names.ts";
-import { PATH_LABEL } from "../../../src/model/volumes/file-marks.ts";
+import { PATH_LABEL } from "../../../src/model/volumes/file-traits.ts";
 import { isAtOrBelow, isSameContent } from "../../../src/model/volumes/fill-plan.ts";
 import { repositoryName, uniqueName } from "./names.ts";
 

@@ -2,9 +2,9 @@ import {
   dataPathsLabel,
   dataPathsOf,
   KIND_LABEL,
-  markLabels,
   PATH_LABEL,
-} from "../../../src/model/volumes/file-marks.ts";
+  traitLabels,
+} from "../../../src/model/volumes/file-traits.ts";
 import { isAtOrBelow, SINGLE_FILE } from "../../../src/model/volumes/fill-plan.ts";
 import { byText, dictOf, listOf, textOf } from "../../compose-file/core/dict.ts";
 import { composeError } from "../../compose-file/core/errors.ts";
@@ -260,9 +260,9 @@ class Contents {
 
   #data(path: ProjectPath): ProjectPath {
     const facts = this.#inspect(path.path, [""], "follow");
-    const marks = markLabels([{ access: ("access" in facts && facts.access) || "" }]);
+    const traits = traitLabels([{ access: ("access" in facts && facts.access) || "" }]);
     const kind = path.subpath !== "" && facts.is === "file" && { [KIND_LABEL]: "file" };
-    return { ...path, is: "kept", source: null, labels: { ...path.labels, ...marks, ...kind } };
+    return { ...path, is: "kept", source: null, labels: { ...path.labels, ...traits, ...kind } };
   }
 
   /** The paths in the volume of a place that are data, now or since an earlier deployment. */

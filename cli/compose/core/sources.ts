@@ -67,7 +67,7 @@ export interface ReadyImage {
   readonly platforms: readonly PlatformSpec[];
   /** The paths of its VOLUME instructions. */
   readonly volumes: readonly string[];
-  /** For the mounts of files that fill a volume (`markLabels`). */
+  /** For the mounts of files that fill a volume (`traitLabels`). */
   readonly labels?: Readonly<Record<string, string>>;
 }
 

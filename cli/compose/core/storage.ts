@@ -5,7 +5,7 @@ import {
   ACCESS_LABEL,
   DATA_PATHS_LABEL,
   PATH_LABEL,
-} from "../../../src/model/volumes/file-marks.ts";
+} from "../../../src/model/volumes/file-traits.ts";
 import { type Dict, dictOf, listOf, textOf } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
 import {

@@ -15,7 +15,7 @@ export function manifestText({ sent, pending, ...rest }: FillManifest): string {
 /** Containers can write a manifest. Without a valid one, all files count as theirs. */
 export function readManifest(text: string): FillManifest {
   try {
-    // COMPAT(0.3): its manifests have no `data`, and no marks of entries.
+    // COMPAT(0.3): its manifests have no `data`, and no traits of entries.
     const { image, sent, pending, data = [], differences } = fieldsOf(JSON.parse(text));
     const entries = (list: unknown): [string, FileEntry | null][] =>
       (list as [unknown, unknown][]).map(([path, one]) => [

@@ -130,7 +130,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
       if (isPlaced && now === undefined && target.data.includes(path)) writes.set(path, asked);
       continue;
     }
-    const entry = withMarksOf(old, asked);
+    const entry = withTraitsOf(old, asked);
     const isCurrent = isSameContent(entry, now);
     const database = databaseOfJournal(path);
     const isStray = database !== null && present.has(database);
@@ -160,8 +160,8 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   };
 }
 
-/** A checkout that knows less, such as that of a CI job, takes no mark away. */
-function withMarksOf(old: FileEntry | undefined, entry: FileEntry): FileEntry {
+/** A checkout that knows less, such as that of a CI job, takes no trait away. */
+function withTraitsOf(old: FileEntry | undefined, entry: FileEntry): FileEntry {
   if (old?.kind !== entry.kind) return entry;
   const { access, isTracked } = old;
   return {

@@ -180,8 +180,8 @@ function isWrong({ view, answers }: Findings, row: SlotVolume): boolean {
   const found = foundOn(answers, nodeId, name);
   if (found !== undefined) return (found.isRemote === true) !== (state === "remote");
   // The disk may only be missing. So the node rejects the tasks, until the user gives up the data.
-  const isAwaited = view.table("services").get(serviceId)?.pendingDelete === false;
-  return isMissing(answers, row) && !(isAwaited && state === "home" && isKept(view, name));
+  const hasOwner = view.table("services").get(serviceId)?.pendingDelete === false;
+  return isMissing(answers, row) && !(hasOwner && state === "home" && isKept(view, name));
 }
 
 /** Records the copies of a volume that has no home yet. Empty ones count only if there is no other. */

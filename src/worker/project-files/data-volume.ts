@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { posix } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
-import type { Access } from "../../model/volumes/file-marks.ts";
+import type { Access } from "../../model/volumes/file-traits.ts";
 import { isAtOrBelow } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
 import type { Directory } from "./directory.ts";

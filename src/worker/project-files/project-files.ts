@@ -10,7 +10,7 @@ import type { Answerers } from "../../model/node/questions.ts";
 import { hasFeature, VOLUME_SUBPATH } from "../../model/service/engine-features.ts";
 import { FILES_LABEL, filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { accessOf, KIND_LABEL, marksOf, PATH_LABEL } from "../../model/volumes/file-marks.ts";
+import { accessOf, KIND_LABEL, PATH_LABEL, traitsOf } from "../../model/volumes/file-traits.ts";
 import { isAtOrBelow, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
 import { type ContainerCreateBody, containerConfig } from "../core/container-config.ts";
 import type { TaskWork } from "../core/task-work.ts";
@@ -172,7 +172,7 @@ export class ProjectFiles {
     if (volume === null || obstacleOf(volume) !== "") return;
     const [dir, path] = [await dataFolderOf(volume), subpathOf(mount)];
     const labels = mount.VolumeOptions?.Labels ?? {};
-    const access = accessOf(marksOf(labels, 1)[0]?.access);
+    const access = accessOf(traitsOf(labels, 1)[0]?.access);
     const user =
       labels[KIND_LABEL] === "file" ? await this.#reader.ownerOf(Image, User, signal) : null;
     const writer = async () => (mount.ReadOnly ? null : this.#reader.ownerOf(Image, User, signal));

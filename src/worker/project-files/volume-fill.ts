@@ -9,8 +9,8 @@ import {
   accessOf,
   DATA_PATHS_LABEL,
   dataPathsOf,
-  marksOf,
-} from "../../model/volumes/file-marks.ts";
+  traitsOf,
+} from "../../model/volumes/file-traits.ts";
 import {
   type FillManifest,
   type FillPlan,
@@ -105,8 +105,8 @@ export function fillVolume(dir: string, files: Filling): Promise<void> {
 
 /** The same image with other owners or other data is another version. */
 function versionOf({ image, labels }: Filling): string {
-  const marks = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
-  return marks.some(Boolean) ? `${image} ${hashOf(JSON.stringify(marks))}` : image;
+  const traits = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
+  return traits.some(Boolean) ? `${image} ${hashOf(JSON.stringify(traits))}` : image;
 }
 
 async function manifestFor(root: Directory, { isFile }: Filling): Promise<FillManifest> {
@@ -118,12 +118,12 @@ async function manifestFor(root: Directory, { isFile }: Filling): Promise<FillMa
 async function newFill(root: Directory, manifest: FillManifest, files: Filling): Promise<Fill> {
   const { isFile, labels } = files;
   const entries = [...(await files.tree())].sort(([a], [b]) => (a < b ? -1 : 1));
-  // The marks begin with those of the directory itself.
-  const marks = marksOf(labels, entries.length + (isFile ? 0 : 1));
-  const own = isFile ? {} : accessOf(marks[0]?.access);
+  // The traits begin with those of the directory itself.
+  const traits = traitsOf(labels, entries.length + (isFile ? 0 : 1));
+  const own = isFile ? {} : accessOf(traits[0]?.access);
   const tree = new Map(
     entries
-      .map(([path, entry], i) => [path, { ...entry, ...marks[isFile ? i : i + 1] }] as const)
+      .map(([path, entry], i) => [path, { ...entry, ...traits[isFile ? i : i + 1] }] as const)
       .filter(([path]) => !path.startsWith(OWN_PREFIX))
       .map(([path, entry]) => [path || SINGLE_FILE, entry]),
   );

@@ -10,7 +10,7 @@ import {
   type PathVolumeFacts,
   type PathVolumeQuestion,
 } from "../../model/node/path-volumes.ts";
-import { PATH_LABEL } from "../../model/volumes/file-marks.ts";
+import { PATH_LABEL } from "../../model/volumes/file-traits.ts";
 import { type FillManifest, sentSoFar } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
 import { hasMountedFile } from "./mounted-file.ts";

@@ -21,7 +21,7 @@ import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import type { Mount } from "../../../src/model/api/service-spec.ts";
 import { nameOnNode } from "../../../src/model/service/options/cluster-image.ts";
 import { FILES_LABEL, FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
-import { markLabels } from "../../../src/model/volumes/file-marks.ts";
+import { traitLabels } from "../../../src/model/volumes/file-traits.ts";
 import { MANIFEST } from "../../../src/model/volumes/fill-manifest.ts";
 import type { ContainerCreateBody } from "../../../src/worker/core/container-config.ts";
 import { ownerOf } from "../../../src/worker/core/file-owner.ts";
@@ -120,11 +120,11 @@ async function aNode(t: Test) {
       takeImage: async () => undefined,
     },
   );
-  const marks = new Map<string, Readonly<Record<string, string>>>();
+  const traits = new Map<string, Readonly<Record<string, string>>>();
   const imageOf = (entries: Entry[], isTracked = false): string => {
     const image = `shop_files:swarmd-files@sha384:${String(archives.size).padEnd(96, "a")}`;
     archives.set(nameOnNode(image), entries);
-    marks.set(image, markLabels(entries.map(() => ({ isTracked }))));
+    traits.set(image, traitLabels(entries.map(() => ({ isTracked }))));
     return image;
   };
   const workOf = (mount: Mount, User = "") => {
@@ -137,7 +137,7 @@ async function aNode(t: Test) {
         Type: "volume",
         Source: "v",
         Target: "/app",
-        VolumeOptions: { Labels: { a: "b", [FILES_LABEL]: image, ...marks.get(image) } },
+        VolumeOptions: { Labels: { a: "b", [FILES_LABEL]: image, ...traits.get(image) } },
       },
       user,
     );

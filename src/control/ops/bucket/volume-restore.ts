@@ -14,8 +14,8 @@ import { standbysOf } from "../../../model/volumes/standbys.ts";
 import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
+import { asideName } from "../../../volumes/aside-name.ts";
 import { lackOfRoom, MoveTargets, obstacleNow } from "../../../volumes/core/move-plan.ts";
-import { keptName } from "../../../volumes/kept-name.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import type { OperationContext } from "../../context.ts";
@@ -129,7 +129,7 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       nodeHostname(view, nodeId),
     );
     const backups = chosen.map(({ id, name, length }) => {
-      return { snapshot: id, ...(length && { length }), keptAs: keptName(name, nowMs) };
+      return { snapshot: id, ...(length && { length }), keptAs: asideName(name, nowMs) };
     });
     const row: MoveFields = {
       id: args.id,
@@ -151,7 +151,7 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       id: args.isPlan ? "" : row.id,
       to,
       volumes: chosen.map(one => {
-        return { ...one, keptAs: hasData(one.name) ? keptName(one.name, nowMs) : "" };
+        return { ...one, keptAs: hasData(one.name) ? asideName(one.name, nowMs) : "" };
       }),
       services,
       silentHosts: [...new Set(silentHosts)],

@@ -54,7 +54,7 @@ interface Copy extends FoundVolume {
 }
 
 /** @param answers - by node id, of those nodes of the inquiry that have answered. */
-export function verdicts(
+export function trustChanges(
   view: StateView,
   { homes, due, nodeIds, isOfAll }: Inquiry,
   answers: ReadonlyMap<string, { readonly volumes: readonly FoundVolume[] }>,
@@ -73,8 +73,8 @@ export function verdicts(
       const others = rivals.filter(({ nodeId }) => nodeId !== home.nodeId);
       if (due.has(home.id) && !isComplete) return [];
       const row = due.has(home.id)
-        ? firstVerdict(fields, byNode.get(home.nodeId), others)
-        : laterVerdict(fields, others, hostOfNewer(view, home) !== "");
+        ? firstTrust(fields, byNode.get(home.nodeId), others)
+        : laterTrust(fields, others, hostOfNewer(view, home) !== "");
       return row === null ? [] : [{ op: "update", table: "volumes", row, ifVersion: version }];
     });
   });
@@ -99,7 +99,7 @@ function laterData(others: readonly Copy[], since: number, atMs: number): Copy |
 }
 
 /** All nodes have answered. `own` is the copy on the home's node. */
-function firstVerdict(
+function firstTrust(
   { mark: recorded, ...home }: VolumeFields,
   own: Copy | undefined,
   others: readonly Copy[],
@@ -113,7 +113,7 @@ function firstVerdict(
 }
 
 /** Tasks may have written to the home meanwhile, or its node is away. Null if nothing changes. */
-function laterVerdict(
+function laterTrust(
   home: VolumeFields,
   others: readonly Copy[],
   knowsNewer: boolean,

@@ -1,4 +1,4 @@
-import type { FileMarks } from "../node/file-entry.ts";
+import type { FileTraits } from "../node/file-entry.ts";
 
 /**
  * What a mount says about the files of a project besides their content. It is in labels and not in the
@@ -55,7 +55,7 @@ function runsOf(text: string, count: number): readonly string[] {
 }
 
 /** The labels for the entries of an image, sorted by path. The first is the mounted path itself. */
-export function markLabels(entries: readonly FileMarks[]): Labels {
+export function traitLabels(entries: readonly FileTraits[]): Labels {
   const label = (key: string, values: readonly string[]): Labels =>
     values.some(Boolean) ? { [key]: runsText(values) } : {};
   const tracked = entries.map(({ isTracked }) => (isTracked ? "git" : ""));
@@ -63,8 +63,8 @@ export function markLabels(entries: readonly FileMarks[]): Labels {
   return { ...label(TRACKED_LABEL, tracked), ...label(ACCESS_LABEL, access) };
 }
 
-/** The reverse of `markLabels`, for an image with that many entries. */
-export function marksOf(labels: Labels, count: number): readonly FileMarks[] {
+/** The reverse of `traitLabels`, for an image with that many entries. */
+export function traitsOf(labels: Labels, count: number): readonly FileTraits[] {
   const tracked = runsOf(labels[TRACKED_LABEL] ?? "", count);
   const access = runsOf(labels[ACCESS_LABEL] ?? "", count);
   return Array.from({ length: count }, (_, i) => ({

@@ -1,8 +1,8 @@
 /** Docker's limit for names, less the suffix. */
 const NAME_CHARS = 230;
 
-/** The volume that keeps replaced data, such as `shop_db.before-20260102-150405`, in UTC. */
-export function keptName(name: string, atMs: number): string {
+/** The volume in which replaced data is set aside, such as `shop_db.before-20260102-150405`, in UTC. */
+export function asideName(name: string, atMs: number): string {
   const stamp = new Date(atMs).toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
   return `${name.slice(0, NAME_CHARS)}.before-${stamp}`;
 }
