@@ -309,12 +309,18 @@ export class Dispatcher {
   async #welcome(session: NodeSession, hello: Hello): Promise<void> {
     const { view } = this.#deps.store;
     const { nodeId } = session;
-    const { descriptionJson, addr, process } = hello;
+    const { descriptionJson, addr, process, via } = hello;
     const before = this.#sessions.get(nodeId)?.process ?? "";
     // COMPAT(0.1): release 0.1 does not name its processes.
     if (before !== "" && process !== "" && before !== process) await this.#refuseCopy(nodeId);
     session.process = process;
-    await this.#presence.arrived(session, descriptionJson, decodeAddr(addr)).catch(unlessReadOnly);
+    const relay = view
+      .table("members")
+      .unordered()
+      .find(member => member.addr === via);
+    const detour = relay && { detour: { leaderId: this.#self, viaId: relay.nodeId } };
+    const way = { addr: decodeAddr(addr), ...detour };
+    await this.#presence.arrived(session, descriptionJson, way).catch(unlessReadOnly);
     if (session.closed || this.#controller.signal.aborted) return;
     const older = this.#sessions.get(nodeId);
     if (older !== undefined) this.#end(older);

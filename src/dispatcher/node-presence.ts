@@ -123,12 +123,13 @@ export class NodePresence {
   async arrived(
     { nodeId, remoteIp }: Pick<NodeConnection, "nodeId" | "remoteIp">,
     descriptionJson: string,
-    addr: string,
+    way: Pick<Node["status"], "addr" | "detour">,
   ): Promise<void> {
     const description = decodeDescription(descriptionJson);
     const node = this.#memberNode(nodeId);
-    const status = { state: "ready", message: "", addr } as const;
-    const seenFrom = seenFromAfter(node, description, remoteIp);
+    const status = { state: "ready", message: "", ...way } as const;
+    // A relayed session comes from the relay's address.
+    const seenFrom = seenFromAfter(node, description, way.detour ? "" : remoteIp);
     const isSeen = isSameJson(node.seenFrom ?? [], seenFrom);
     const isKnown =
       isSeen &&
@@ -262,7 +263,11 @@ function isSameJson(a: unknown, b: unknown): boolean {
 
 function isSameStatus(a: Node["status"], b: Node["status"]): boolean {
   return (
-    a.state === b.state && a.message === b.message && a.addr === b.addr && a.restarts === b.restarts
+    a.state === b.state &&
+    a.message === b.message &&
+    a.addr === b.addr &&
+    a.restarts === b.restarts &&
+    isSameJson(a.detour, b.detour)
   );
 }
 

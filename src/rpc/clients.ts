@@ -90,6 +90,21 @@ export class RpcClients {
     return this.#open(formatHostPort(parseHostPort(addr)), expected, limits).client(clientClass);
   }
 
+  /** As `ownClient`, to the leader at `addr` through the manager at `via`. */
+  relayedClient<C extends Client>(
+    clientClass: ClientConstructor<C>,
+    { addr, via }: { readonly addr: string; readonly via: string },
+    limits: Partial<ClientLimits>,
+  ): C {
+    if (this.#closed) throw new SwarmError("unavailable", "this node is shutting down");
+    return this.#open(formatHostPort(parseHostPort(via)), {}, limits, addr).client(clientClass);
+  }
+
+  /** Resolves after a handshake with the manager at this address. */
+  async greet(addr: string): Promise<void> {
+    (await this.#connect(addr, {}, ALPN_HTTP)).destroy();
+  }
+
   /**
    * Opens a separate connection for plain bytes in both directions, which the other manager expects
    * (`RpcServer.onTunnel`). Each side can end its direction separately.
@@ -180,7 +195,12 @@ export class RpcClients {
     this.#closeChannels();
   }
 
-  #open(addr: string, expected: Expected, limits: Partial<ClientLimits> = {}): PeerChannel {
+  #open(
+    addr: string,
+    expected: Expected,
+    limits: Partial<ClientLimits> = {},
+    relayTo?: string,
+  ): PeerChannel {
     const { isLast } = this.#deps;
     const { nodeId } = expected;
     const identity = this.#deps.identity.current();
@@ -188,6 +208,7 @@ export class RpcClients {
     return new PeerChannel(
       {
         addr: isOwn ? reachableHere(this.#own.listenAddr) : addr,
+        relayTo,
         tls: {
           caPem: identity.caPem,
           own: identity,

@@ -1,7 +1,8 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
-import { ALPN_H2 } from "./listener.ts";
+import { ALPN_H2, ALPN_RELAY } from "./listener.ts";
+import { askForRelay } from "./relay.ts";
 import { TlsDialer, type TlsDialerDeps, type TlsDialerOptions } from "./tls-dialer.ts";
 
 export interface NodeCredentialsDeps extends TlsDialerDeps {
@@ -15,11 +16,23 @@ export interface NodeCredentialsDeps extends TlsDialerDeps {
  */
 export class NodeCredentials extends ChannelCredentials {
   readonly #dialer: TlsDialer;
+  readonly #relay: { readonly dialer: TlsDialer; readonly to: string } | undefined;
   readonly #deps: NodeCredentialsDeps;
 
-  constructor(options: Omit<TlsDialerOptions, "protocol">, deps: NodeCredentialsDeps) {
+  /** With `relayTo`, the manager at `addr` only connects to that address. */
+  constructor(
+    {
+      relayTo: to,
+      ...options
+    }: Omit<TlsDialerOptions, "protocol"> & { readonly relayTo?: string | undefined },
+    deps: NodeCredentialsDeps,
+  ) {
     super();
     this.#dialer = new TlsDialer({ ...options, protocol: ALPN_H2 }, deps);
+    this.#relay =
+      to === undefined
+        ? to
+        : { dialer: new TlsDialer({ ...options, protocol: ALPN_RELAY }, deps), to };
     this.#deps = deps;
   }
 
@@ -38,13 +51,23 @@ export class NodeCredentials extends ChannelCredentials {
       waitForReady: async () => void (await this.#dialer.reach()).destroy(),
       connect: socket => this.#secure(socket),
       getCallCredentials: () => CallCredentials.createEmpty(),
-      destroy: () => this.#dialer.giveUp(),
+      destroy: () => {
+        this.#dialer.giveUp();
+        this.#relay?.dialer.giveUp();
+      },
     };
   }
 
   async #secure(tcp: Socket): Promise<experimental.SecureConnectResult> {
-    const socket = await this.#dialer.secure(tcp);
+    const socket = await this.#dialer.secure(await this.#relayed(tcp));
     this.#deps.onSocket(socket);
     return { socket, secure: true };
+  }
+
+  async #relayed(tcp: Socket): Promise<Socket> {
+    if (this.#relay === undefined) return tcp;
+    const outer = await this.#relay.dialer.secure(tcp);
+    await askForRelay(outer, this.#relay.to);
+    return outer;
   }
 }

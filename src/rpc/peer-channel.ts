@@ -76,6 +76,8 @@ export interface TlsMaterial {
 export interface PeerChannelOptions {
   /** host:port. */
   readonly addr: string;
+  /** The manager at `addr` only connects to this address. */
+  readonly relayTo?: string | undefined;
   readonly tls: ChannelTls;
   readonly limits: ClientLimits;
 }
@@ -113,6 +115,7 @@ export class PeerChannel {
     this.#credentials = new NodeCredentials(
       {
         addr,
+        relayTo: options.relayTo,
         secureContext: options.tls.context ?? secureContextOf(options.tls),
         verifyChain: options.tls.caPem !== null,
         verifyPeer: options.tls.verifyPeer,

@@ -20,9 +20,11 @@ import type { CallContext, CallScope, GrpcCall } from "./call.ts";
 import { hasWrongDates } from "./connect-errors.ts";
 import { type Handlers, isHandler, toGrpcHandler } from "./handlers.ts";
 import { RPC_LIMITS, type RpcLimits } from "./limits.ts";
-import { ALPN_H2, ALPN_HTTP, ALPN_TUNNEL, TlsListener } from "./listener.ts";
+import { ALPN_H2, ALPN_HTTP, ALPN_RELAY, ALPN_TUNNEL, TlsListener } from "./listener.ts";
 import type { Access, IdentitySource, PeerIdentity } from "./ports.ts";
 import { isBug, toGrpcStatus } from "./status.ts";
+
+const PLAIN_PROTOCOLS = [ALPN_TUNNEL, ALPN_HTTP, ALPN_RELAY];
 
 export interface RpcServerOptions {
   /** host:port of the server. Port 0 chooses a free one. */
@@ -165,6 +167,11 @@ export class RpcServer {
     this.#plainHandlers.set(ALPN_HTTP, handler);
   }
 
+  /** Does the same for connections that want to reach the leader (`RpcClients.relayedClient`). */
+  onRelay(handler: PlainHandler): void {
+    this.#plainHandlers.set(ALPN_RELAY, handler);
+  }
+
   /**
    * Opens the port. Rejects with failed_precondition if it is in use. Then it can be tried again.
    */
@@ -173,7 +180,7 @@ export class RpcServer {
     const { listenAddr } = this.#options;
     const addr = typeof listenAddr === "string" ? parseHostPort(listenAddr) : listenAddr;
     const listener = new TlsListener(
-      { addr, limits: this.#limits, protocols: [ALPN_H2, ALPN_TUNNEL, ALPN_HTTP] },
+      { addr, limits: this.#limits, protocols: [ALPN_H2, ...PLAIN_PROTOCOLS] },
       {
         credentials: this.#deps.identity,
         clock: this.#deps.clock,
@@ -309,7 +316,7 @@ export class RpcServer {
   #serve(connection: Connection, protocol: string): void {
     const { socket } = connection;
     this.#connections.add(connection);
-    if (protocol === ALPN_TUNNEL || protocol === ALPN_HTTP) {
+    if (PLAIN_PROTOCOLS.includes(protocol)) {
       this.#onPlain(connection, this.#plainHandlers.get(protocol));
       return;
     }

@@ -33,7 +33,7 @@ export async function loseDatabaseHost(stage: Stage): Promise<readonly string[]>
     firstMs ||= performance.now();
     const format = ["--format", "{{.Node}} {{.Standby}}"];
     const line = await m1.swarmd(["volume", "ls", ...format]);
-    const armed = /^(\w+) (\w+), (\d+) s behind$/m.exec(line);
+    const armed = /^(\w+) (\w+), (\d+) s behind, verified /m.exec(line);
     // Its first copy may be older than all orders.
     return (Number(armed?.[3]) + 2) * MS_PER_S < performance.now() - firstMs ? armed : null;
   });

@@ -12,7 +12,7 @@ import { type HostId, Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import type { SimProcess } from "./process.ts";
 import { withRelay } from "./relay.ts";
-import { SessionLink } from "./session-link.ts";
+import { SessionLink, type SessionTarget } from "./session-link.ts";
 import { Reports } from "./silences.ts";
 import { Trace } from "./trace.ts";
 import { SimTransport } from "./transport.ts";
@@ -213,16 +213,22 @@ export class Cluster {
     worker: Pick<WorkerHost, "id" | "nodeId">,
     process: SimProcess,
     addr: string,
+    viaAddr?: string,
   ): ReturnType<typeof SessionLink.client> {
+    const at = (wanted: string): SessionTarget | null => {
+      const host = this.managers.find(other => other.addr === wanted);
+      const manager = host?.manager ?? null;
+      return host === undefined || manager === null ? null : { hostId: host.id, manager };
+    };
     return SessionLink.client(
       { nodeId: worker.nodeId, hostId: worker.id },
       {
         process,
         network: this.network,
         target: () => {
-          const host = this.managers.find(other => other.addr === addr);
-          const manager = host?.manager ?? null;
-          return host === undefined || manager === null ? null : { hostId: host.id, manager };
+          if (viaAddr === undefined) return at(addr);
+          const [target, via] = [at(addr), at(viaAddr)];
+          return target && via?.manager.leaderAddr === addr ? { ...target, via } : null;
         },
       },
     );

@@ -17,6 +17,8 @@ type Listener = (value: never) => void;
 export interface SessionTarget {
   readonly hostId: HostId;
   readonly manager: SimManager;
+  /** The manager that relays the connection. */
+  readonly via?: Omit<SessionTarget, "via">;
 }
 
 export interface SessionLinkOptions {
@@ -124,20 +126,25 @@ export class SessionLink {
     const target = this.#target;
     if (target === null) return;
     const { hostId, manager } = target;
-    const broken = (): void => this.#break();
-    this.#deps.network.segment(
-      this.#options.hostId,
-      hostId,
-      () => manager.process.deliver(fn),
-      broken,
-    );
+    this.#send(this.#options.hostId, hostId, () => manager.process.deliver(fn));
   }
 
   #toClient(event: string, value: ManagerMessage | unknown): void {
     const target = this.#target;
     if (target === null) return;
     const deliver = (): void => this.#deps.process.deliver(() => this.#emit(event, value));
-    this.#deps.network.segment(target.hostId, this.#options.hostId, deliver, () => this.#break());
+    this.#send(target.hostId, this.#options.hostId, deliver);
+  }
+
+  #send(from: HostId, to: HostId, deliver: () => void): void {
+    const { network } = this.#deps;
+    const broken = (): void => this.#break();
+    const via = this.#target?.via;
+    if (via === undefined) network.segment(from, to, deliver, broken);
+    else {
+      const passOn = (): void => network.segment(via.hostId, to, deliver, broken);
+      network.segment(from, via.hostId, () => via.manager.process.deliver(passOn), broken);
+    }
   }
 
   #emit(event: string, value: unknown): void {

@@ -47,6 +47,7 @@ import { GroupService } from "../../rpc/gen/swarmd/v1/group.ts";
 import { MembershipService } from "../../rpc/gen/swarmd/v1/membership.ts";
 import { RaftClient, RaftService } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { IdentitySource } from "../../rpc/ports.ts";
+import { relay } from "../../rpc/relay.ts";
 import { peerOf, RpcServer } from "../../rpc/server.ts";
 import { ReplicatedStore } from "../../state/store.ts";
 import { CA_ACCESS, CaServer, caHandlers } from "../../tls/ca-service.ts";
@@ -232,6 +233,7 @@ export class Manager {
     const sessions = dispatcherHandlers({ dispatcher, leaderAddr });
     server.addService(DispatcherService, sessions, DISPATCHER_ACCESS);
     server.onTunnel((socket, peer) => void this.tunnels.accept(socket, peer.nodeId));
+    server.onRelay(socket => void relay(socket, { leaderAddr, clock, logger }));
     const giver = new ImageGiver({
       store: deps.images.store,
       mayTake: (image, to) => mayTake(view, image, to),

@@ -230,6 +230,10 @@ export class WorkerSide {
         }),
         // The session survives a renewal of the certificate. A shared connection does not.
         dial: addr => deps.clients.ownClient(DispatcherClient, addr, {}, SESSION_LIMITS),
+        detours: {
+          dial: route => deps.clients.relayedClient(DispatcherClient, route, SESSION_LIMITS),
+          greet: addr => deps.clients.greet(addr),
+        },
         toError: error => toSessionError(error),
         managers: deps.managers,
         onManagers: deps.onManagers,

@@ -137,6 +137,8 @@ export interface Node extends RowMeta {
     readonly addr: string;
     /** Its daemon ended in order to start again. Gone when it is back. */
     readonly restarts?: true;
+    /** It cannot reach that leader, so another manager relays its session. Both are node ids. */
+    readonly detour?: { readonly leaderId: string; readonly viaId: string };
     /** When the node went down. Read it with `downSinceMs`. */
     readonly downSinceMs?: number;
   };

@@ -1,7 +1,7 @@
 import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
 import { Backoff, type BackoffOptions, backoffMs } from "../../base/backoff.ts";
 import { sleep } from "../../base/clock.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { type Rng, randomInt } from "../../base/rng.ts";
 import { isNodeCopied } from "../../model/node/copied-node.ts";
 import { isNodeRemoved } from "../../model/node/removed-node.ts";
@@ -23,6 +23,21 @@ export const SESSION_LIMITS = {
   handshakeTimeoutMs: WELCOME_TIMEOUT.maxMs,
 } as const;
 const RECONNECT = { baseMs: 100, maxMs: 2_000 };
+/** How often a node on a detour tries the direct way. */
+const DIRECT_EVERY_MS = 5_000;
+
+/** The way to a manager. */
+interface Route {
+  readonly addr: string;
+  /** The manager that relays the connection, if any. */
+  readonly via?: string;
+}
+
+export interface Detours {
+  readonly dial: (route: Required<Route>) => DispatcherClient;
+  /** Rejects unless the manager answers on the direct way. */
+  readonly greet: (addr: string) => Promise<void>;
+}
 
 export interface SessionOptions {
   readonly nodeId: string;
@@ -35,6 +50,8 @@ export interface SessionOptions {
 export interface SessionDeps extends Omit<ManagerSessionDeps, "client" | "onWelcome"> {
   /** Opens a client on its own authenticated connection. The session closes it. */
   readonly dial: (addr: string) => DispatcherClient;
+  /** Absent: a node that cannot reach the leader has no session. */
+  readonly detours?: Detours;
   /** Known managers, best first; never empty on a node that has joined. */
   readonly managers: () => readonly string[];
   /** The cluster has removed this node. */
@@ -43,7 +60,7 @@ export interface SessionDeps extends Omit<ManagerSessionDeps, "client" | "onWelc
 }
 
 /** How a session ended: where to connect next, and how far to spread the nodes. */
-type SessionEnd = Pick<ManagerSession, "redirectedTo" | "spreadMs" | "wasSilent">;
+type SessionEnd = Pick<ManagerSession, "redirectedTo" | "spreadMs" | "wasSilent" | "wasHeard">;
 
 /**
  * Keeps a session with the leader: it follows redirects, sends heartbeats, repeats states until
@@ -53,7 +70,10 @@ type SessionEnd = Pick<ManagerSession, "redirectedTo" | "spreadMs" | "wasSilent"
 export class SessionClient {
   readonly #options: SessionOptions;
   readonly #deps: SessionDeps;
-  #leaderHint = "";
+  /** Where another manager has sent this node. */
+  #leaderHint: Route | null = null;
+  /** That manager. */
+  #guide = "";
   #connectedTo = "";
   /** The manager of the last session. */
   #lost = "";
@@ -119,25 +139,26 @@ export class SessionClient {
         await withSignal(this.#left.promise, signal).catch(() => undefined);
         continue;
       }
-      const addr = this.#nextAddr(attempt);
-      attempt += 1;
-      const outcome = await this.#serve(addr, welcomeTimeoutMs(silences), signal, () => {
+      const route = this.#leaderHint ?? { addr: this.#nextAddr(attempt) };
+      if (route.via === undefined) attempt += 1;
+      const outcome = await this.#serve(route, welcomeTimeoutMs(silences), signal, () => {
         attempt = 0;
         silences = 0;
         backoff.reset();
       });
       if (outcome === "over") break;
-      const { redirectedTo, spreadMs, wasSilent } = outcome;
+      const { spreadMs, wasSilent } = outcome;
       if (this.#connectedTo !== "") this.#lost = this.#connectedTo;
       else if (wasSilent) silences += 1;
       this.#connectedTo = "";
       this.#deps.outbox.requeue();
-      const redirected = redirectedTo !== "" && redirectedTo !== addr;
-      this.#leaderHint = redirected ? redirectedTo : "";
+      const next = this.#routeAfter(route, outcome);
+      this.#leaderHint = next;
+      this.#guide = route.addr;
       // All nodes lose a dead leader at the same moment. So they wait for different times before
       // they connect to the next one.
       const apartMs = randomInt(rng, spreadMs + 1);
-      const pauseMs = redirected && attempt <= 2 ? 0 : backoff.nextMs();
+      const pauseMs = next !== null && (attempt <= 2 || next.via) ? 0 : backoff.nextMs();
       const waitMs = Math.max(apartMs, pauseMs);
       if (waitMs > 0) await sleep(clock, waitMs, signal).catch(() => undefined);
     }
@@ -159,18 +180,49 @@ export class SessionClient {
     return this.#leader().leases.release(taskId);
   }
 
+  /** Null if no leader is known. One that others hear and this node does not gets a try through them. */
+  #routeAfter(route: Route, { redirectedTo, wasHeard }: SessionEnd): Route | null {
+    const { addr, via } = route;
+    const isNew = redirectedTo !== addr || via !== undefined;
+    if (redirectedTo !== "" && isNew) return { addr: redirectedTo };
+    const { detours, managers } = this.#deps;
+    if (wasHeard || via !== undefined || route !== this.#leaderHint || !detours) return null;
+    const relay = [this.#guide, ...managers()].find(
+      one => ![addr, this.#options.addr].includes(one),
+    );
+    return relay === undefined ? null : { addr, via: relay };
+  }
+
+  /** Ends a relayed session as soon as the direct way works again. */
+  async #awaitDirectWay(session: ManagerSession, addr: string, signal: AbortSignal): Promise<void> {
+    const { clock, detours, logger } = this.#deps;
+    while (!signal.aborted) {
+      try {
+        await sleep(clock, DIRECT_EVERY_MS, signal);
+        await detours?.greet(addr);
+        session.redirectedTo = addr;
+        return session.end();
+      } catch (error) {
+        logger.debug("the session stays relayed", { manager: addr, error: errorMessage(error) });
+      }
+    }
+  }
+
   /** Runs one session. Returns "over" if there must be no further one. */
   async #serve(
-    addr: string,
+    route: Route,
     welcomeMs: number,
     signal: AbortSignal,
     onOpen: () => void,
   ): Promise<"over" | SessionEnd> {
     const { toError, logger } = this.#deps;
+    const { addr, via } = route;
+    const ended = new AbortController();
     let session: ManagerSession | null = null;
     try {
-      session = this.#newSession(addr, welcomeMs, onOpen);
+      session = this.#newSession(route, welcomeMs, onOpen);
       this.#session = session;
+      if (via !== undefined) void this.#awaitDirectWay(session, addr, ended.signal);
       await session.run(signal);
       return session;
     } catch (error) {
@@ -182,8 +234,10 @@ export class SessionClient {
         this.#deps.onRemoved();
         return "over";
       }
-      const { spreadMs = 0, wasSilent = false } = session ?? {};
-      return { redirectedTo: "", spreadMs, wasSilent };
+      const { spreadMs = 0, wasSilent = false, wasHeard = false } = session ?? {};
+      return { redirectedTo: "", spreadMs, wasSilent, wasHeard };
+    } finally {
+      ended.abort();
     }
   }
 
@@ -192,18 +246,19 @@ export class SessionClient {
     this.problem = message;
   }
 
-  #newSession(addr: string, welcomeMs: number, onOpen: () => void): ManagerSession {
-    const { dial, logger } = this.#deps;
+  #newSession({ addr, via }: Route, welcomeMs: number, onOpen: () => void): ManagerSession {
+    const { dial, detours, logger } = this.#deps;
     const onWelcome = (): void => {
       this.#connectedTo = addr;
       this.problem = "";
       this.#opened.resolve();
       onOpen();
-      logger.info("session open", { manager: addr });
+      logger.info("session open", { manager: addr, ...(via && { via }) });
     };
     const { addr: own, process = "" } = this.#options;
-    const options = { manager: addr, addr: own, process, welcomeMs };
-    return new ManagerSession(options, { ...this.#deps, client: dial(addr), onWelcome });
+    const options = { manager: addr, via, addr: own, process, welcomeMs };
+    const client = via && detours ? detours.dial({ addr, via }) : dial(addr);
+    return new ManagerSession(options, { ...this.#deps, client, onWelcome });
   }
 
   #leader(): ManagerSession {
@@ -212,7 +267,6 @@ export class SessionClient {
   }
 
   #nextAddr(attempt: number): string {
-    if (this.#leaderHint !== "") return this.#leaderHint;
     const addrs = this.#deps.managers();
     if (addrs.length === 0) throw new SwarmError("failed_precondition", "no manager is known");
     // The first manager was the leader when this node heard of it last. All nodes lose a dead

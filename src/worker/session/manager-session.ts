@@ -33,6 +33,8 @@ type Stream = ClientDuplexStream<NodeMessage, ManagerMessage>;
 
 export interface ManagerSessionOptions {
   readonly manager: string;
+  /** The manager that relays the session, if any. */
+  readonly via?: string | undefined;
   /** This node's cluster address, for display. */
   readonly addr: string;
   /** Random, the same in all sessions of this process. */
@@ -77,6 +79,8 @@ export class ManagerSession {
   /** The description that the manager has. */
   #description = "";
   redirectedTo = "";
+  /** A message has arrived. */
+  wasHeard = false;
   /** The session ended because the manager was silent. */
   wasSilent = false;
   /** Nodes spread over this time what all of them would do at once. */
@@ -118,8 +122,8 @@ export class ManagerSession {
       const descriptionJson = JSON.stringify(await this.#deps.agent.describe());
       this.#description = descriptionJson;
       this.#expectWithin(this.#silenceMs);
-      const { addr, process } = this.#options;
-      stream.write({ body: { $case: "hello", value: { descriptionJson, addr, process } } });
+      const { addr, process, via } = this.#options;
+      stream.write({ body: { $case: "hello", value: { descriptionJson, addr, process, via } } });
       await this.#ended.promise;
     } finally {
       signal.removeEventListener("abort", onAbort);
@@ -167,6 +171,7 @@ export class ManagerSession {
   #onMessage(message: ManagerMessage): void {
     const body = message.body;
     if (body === undefined) return;
+    this.wasHeard = true;
     this.#expectWithin(this.#silenceMs);
     switch (body.$case) {
       case "welcome":

@@ -1,6 +1,7 @@
 import type { Mutant } from "./catalog.ts";
 
 const ARMING = "src/standby/core/arming.ts";
+const EVIDENCE = "src/standby/core/evidence.ts";
 const GATES = "src/standby/host/gates.ts";
 const LEASE = "src/standby/lease.ts";
 
@@ -83,5 +84,29 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
     what: "a daemon that stops in order leaves its gates limited",
     foundBy: 15,
     edits: [{ file: GATES, from: "one.askedAtMs < sinceMs", to: "true" }],
+  },
+  {
+    name: "trust-after-power-cut",
+    what: "a copy still counts as verified after a power cut of its host",
+    foundBy: 1,
+    edits: [{ file: EVIDENCE, from: "before.chain?.epochs === epochs", to: "before.chain" }],
+  },
+  {
+    name: "arm-unverified",
+    what: "a copy is armed although it is not verified",
+    foundBy: 1,
+    edits: [{ file: ARMING, from: 'row.copy ? doubtAboutCopy(row.copy) : ""', to: '""' }],
+  },
+  {
+    name: "arm-without-image",
+    what: "a standby is armed although it lacks the image",
+    foundBy: 1,
+    edits: [{ file: "src/standby/rounds.ts", from: "copy, lack }", to: 'copy, lack: "" }' }],
+  },
+  {
+    name: "no-detour",
+    what: "a node that cannot reach the leader tries no other way",
+    foundBy: 1,
+    edits: [{ file: "src/worker/session/client.ts", from: "relay === undefined ?", to: "true ?" }],
   },
 ];

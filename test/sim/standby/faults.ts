@@ -56,6 +56,16 @@ export const FAULTS = {
   deaf: cutOff(true, false),
   mute: cutOff(false, true),
   "some-links": cutOff(true, true, 0.5),
+  // To the leader, or from the leader to any other manager. In one direction or in both.
+  "one-link": ({ host }, { cluster: { managers, network, leader }, chance }) => {
+    const { id } =
+      leader && leader !== host ? leader : chance.pick(managers.filter(one => one !== host));
+    const directions = chance.pick([[true], [false], [true, false]]);
+    const cuts = directions.map(isOut =>
+      isOut ? network.cut(host.id, id) : network.cut(id, host.id),
+    );
+    return () => cuts.map(undo => undo());
+  },
   "slow-link": ({ host }, { cluster: { managers, network }, chance }) =>
     network.slow(chance.pick(managers).id, host.id, chance.logUniform(200, 10_000)),
   "slow-disk": ({ disk }, { chance }) => {

@@ -38,6 +38,8 @@ const HARMLESS: readonly Single[] = [
   ["slow-disk", "standby", 90_000],
   ["slow-disk", "home", 90_000],
   ["clock-jump", "leader", 60_000],
+  ["one-link", "home", 120_000],
+  ["one-link", "standby", 120_000],
   ["task-exit", "home", 0],
   ["move", "home", 0],
 ];

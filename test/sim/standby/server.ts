@@ -148,6 +148,13 @@ export class Server implements DaemonParts {
         outbox,
         answer: answerBy(answerers as Answerers),
         dial: to => cluster.dial(this.host, daemon, to),
+        detours: {
+          dial: route => cluster.dial(this.host, daemon, route.addr, route.via),
+          greet: async to => {
+            const other = this.#all.servers.find(({ host }) => host.addr === to);
+            if (!other || !this.#reaches(other)) throw new SwarmError("unavailable", "no answer");
+          },
+        },
         toError: error => toSwarmError(error, "unavailable"),
         managers: () => cluster.managers.map(one => one.addr),
         onManagers: () => undefined,

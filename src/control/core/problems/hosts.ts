@@ -42,7 +42,8 @@ export function hostProblems(
   const problems = [quorumProblem(view, managers), fewManagers(view, voters.length)];
   for (const node of view.table("nodes").all()) {
     const isAway = away.has(node.id);
-    if (node.status.state === "ready" && !isAway) {
+    // A broken link has a problem of its own.
+    if (node.status.state === "ready" && (!isAway || node.status.detour !== undefined)) {
       const reboot = openReboot(view, node) ?? neededReboot(view, node);
       problems.push(engineProblem(view, node), diskProblem(view, node), reboot);
       continue;

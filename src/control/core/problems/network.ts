@@ -3,6 +3,32 @@ import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { nodeHostname } from "../lookup.ts";
 
+/** Nodes that reach the leader only through another manager. */
+export function linkProblems(view: StateView): readonly Problem[] {
+  return [...view.table("nodes").all()].flatMap(({ id, status: { state, detour } }) => {
+    if (state !== "ready" || detour === undefined) return [];
+    const [name, leader, via] = [id, detour.leaderId, detour.viaId].map(one =>
+      nodeHostname(view, one),
+    );
+    const isManager = view
+      .table("members")
+      .unordered()
+      .some(({ nodeId }) => nodeId === id);
+    return {
+      key: `link/${id}`,
+      kind: "network",
+      level: "urgent",
+      text: `The link between ${leader} and ${name} is broken`,
+      detail:
+        `${name} is connected through ${via}, and keeps its tasks${isManager ? ", but does not vote" : ""}. ` +
+        "Check the firewalls and the network of both hosts",
+      command: "swarmd network doctor",
+      link: `#/hosts/${id}`,
+      owner: "",
+    };
+  });
+}
+
 /** What the last probe has found. A host that is down has a problem of its own. */
 export function networkProblems(view: StateView): readonly Problem[] {
   const nodes = view.table("nodes");

@@ -6,7 +6,7 @@ import { usersOf } from "../../../model/volumes/users.ts";
 import { backupProblems, withRestore } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
-import { networkProblems } from "./network.ts";
+import { linkProblems, networkProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems } from "./releases.ts";
@@ -39,6 +39,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   });
   return [
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
+    ...linkProblems(view),
     ...networkProblems(view),
     ...oldCopyProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),

@@ -90,6 +90,8 @@ export interface Hello {
    * apart. COMPAT(0.1): empty from release 0.1.
    */
   process: string;
+  /** The address of the manager that relays this session, because the node cannot reach the leader. */
+  via?: string | undefined;
 }
 
 export interface Description {
@@ -657,7 +659,7 @@ export const Programmed: MessageFns<Programmed> = {
 };
 
 function createBaseHello(): Hello {
-  return { descriptionJson: "", addr: "", process: "" };
+  return { descriptionJson: "", addr: "", process: "", via: undefined };
 }
 
 export const Hello: MessageFns<Hello> = {
@@ -670,6 +672,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.process !== "") {
       writer.uint32(26).string(message.process);
+    }
+    if (message.via !== undefined) {
+      writer.uint32(34).string(message.via);
     }
     return writer;
   },
@@ -709,6 +714,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.process = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.via = reader.string();
             continue;
           }
         }
