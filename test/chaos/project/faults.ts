@@ -5,14 +5,17 @@ import { Chance } from "../../sim/chance.ts";
 import { FAULTS, REQUEST_KINDS, type Trouble } from "../../support/faulty-s3.ts";
 import { pause } from "../pause.ts";
 import { setClock } from "./clock.ts";
-import type { Span } from "./core/history.ts";
+import type { FaultSpan } from "./core/history.ts";
 import type { Fault, FaultKind } from "./core/plan.ts";
 import { homeFacts } from "./observe.ts";
+import { isPromised, standbyOf } from "./standby-audit.ts";
 import { NEVER } from "./user.ts";
 import { BUCKET_FOLDER, type World } from "./world.ts";
 
 /** Long enough for a failover. */
 const FAILOVER_MS = 50_000;
+/** A prune is noticed within two rounds. */
+const PRUNE_MS = 25_000;
 const JUMP_MS = 3 * 3_600_000;
 /** `fallocate` leaves the last blocks. */
 const FILL = `fallocate -l $(($(df -k --output=avail "$1" | tail -n 1) - 4096))K "$1/filler"; ! cat /dev/zero >>"$1/filler"`;
@@ -53,6 +56,24 @@ async function inBucket(
   if (fault === "time-out") world.bucket.hangUp();
 }
 
+function cutPower(scene: Scene): Promise<void> {
+  return onHost(
+    scene,
+    host => host.poweroff({ losesCache: true }),
+    host => host.poweron(),
+  );
+}
+
+async function victimOf(
+  world: World,
+  kind: FaultKind,
+  isLong: boolean,
+): Promise<string | undefined> {
+  if (isLong) return (await homeFacts(world))["home of postgres"];
+  const isOfStandby = kind === "standby-off" || kind === "prune";
+  return isOfStandby ? (await standbyOf(world))?.standby.hostname : undefined;
+}
+
 const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> = {
   "kill-command": async ({ world, chance }) => {
     const signal = chance.pick(["SIGINT", "SIGKILL"] as const);
@@ -72,12 +93,28 @@ const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> =
       host => host.killEngine(),
       host => host.startEngine(),
     ),
-  "power-cut": scene =>
+  "power-cut": cutPower,
+  "standby-off": cutPower,
+  prune: scene =>
     onHost(
       scene,
-      host => host.poweroff({ losesCache: true }),
-      host => host.poweron(),
+      host => host.docker(["system", "prune", "--all", "--force"]),
+      () => pause(PRUNE_MS, NEVER),
     ),
+  "one-link": scene => {
+    const { world, leader, victim, chance } = scene;
+    const others = world.hosts.filter(({ name }) => name !== victim);
+    const { name: peer } = others.find(({ name }) => name === leader) ?? chance.pick(others);
+    // The end of the link that is not the leader has no leader, so users avoid it.
+    const [near = "", far = ""] = victim === leader ? [peer, victim] : [victim, peer];
+    world.healed = onHost(
+      { ...scene, last: name => scene.last(`${name} and ${far}`) },
+      host => world.lab.partition(host.name, far),
+      host => world.lab.unpartition(host.name, far),
+      near,
+    );
+    return world.healed;
+  },
   // Visitors and the bucket still reach the host.
   "cut-off": scene => {
     const { lab, hosts } = scene.world;
@@ -122,17 +159,20 @@ export async function inject(
   world: World,
   { kind, afterMs, forMs, seed }: Fault,
   nodes: readonly NodeView[],
-): Promise<Span> {
+): Promise<FaultSpan> {
   const leader = nodes.find(node => node.ManagerStatus?.Leader)?.Description?.Hostname;
   const isLoss = world.hasStandby && (kind === "power-cut" || kind === "cut-off");
-  const victim = isLoss ? (await homeFacts(world))["home of postgres"] : undefined;
+  const isLong = isLoss || kind === "one-link";
+  const victim = await victimOf(world, kind, isLong);
   await pause(afterMs, NEVER);
+  // A user may be replacing the manager that is asked.
+  const wasPromised = isLoss && (await isPromised(world).catch(() => false));
   const startMs = Date.now();
   const last = async (where: string): Promise<void> => {
     world.say(`FAULT ${kind}: ${where}`);
-    await pause(isLoss ? forMs + FAILOVER_MS : forMs, NEVER);
+    await pause(isLong ? forMs + FAILOVER_MS : forMs, NEVER);
     world.say(`FAULT ${kind} ends`);
   };
   await INJECTIONS[kind]({ world, chance: new Chance(new SeededRng(seed)), leader, victim, last });
-  return { startMs, endMs: Date.now() };
+  return { startMs, endMs: Date.now(), wasPromised };
 }

@@ -13,6 +13,7 @@ import { pause } from "../pause.ts";
 import { listedBackups } from "./backups.ts";
 import { type Checkout, DATABASES } from "./checkout.ts";
 import type {
+  Audit,
   ContainerRun,
   Ending,
   PlayedRound,
@@ -32,6 +33,7 @@ import { checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
 import { startReceiver } from "./receiver.ts";
 import { deploy, RELEASE_ACTIONS } from "./release-actions.ts";
 import { readSite, Visitors } from "./site.ts";
+import { audit } from "./standby-audit.ts";
 import { insist, NEVER, PATIENCE_MS, swarmd, type User } from "./user.ts";
 import { BUCKET_FOLDER, type World } from "./world.ts";
 
@@ -68,6 +70,7 @@ export class Life {
   readonly #rounds: PlayedRound[] = [];
   readonly #restores: Restore[] = [];
   readonly #readings: Reading[] = [];
+  readonly #audits: Audit[] = [];
   readonly #statuses: Report[] = [];
   readonly #messages: Report[] = [];
   #rest: Rest = { facts: {}, problems: [], isWorking: false };
@@ -102,6 +105,7 @@ export class Life {
       readings: this.#readings,
       backups: this.#world.backups,
       containers,
+      audits: this.#audits,
       statuses: this.#statuses,
       messages: this.#messages,
       ending: this.#ending,
@@ -141,7 +145,7 @@ export class Life {
   async play(round: Round): Promise<void> {
     const world = this.#world;
     const nodes = await eventually(() => world.get<NodeView[]>("/nodes"), { what: "the nodes" });
-    const [before, startMs] = [this.#rest, Date.now()];
+    const [before, startMs, failovers] = [this.#rest, Date.now(), world.failovers.size];
     world.say(roundText(round));
     world.commands.length = 0;
     // There is one spare server, and the cluster can lose one host.
@@ -162,6 +166,7 @@ export class Life {
       ...round,
       commands,
       faulty,
+      hasFailedOver: world.failovers.size > failovers,
       before,
       after: this.#rest,
       startMs,
@@ -224,6 +229,8 @@ export class Life {
       isWorking: complaints.length === 0,
     };
     if (!this.isWorking) return;
+    const found = world.hasStandby ? await audit(world) : null;
+    if (found !== null) this.#audits.push(found);
     const atMs = Date.now();
     this.#readings.push({
       atMs,

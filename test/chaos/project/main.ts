@@ -10,7 +10,7 @@ import { parseChaosArgs } from "../args.ts";
 import { formatViolations } from "../core/report.ts";
 import { Checkout } from "./checkout.ts";
 import { meetingsOf, meetingsTable } from "./core/meetings.ts";
-import { roundsOf } from "./core/plan.ts";
+import { FAULTS, roundsOf, STANDBY_FAULTS } from "./core/plan.ts";
 import { violationsOf } from "./core/rules.ts";
 import { Life } from "./life.ts";
 import { DISK_MB, World } from "./world.ts";
@@ -22,6 +22,7 @@ import { DISK_MB, World } from "./world.ts";
 
 const [labDir, recordsDir = "", ...flags] = process.argv.slice(2);
 const { minutes, seed, rounds, standby } = parseChaosArgs(flags);
+const faults = standby ? [...FAULTS, ...STANDBY_FAULTS] : FAULTS;
 const ADDR = clientAddr(DEFAULT_NETWORK);
 const originMs = Date.now();
 
@@ -57,7 +58,7 @@ async function live(life: Life): Promise<void> {
   );
   await life.begin(ADDR);
   const untilMs = Date.now() + minutes * 60_000;
-  for (const round of roundsOf(seed)) {
+  for (const round of roundsOf(seed, faults)) {
     const isOver = rounds.length > 0 ? round.number > Math.max(...rounds) : Date.now() > untilMs;
     if (isOver || !life.isWorking) break;
     if (rounds.length === 0 || rounds.includes(round.number)) await life.play(round);
@@ -72,7 +73,7 @@ await live(life).finally(() =>
 );
 const { history } = life;
 const violations = violationsOf(history);
-console.log(`\n${meetingsTable(meetingsOf(history.rounds))}\n`);
+console.log(`\n${meetingsTable(meetingsOf(history.rounds), faults)}\n`);
 console.log(
   `${history.rounds.length} rounds, ${history.visits.length} visits, ${history.backups.length} backups checked`,
 );

@@ -41,7 +41,7 @@ function refuse(scene: Scene, kind: RequestKind): Undo {
   };
 }
 
-const INJECTIONS: Readonly<Record<FaultKind, Injection>> = {
+const INJECTIONS: Readonly<Partial<Record<FaultKind, Injection>>> = {
   "kill-command": ({ running }, chance) => {
     for (const kill of running) kill(chance.pick(["SIGINT", "SIGKILL"]));
     return null;
@@ -90,7 +90,9 @@ export async function inject(scene: Scene, { kind, afterMs, forMs, seed }: Fault
   // A command that is killed ends at this very moment, and has still met the fault.
   const startMs = scene.clock.nowMs() - 1;
   scene.say(`FAULT ${kind}`);
-  const undo = INJECTIONS[kind](scene, new Chance(new SeededRng(seed)));
+  const injection = INJECTIONS[kind];
+  if (injection === undefined) throw new Error(`the fault ${kind} is not simulated`);
+  const undo = injection(scene, new Chance(new SeededRng(seed)));
   if (undo !== null) {
     await scene.sleep(forMs);
     scene.say(`FAULT ${kind} ends`);

@@ -176,3 +176,18 @@ t.test("a fault that comes after the command has not met it", async t => {
   const table = meetingsTable(meetingsOf([...at(1_000), ...at(2_000), ...at(6_000)]));
   t.match(table, /^deploy +1 +\. +\. +\. +2 +\./m);
 });
+
+t.test("promise: a failover that status names works, with the home's files", async t => {
+  const faulty = { startMs: 0, endMs: 1, wasPromised: true };
+  const cut = { fault: POWER_CUT, faulty };
+  t.same(broken({ rounds: rounds({ ...cut, hasFailedOver: true }) }), []);
+  t.same(broken({ rounds: rounds(cut) }), ["promise"]);
+  t.same(broken({ rounds: rounds(cut, "drain") }), []);
+  const link = { fault: { ...POWER_CUT, kind: "one-link" } } as const;
+  t.same(broken({ rounds: rounds(link) }), []);
+  t.same(broken({ rounds: rounds({ ...link, hasFailedOver: true }) }), ["promise"]);
+  const audit = { atMs: 0, isPromised: true, hasImage: true, original: "a", copy: "a" };
+  t.same(broken({ audits: [audit, { ...audit, isPromised: false, hasImage: false }] }), []);
+  t.same(broken({ audits: [{ ...audit, hasImage: false }] }), ["promise"]);
+  t.same(broken({ audits: [{ ...audit, copy: "b" }] }), ["promise"]);
+});

@@ -17,7 +17,13 @@ const STATUS_DELAY_MS = 150_000;
 const MESSAGE_DELAY_MS = 210_000;
 const QUIET_MS = 30_000;
 const LONGEST_QUIET_MS = 30 * 60_000;
-const ABSENCES = new Set<FaultKind | undefined>(["kill-leader", "power-cut", "cut-off"]);
+const ABSENCES = new Set<FaultKind | undefined>([
+  "kill-leader",
+  "power-cut",
+  "cut-off",
+  "standby-off",
+  "one-link",
+]);
 
 const isOfHost = (key: string): boolean => key.startsWith("host/");
 

@@ -55,10 +55,27 @@ export interface Rest {
   readonly isWorking: boolean;
 }
 
+export interface FaultSpan extends Span {
+  /** It hit the database's home right after `status` had promised a failover. */
+  readonly wasPromised?: boolean;
+}
+
+/** A look at a standby whose copy swarmd calls verified. */
+export interface Audit {
+  readonly atMs: number;
+  readonly isPromised: boolean;
+  readonly hasImage: boolean;
+  /** The sums of one round on the two hosts. */
+  readonly original: string;
+  readonly copy: string;
+}
+
 export interface PlayedRound extends Round, Span {
   readonly commands: readonly Command[];
   /** When the fault really lasted. */
-  readonly faulty: Span | null;
+  readonly faulty: FaultSpan | null;
+  /** By itself or by hand. */
+  readonly hasFailedOver?: boolean;
   readonly before: Rest;
   /** Before anybody has followed the advice of `status`. */
   readonly after: Rest;
@@ -112,6 +129,7 @@ export interface ProjectHistory {
   readonly readings: readonly Reading[];
   readonly backups: readonly Backup[];
   readonly containers: readonly ContainerRun[];
+  readonly audits?: readonly Audit[];
   readonly statuses: readonly Report[];
   readonly messages: readonly Report[];
   /** Null while the run goes on. */

@@ -18,8 +18,11 @@ export function meetingsOf(rounds: readonly PlayedRound[]): readonly Meeting[] {
 }
 
 /** How often each action has met each fault. A dot is a gap. */
-export function meetingsTable(meetings: readonly Meeting[]): string {
-  const columns = ["none", ...FAULTS];
+export function meetingsTable(
+  meetings: readonly Meeting[],
+  kinds: readonly FaultKind[] = FAULTS,
+): string {
+  const columns = ["none", ...kinds];
   const width = Math.max(...ACTIONS.map(({ length }) => length));
   const rows = ACTIONS.map(action => {
     const own = meetings.filter(one => one.action === action);

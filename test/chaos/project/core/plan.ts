@@ -34,7 +34,9 @@ export const FAULTS = [
   "bucket-fails",
   "clock-jump",
 ] as const;
-export type FaultKind = (typeof FAULTS)[number];
+/** With `--standby`, in the lab. */
+export const STANDBY_FAULTS = ["standby-off", "prune", "one-link"] as const;
+export type FaultKind = (typeof FAULTS | typeof STANDBY_FAULTS)[number];
 
 export interface Step {
   readonly user: 0 | 1;
@@ -67,9 +69,12 @@ function* deck<T>(chance: Chance, items: readonly T[]): Generator<T, never> {
   for (;;) yield* chance.shuffle(items);
 }
 
-export function* roundsOf(seed: number): Generator<Round, never> {
+export function* roundsOf(
+  seed: number,
+  kinds: readonly FaultKind[] = FAULTS,
+): Generator<Round, never> {
   const chance = new Chance(new SeededRng(seed));
-  const [actions, faults] = [deck(chance, ACTIONS), deck(chance, FAULTS)];
+  const [actions, faults] = [deck(chance, ACTIONS), deck(chance, kinds)];
   const soon = (): number => Math.round(chance.logUniform(300, 10_000));
   const step = (user: 0 | 1, afterMs: number): Step => {
     return { user, action: actions.next().value, afterMs, seed: chance.rng.uint32() };

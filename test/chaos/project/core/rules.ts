@@ -1,6 +1,7 @@
 import type { Violation } from "../../core/history.ts";
 import { checkExitCodes, checkReleases } from "./check-commands.ts";
 import { checkBackups, checkData, checkOneWriter } from "./check-data.ts";
+import { checkPromise } from "./check-promise.ts";
 import { checkRest, checkTruth } from "./check-truth.ts";
 import type { ProjectHistory } from "./history.ts";
 
@@ -11,6 +12,7 @@ const RULES = {
   "exit codes": checkExitCodes,
   truth: checkTruth,
   releases: checkReleases,
+  promise: checkPromise,
   rest: checkRest,
 };
 
