@@ -1,3 +1,4 @@
+import { mkdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -5,6 +6,7 @@ import { GIB, MS_PER_S } from "../../src/base/units.ts";
 import { poolPathsOf } from "../../src/engine/pool-links.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import { ROUND_MS } from "../../src/model/volumes/standbys.ts";
+import { writeClockWrapper } from "../chaos/project/clock.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
 import { importProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
@@ -13,20 +15,22 @@ import { eventually } from "../support/eventually.ts";
 import { missingIn, NumberedWriter, untilStandby } from "../support/standbys.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { quantile } from "./cluster/samples.ts";
+import { benchComparison } from "./standby-compare.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-standby-bench");
-const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts] [--cuts N] [--minutes N] [--gb N]
+const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts,compare] [--cuts N] [--minutes N] [--gb N]
 
 Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby.
 
   commits       pgbench in turn with the same database with swarmd.data=keep, and the pause of a move
   rounds        how long rounds take at 100 transactions a second, and the size of the pools
   cuts          the host loses power while a client on another one writes twice a second
+  compare       what the comparison of a copy with its source costs, while a client writes
 
-  --only LIST   these parts (commits,cuts)
+  --only LIST   these parts (commits,compare,cuts)
   --cuts N      power cuts (10)
   --minutes N   length of the part rounds (60)
-  --gb N        size of its database (1)
+  --gb N        size of the data of the parts rounds and compare (1)
   --lab DIR     directory of the lab it makes and removes (${LAB_DIR})
 `;
 const LONG = { timeoutMs: 7_200_000 };
@@ -41,7 +45,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
-      only: { type: "string", default: "commits,cuts" },
+      only: { type: "string", default: "commits,compare,cuts" },
       cuts: { type: "string", default: "10" },
       minutes: { type: "string", default: "60" },
       gb: { type: "string", default: "1" },
@@ -52,6 +56,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
   const parts: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     commits,
     rounds: lab => rounds(lab, Number(values.gb), Number(values.minutes)),
+    compare: lab => benchComparison(lab, Number(values.gb)),
     cuts: lab => cuts(lab, Number(values.cuts)),
   };
   const chosen = values.only.split(",").map(name => parts[name]);
@@ -62,7 +67,10 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
   const lab = Lab.open(values.lab);
   await lab.down();
   try {
-    await lab.up({ managers: 3, workers: 0, swarmdBin: await buildSwarmd() });
+    const swarmdBin = join(values.lab, "swarmd.mjs");
+    await mkdir(values.lab, { recursive: true });
+    await writeClockWrapper(swarmdBin, await buildSwarmd());
+    await lab.up({ managers: 3, workers: 0, swarmdBin });
     await importProgram("postgres", lab.hosts(), ["postgres"]);
     console.log(Object.values(await readMachine("of the lab")).join("; "));
     for (const part of chosen) await part?.(lab);
