@@ -48,6 +48,12 @@ export const RELEASES: readonly Release[] = [
     failsWithOwnRoot: false,
     hasSites: true,
   },
+  {
+    name: "0.4.0 (01b62a6c)",
+    commit: "01b62a6c3dbf5b3d8b3e0b7a0499658bd7536a50",
+    failsWithOwnRoot: false,
+    hasSites: true,
+  },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */
