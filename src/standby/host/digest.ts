@@ -26,7 +26,8 @@ export async function digestOf(dir: string, signal: AbortSignal): Promise<Digest
   const sumOf = async (action: readonly string[], format: RegExp): Promise<string> => {
     let sum = 0n;
     const read = async (output: Readable): Promise<void> => {
-      for await (const record of recordsOf(output)) sum += hashOf(record, format);
+      for await (const record of recordsOf(output))
+        sum += hashOf(format === CONTENT ? asUtf8(record) : record, format);
     };
     const command = [...WITH_DAEMON, ...IDLE, ...ALL, ...action];
     const end = await runProgram(command, { signal, cwd: dir, read });
@@ -35,6 +36,11 @@ export async function digestOf(dir: string, signal: AbortSignal): Promise<Digest
     return BigInt.asUintN(SUM_BITS, sum).toString(16);
   };
   return { entries: await sumOf(ENTRIES, ENTRY), contents: await sumOf(CONTENTS, CONTENT) };
+}
+
+/** `sha256sum` of the Rust coreutils prints U+FFFD for the bytes of a name that are not UTF-8. */
+function asUtf8(record: string): string {
+  return Buffer.from(Buffer.from(record, "latin1").toString("utf8")).toString("latin1");
 }
 
 function hashOf(record: string, format: RegExp): bigint {

@@ -24,6 +24,7 @@ import {
   listVolumes,
   runningContainers,
 } from "./folders.ts";
+import { lastWriteMs } from "./last-write.ts";
 import { failureOf, runProgram } from "./programs.ts";
 import { hasRsync } from "./rsync.ts";
 
@@ -145,40 +146,32 @@ async function contentOf(
 }
 
 async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSize> {
-  const [bytes = 0, changedAtS = 0] = await du(
-    ["--block-size=1", "--time", "--time-style=+%s"],
-    dir,
-    signal,
-  );
-  const files = await countFiles(dir, signal);
-  return { bytes, files, changedAtMs: changedAtS * 1000 };
+  const [bytes, files, changedAtMs] = await Promise.all([
+    bytesOf(dir, signal),
+    countFiles(dir, signal),
+    lastWriteMs(dir, signal),
+  ]);
+  return { bytes, files, changedAtMs };
 }
 
 /** The disk space of the folder. */
 export async function bytesOf(dir: string, signal: AbortSignal): Promise<number> {
-  const [bytes = 0] = await du(["--block-size=1"], dir, signal);
-  return bytes;
+  return du("--block-size=1", dir, signal);
 }
 
 /** The sum of the lengths of its files. That includes their holes. */
 export async function lengthOf(dir: string, signal: AbortSignal): Promise<number> {
-  const [bytes = 0] = await du(["--bytes"], dir, signal);
-  return bytes;
+  return du("--bytes", dir, signal);
 }
 
 /** With its directories. */
 export async function countFiles(dir: string, signal: AbortSignal): Promise<number> {
-  const [files = 0] = await du(["--inodes"], dir, signal);
-  return files;
+  return du("--inodes", dir, signal);
 }
 
 /** `du` fails if a file vanishes while it counts, but prints its sum. After other errors that is too low. */
-async function du(
-  flags: readonly string[],
-  dir: string,
-  signal: AbortSignal,
-): Promise<readonly number[]> {
-  const end = await runProgram(["du", "--summarize", ...flags, dir], { signal });
+async function du(unit: string, dir: string, signal: AbortSignal): Promise<number> {
+  const end = await runProgram(["du", "--summarize", unit, dir], { signal });
   if (end.stdout === "" || (end.code !== 0 && !hasMetChanges(end))) throw failureOf("du", end);
-  return end.stdout.split("\t").slice(0, -1).map(Number);
+  return Number.parseInt(end.stdout, 10);
 }

@@ -1,0 +1,40 @@
+import { chmodSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { digestOf } from "../../../src/standby/host/digest.ts";
+import { lastWriteMs } from "../../../src/volumes/host/last-write.ts";
+
+/** Results that must not depend on whose coreutils a host has (docs/design/host-programs.md). */
+
+const { signal } = new AbortController();
+
+t.test("the last write is the newest one anywhere in the folder", async t => {
+  const dir = t.testdir({ old: "", deep: { er: { busy: "" } } });
+  for (const path of ["old", "deep/er", "deep", "."]) utimesSync(join(dir, path), 1, 1_000);
+  utimesSync(join(dir, "deep/er/busy"), 1, 2_000.5);
+  t.equal(await lastWriteMs(dir, signal), 2_000_000);
+});
+
+/** Prints names as the Rust coreutils 0.8 do: String::from_utf8_lossy. */
+const LOSSY_SHA256SUM = `#!/bin/sh
+PATH=\${PATH#*:}
+sha256sum "$@" | '${process.execPath}' -e 'process.stdin.setEncoding("utf8").pipe(process.stdout)'
+`;
+
+t.test("a digest is the same with a sha256sum that replaces bytes in names", async t => {
+  const root = t.testdir({ bin: { sha256sum: LOSSY_SHA256SUM }, data: { é: "1" } });
+  chmodSync(join(root, "bin/sha256sum"), 0o755);
+  const dir = join(root, "data");
+  const latin1 = Buffer.concat([Buffer.from(`${dir}/`), Buffer.from("é", "latin1")]);
+  writeFileSync(latin1, "3");
+  const digest = await digestOf(dir, signal);
+
+  const path = process.env["PATH"];
+  process.env["PATH"] = `${root}/bin:${path}`;
+  t.teardown(() => {
+    process.env["PATH"] = path;
+  });
+  t.same(await digestOf(dir, signal), digest);
+  writeFileSync(latin1, "4");
+  t.not((await digestOf(dir, signal)).contents, digest.contents);
+});
