@@ -31,6 +31,13 @@ const FORBIDDEN: Readonly<Record<string, string>> = {
     "service_completed_successfully.",
 };
 
+/** The same for keys at the top of a file. */
+const FORBIDDEN_SECTIONS: Readonly<Record<string, string>> = {
+  jobs:
+    "Make each job a service. Give it a schedule with the label swarmd.cron under deploy.labels, " +
+    "or a profile to start it by hand with `swarmd compose run`.",
+};
+
 function keysSaid(file: Dict): Set<string> {
   const services = Object.values(dictOf(file["services"])).map(dictOf);
   const isUsed = (service: Dict, key: string): boolean =>
@@ -48,7 +55,10 @@ function told(said: ReadonlySet<string>, words: Readonly<Record<string, string>>
 }
 
 export function refuseForbidden(file: Dict, verb: "deploy" | "config"): void {
-  const forbidden = told(keysSaid(file), FORBIDDEN);
+  const forbidden = [
+    ...told(new Set(Object.keys(file)), FORBIDDEN_SECTIONS),
+    ...told(keysSaid(file), FORBIDDEN),
+  ];
   if (forbidden.length === 0) return;
   const what =
     verb === "config"

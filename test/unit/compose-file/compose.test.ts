@@ -489,6 +489,8 @@ t.test("keys that a stack cannot have are refused by name", async t => {
     error?.message,
     /^Configuration contains forbidden properties:\n\npre_start: Make the step/,
   );
+  const jobs = await config(t, "services: {a: {image: a}}\njobs: {b: {image: b}}");
+  t.match(jobs.error?.message, /\n\njobs: Make each job a service/);
 });
 
 t.test("!reset and !override change the values of earlier files", async t => {

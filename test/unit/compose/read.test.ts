@@ -99,6 +99,10 @@ t.test("a fault has its file and line", async t => {
       /^b.yaml: line 3: services.app.tty must be a boolean/,
     ],
     [{ "compose.yaml": "include: [b.yaml]", "b.yaml": "a: b: c" }, /b.yaml: yaml: line 1/],
+    [
+      { "compose.yaml": "include: [b.yaml]", "b.yaml": `${main}jobs: {b: {}}` },
+      /\njobs: Make each/,
+    ],
     [{ "compose.yaml": "include: [compose.yaml]" }, /compose.yaml includes itself/],
     [
       { ...Object.fromEntries(doubling), "14.yaml": main, "compose.yaml": "include: [0.yaml]" },

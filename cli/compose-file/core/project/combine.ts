@@ -41,7 +41,16 @@ interface Part {
 }
 
 const TRAIL_MAX = 16;
-const INCLUDED_SECTIONS = ["services", "networks", "volumes", "secrets", "configs", "models"];
+/** With `jobs`, so that they are refused and do not vanish. */
+const INCLUDED_SECTIONS = [
+  "services",
+  "networks",
+  "volumes",
+  "secrets",
+  "configs",
+  "models",
+  "jobs",
+];
 
 function readPart(path: string, scope: Scope, deps: CombineDeps): Part {
   const origin = deps.readYaml(path);
