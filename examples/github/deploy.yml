@@ -31,6 +31,8 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
+          # Otherwise it looks for the package manager that your package.json names, such as pnpm.
+          package-manager-cache: false
       - uses: docker/setup-buildx-action@v4
         id: buildx
       # Without a cache, each RUN step gives a new image, and unchanged services restart.
