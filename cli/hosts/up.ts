@@ -13,7 +13,7 @@ import { type Cluster, findCluster } from "./cluster.ts";
 import { privateAlternatives } from "./core/addresses.ts";
 import type { SeenCluster, SeenHost } from "./core/facts.ts";
 import { type ClusterPlan, planHosts, sortOut, upgradeOrder, type Wish } from "./core/plan.ts";
-import { publicJoiners, snapWarnings } from "./core/warnings.ts";
+import { hostWarnings, publicJoiners } from "./core/warnings.ts";
 import { apiText, isIdle, planRows } from "./core/words.ts";
 import { encryptIfPublic, warnIfUnencrypted } from "./encryption.ts";
 import {
@@ -79,7 +79,7 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     context.out(formatTable(["HOST", "SYSTEM", "PLAN"], planRows(shown, seen)));
     someHost(fleet.names);
     if (cluster === null && wish.network === null) offerNetwork(context, fleet.stillIn(seen));
-    context.out(snapWarnings(usable).join(""));
+    context.out(hostWarnings(usable).join(""));
     if (cluster !== null)
       await warnIfUnencrypted(context, cluster.manager, publicJoiners(shown, usable));
     if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);

@@ -1,4 +1,5 @@
 import { KIB, MS_PER_S } from "../../../src/base/units.ts";
+import { isNftables } from "../../../src/model/state/engine-firewall.ts";
 import type { NodeRole } from "../../../src/model/state/rows.ts";
 
 /** The facts that the script reports about a host. */
@@ -39,6 +40,7 @@ export interface EngineFacts {
   readonly isInSwarm: boolean;
   readonly isRootless: boolean;
   readonly isSnap: boolean;
+  readonly usesNftables: boolean;
 }
 
 export interface SwarmdFacts {
@@ -164,6 +166,7 @@ function engineFacts(state: string, info: Json): EngineFacts {
     isInSwarm: swarm !== "" && swarm !== "inactive",
     isRootless: security.includes("name=rootless"),
     isSnap: textOf(info["DockerRootDir"]).startsWith("/var/snap/"),
+    usesNftables: isNftables(textOf(objectOf(info["FirewallBackend"])["Driver"])),
   };
 }
 

@@ -1,5 +1,7 @@
+import { groupBy } from "../../../src/base/group-by.ts";
+import { NFTABLES_EFFECTS, nftablesText } from "../../../src/model/state/engine-firewall.ts";
 import { isPrivate, untriedAddress } from "./addresses.ts";
-import type { SeenHost } from "./facts.ts";
+import { isMember, type SeenHost } from "./facts.ts";
 import type { ClusterPlan } from "./plan.ts";
 
 /** What the user should know before agreeing to a plan. None of it keeps a host out. */
@@ -13,7 +15,32 @@ export function publicJoiners({ hosts }: ClusterPlan, seen: readonly SeenHost[])
   });
 }
 
-export function snapWarnings(seen: readonly SeenHost[]): string[] {
+export function hostWarnings(seen: readonly SeenHost[]): string[] {
+  return [...systemWarnings(seen), ...snapWarnings(seen), ...nftablesWarnings(seen)];
+}
+
+/** As in "Tested systems" of docs/compat.md. */
+const TESTED = { system: /^Debian GNU\/Linux (?:12|13) /, machine: "x86_64" };
+
+/** Members were named when they joined. */
+function systemWarnings(seen: readonly SeenHost[]): string[] {
+  const untested = seen
+    .filter(({ facts }) => !isMember(facts))
+    .filter(({ facts }) => !TESTED.system.test(facts.system) || facts.machine !== TESTED.machine);
+  return [...groupBy(untested, ({ facts }) => `${facts.system} on ${facts.machine}`)].map(
+    ([system, hosts]) =>
+      `Warning: swarmd was not tested with ${system} (${hosts.map(({ host }) => host).join(", ")}).\n` +
+      "  docs/compat.md says what was tested, and what is known of other systems.\n",
+  );
+}
+
+function nftablesWarnings(seen: readonly SeenHost[]): string[] {
+  return seen
+    .filter(({ facts }) => facts.engine.usesNftables)
+    .map(({ host }) => `Warning: ${nftablesText(host)}.\n  ${NFTABLES_EFFECTS}.\n`);
+}
+
+function snapWarnings(seen: readonly SeenHost[]): string[] {
   return seen
     .filter(({ facts }) => facts.engine.isSnap)
     .map(

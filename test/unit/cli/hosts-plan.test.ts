@@ -15,7 +15,7 @@ import {
   upgradeOrder,
   type Wish,
 } from "../../../cli/hosts/core/plan.ts";
-import { publicJoiners, snapWarnings } from "../../../cli/hosts/core/warnings.ts";
+import { hostWarnings, publicJoiners } from "../../../cli/hosts/core/warnings.ts";
 import { planRows } from "../../../cli/hosts/core/words.ts";
 
 const NO_WISH: Wish = { managers: null, apiAddr: null, network: null, build: null };
@@ -39,7 +39,14 @@ function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
       { device: "docker0", address: "172.17.0.1", cidr: "172.17.0.1/16" },
     ],
     route: "eth0",
-    engine: { state: "absent", version: "", isInSwarm: false, isRootless: false, isSnap: false },
+    engine: {
+      state: "absent",
+      version: "",
+      isInSwarm: false,
+      isRootless: false,
+      isSnap: false,
+      usesNftables: false,
+    },
     swarmd: {
       version: "",
       build: "",
@@ -211,6 +218,7 @@ t.test("a host that cannot be used is named with cause and cure, and others go o
     isInSwarm: false,
     isRootless: false,
     isSnap: false,
+    usesNftables: false,
   } as const;
   const { swarmd } = member(5, false).facts;
   const cases: readonly (readonly [Partial<HostFacts>, RegExp, RegExp])[] = [
@@ -312,7 +320,37 @@ t.test("the plan knows who joins at a public address", async t => {
 
 t.test("an Engine that is a snap gets a warning", async t => {
   const { engine } = parseFacts('engineInfo={"DockerRootDir":"/var/snap/docker/common/x"}', 0);
-  t.match(snapWarnings([member(1, true), fresh(2, { engine })]), [/root@h2 is a snap/]);
+  t.match(hostWarnings([member(1, true), fresh(2, { engine })]), [/root@h2 is a snap/]);
+});
+
+t.test("an Engine with the nftables back end gets a warning", async t => {
+  const warningsWith = (Driver: string): string[] => {
+    const { engine } = parseFacts(
+      `engineInfo=${JSON.stringify({ FirewallBackend: { Driver } })}`,
+      0,
+    );
+    return hostWarnings([fresh(1, { engine })]);
+  };
+  t.same(warningsWith("iptables+firewalld"), []);
+  for (const driver of ["nftables", "nftables+firewalld"])
+    t.match(warningsWith(driver), [/on root@h1 uses nftables.*DOCKER-USER/s]);
+});
+
+t.test("new hosts with a system that was not tested get one warning for each system", async t => {
+  const system = "Ubuntu 26.04 LTS";
+  const old = member(1, true);
+  const warnings = hostWarnings([
+    { ...old, facts: { ...old.facts, system } },
+    ...[fresh(2, { system }), fresh(3, { system }), fresh(4, { machine: "aarch64" })],
+    ...[fresh(5), fresh(6, { system: "Debian GNU/Linux 13 (trixie)" })],
+  ]);
+  t.same(
+    warnings.map(text => text.split("\n")[0]),
+    [
+      "Warning: swarmd was not tested with Ubuntu 26.04 LTS on x86_64 (root@h2, root@h3).",
+      "Warning: swarmd was not tested with Debian GNU/Linux 12 (bookworm) on aarch64 (root@h4).",
+    ],
+  );
 });
 
 t.test("an upgrade adds no host, and promotes none", async t => {
