@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import http from "node:http";
 import t from "tap";
 import { api, serviceOf, tasksOf, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
@@ -22,6 +24,17 @@ t.test("tools for swarm mode", async t => {
     t.match((await serviceOf(m1, "app")).Spec.TaskTemplate?.ContainerSpec?.Image, "swarmd/app:2");
   });
 
+  await t.test("following the logs ends with the service", async t => {
+    const path = "/services/app/logs?follow=1&stdout=1&stderr=1";
+    const [logs] = await once(http.get({ socketPath: m1.socketPath, path }), "response");
+    t.equal(logs.statusCode, 200);
+    const ended = once(logs.resume(), "end");
+    await service("scale", "app=2");
+    t.notOk(logs.complete, "they go on while it exists");
+    await service("rm", "app");
+    await t.resolves(ended);
+  });
+
   await t.test("only a run that fails is a problem", async t => {
     const run = async (image: string): Promise<string> => {
       await service("update", "--detach", "--force", "--image", image, "run");
@@ -30,8 +43,8 @@ t.test("tools for swarm mode", async t => {
       });
       return JSON.stringify(await api(m1, "GET", "/swarmd/v1/problems"));
     };
-    const once = ["--restart-condition", "none", "--update-monitor", "10m"];
-    await service("create", "--detach", "--name", "run", ...once, "swarmd/app:done");
+    const single = ["--restart-condition", "none", "--update-monitor", "10m"];
+    await service("create", "--detach", "--name", "run", ...single, "swarmd/app:done");
     await until("the first run", async () => {
       return (await tasksOf(m1, "run")).some(task => task.Status.State === "complete");
     });

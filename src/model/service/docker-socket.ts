@@ -19,7 +19,8 @@ export function socketAdvice(
   const mount = binds.find(({ source }) => isDockerSocket(source));
   const hasBoth = binds.some(({ source = "" }) => /^(?:\/var)?\/run\/swarmd(?:\/|$)/.test(source));
   if (mount === undefined || hasBoth) return null;
-  return `If it needs the API of swarm mode, run it on a manager with the mount ${SWARMD_SOCKET}:${mount.target}`;
+  const wanted = `${SWARMD_SOCKET}:${mount.target}`;
+  return `If it needs the API of swarm mode, run it on a manager with the mount ${wanted}`;
 }
 
 export function socketText(name: string): string {
