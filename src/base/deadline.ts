@@ -1,5 +1,7 @@
+import { newDeferred, withSignal } from "./async.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { SwarmError } from "./errors.ts";
+import { firstOf } from "./first-of.ts";
 import { LinkedController } from "./linked-controller.ts";
 import { MS_PER_S } from "./units.ts";
 
@@ -60,6 +62,18 @@ export async function withDeadline<T>(
   } finally {
     deadline.done();
   }
+}
+
+/** Resolves when the work has ended, or after `limitMs`. The work goes on then. */
+export async function waitAtMost(
+  clock: Clock,
+  limitMs: number,
+  work: Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  const late = newDeferred<void>();
+  const timer = clock.setTimer("waiting", limitMs, () => late.resolve());
+  await withSignal(firstOf([work, late.promise]), signal).finally(() => timer.cancel());
 }
 
 /** A signal that aborts after `limitMs` with an error that names `what`. */

@@ -1,6 +1,6 @@
 import { withSignal } from "../base/async.ts";
-import { withDeadline } from "../base/deadline.ts";
-import { errorMessage, isSwarmError } from "../base/errors.ts";
+import { waitAtMost } from "../base/deadline.ts";
+import { errorMessage } from "../base/errors.ts";
 import { remembered } from "../base/lookups.ts";
 import { askNode } from "../model/node/ask.ts";
 import { withoutPins } from "../model/service/options/cluster-image.ts";
@@ -65,13 +65,8 @@ export class StandbyImages {
       known.asking = null;
     };
     known.asking ??= ask();
-    const { asking } = known;
-    if (known.lack === null) await withSignal(asking, signal);
-    await withDeadline(clock, "the answer", PATIENCE_MS, signal, inner =>
-      withSignal(asking, inner),
-    ).catch((error: unknown) => {
-      if (!isSwarmError(error, "deadline_exceeded")) throw error;
-    });
+    if (known.lack === null) await withSignal(known.asking, signal);
+    else await waitAtMost(clock, PATIENCE_MS, known.asking, signal);
     return known.lack ?? "";
   }
 }

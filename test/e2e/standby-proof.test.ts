@@ -1,4 +1,4 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
 import { poolPathsOf } from "../../src/engine/pool-links.ts";
@@ -136,6 +136,7 @@ t.test("a standby proves that it can take over", { skip }, async t => {
       code: 1,
       stderr: /lacks data\/sub/,
     });
+    await mkdir(join(lab.dir, "bucket"));
     const bucket = [join(lab.dir, "bucket"), "--recovery-file", join(lab.dir, "recovery")];
     await m1.swarmd(["bucket", "set", ...bucket], { timeoutMs: PATIENCE_MS });
     await m1.swarmd(["volume", "backup", "data"], { timeoutMs: PATIENCE_MS });

@@ -1,7 +1,6 @@
-import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { type Deadline, startDeadline, withDeadline } from "../../base/deadline.ts";
-import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { type Deadline, startDeadline, waitAtMost } from "../../base/deadline.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { Question } from "../../model/node/questions.ts";
@@ -44,12 +43,8 @@ export class RoundDigests {
     const known = this.#runs.get(question.standbyId);
     const run = known?.round === question.round ? known : await this.#start(question, signal);
     run.deadline.extend();
-    await withDeadline(this.#deps.clock, "the digest", REPORT_AFTER_MS, signal, inner =>
-      withSignal(run.ended, inner),
-    ).catch((error: unknown) => {
-      if (!isSwarmError(error, "deadline_exceeded")) throw error;
-    });
-    // That is no fault of the data.
+    await waitAtMost(this.#deps.clock, REPORT_AFTER_MS, run.ended, signal);
+    // A run that was canceled says nothing about the data.
     run.deadline.signal.throwIfAborted();
     return run.report;
   }

@@ -11,8 +11,10 @@ import { DB, Scene } from "../../support/standby-scene.ts";
 import { drive } from "../../support/virtual-run.ts";
 
 /** The upkeep of the scene's standby, with nodes that do each job at once. */
-function rig() {
+function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
   const scene = new Scene();
+  scene.clock.advance(copyAgeMs);
+  const image = { lack: "", asked: 0 };
   const home = {
     rounds: ["r"],
     lack: "",
@@ -34,6 +36,10 @@ function rig() {
       throw new SwarmError("unavailable", "the node has no session");
     }
     if (question.kind === "pool") return home;
+    if (question.kind === "get-image") {
+      image.asked += 1;
+      return image;
+    }
     if (question.kind === "gate")
       return { ticket: {}, isLimited: home.isLimited, mustOpen: home.mustOpen, refusal: "" };
     if (question.kind === "measure-volumes") {
@@ -59,13 +65,13 @@ function rig() {
     ids: new RngIdSource(scene.rng),
     logger: silentLogger,
     nodeId: "n3",
-    leaderlessMs: 0,
+    leaderlessMs,
   };
   const lease = new Lease("s", deps);
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
-  return { scene, home, errors, dying, jobs, parents, lease, step, kept };
+  return { scene, home, image, errors, dying, jobs, parents, lease, step, kept };
 }
 
 t.test("a home whose lease ends soon is disarmed, so that its services go on", async t => {
@@ -207,3 +213,51 @@ t.test(
     t.equal(moves().length, 2);
   },
 );
+
+t.test("a standby is armed only while its node has the images", async t => {
+  const { scene, home, image, step } = rig();
+  const round = () => {
+    home.rounds = [scene.row.copy?.round ?? ""];
+    return step();
+  };
+  await round();
+  t.ok(scene.row.isArmed);
+  image.lack = "no registry";
+  await round();
+  t.match(scene.row, { isArmed: false, reason: /^node n2 lacks the image \S+: no registry/ });
+  image.lack = "";
+  await round();
+  t.equal(image.asked, 2, "a registry that has failed gets a rest");
+  scene.clock.advance(30_000);
+  await round();
+  t.ok(scene.row.isArmed);
+});
+
+t.test("a copy that differs is replaced by a whole one, at most once an hour", async t => {
+  const { scene, home, jobs, parents, step } = rig();
+  const roundAfterDifference = () => {
+    const { copy } = scene.row;
+    if (!copy?.chain) throw new Error("there is no copy");
+    scene.patch({ copy: { ...copy, chain: { ...copy.chain, differs: true } } });
+    home.rounds = [copy.round];
+    return step();
+  };
+  await roundAfterDifference();
+  t.same(jobs.slice(0, 2), ["n1 send-round", "n2 drop-rounds"], "the old one goes afterwards");
+  await roundAfterDifference();
+  scene.clock.advance(3_600_000);
+  await roundAfterDifference();
+  t.same(parents.map(Boolean), [false, true, false]);
+});
+
+t.test("after an outage of the managers, a person decides about a home that is lost", async t => {
+  const isArmedAfter = async (outage: Parameters<typeof rig>[0]): Promise<boolean> => {
+    const { scene, lease } = rig(outage);
+    scene.down("n1");
+    await lease.check(new AbortController().signal);
+    return scene.row.isArmed;
+  };
+  t.notOk(await isArmedAfter({ leaderlessMs: 40_000, copyAgeMs: 45_000 }));
+  t.ok(await isArmedAfter({ leaderlessMs: 2_000, copyAgeMs: 3_600_000 }), "only a wrong clock");
+  t.ok(await isArmedAfter({ leaderlessMs: Infinity, copyAgeMs: 5_000 }), "only a restart");
+});

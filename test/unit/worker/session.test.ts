@@ -74,12 +74,13 @@ class Rig {
   readonly streams: Stream[] = [];
   readonly dialled: string[] = [];
   hostname = "w1";
+  isLinkBroken = true;
   /** The number of closed connections. */
   closed = 0;
   readonly publishers: Publisher[] = [];
   readonly session: SessionClient;
 
-  constructor(managers: readonly string[] = ["m1:2377"], seed = 1) {
+  constructor(managers: readonly string[] = ["m1:2377"], seed = 1, hasDetours = false) {
     const agent: AgentPort = {
       describe: async () => ({ hostname: this.hostname }) as NodeDescription,
       applyAssignments: async () => undefined,
@@ -110,6 +111,14 @@ class Rig {
       {
         agent,
         dial,
+        ...(hasDetours && {
+          detours: {
+            dial: ({ addr, via }) => dial(`${addr} via ${via}`),
+            greet: async () => {
+              if (this.isLinkBroken) throw new Error("no answer");
+            },
+          },
+        }),
         outbox: this.outbox,
         toError: error => toSwarmError(error, "unavailable"),
         managers: () => managers,
@@ -525,3 +534,23 @@ t.test(
     t.same(sent, ids);
   },
 );
+
+t.test("a node that cannot reach the leader goes through the manager that names it", async t => {
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  const rig = new Rig(["m1:2377", "m2:2377"], 1, true);
+  await rig.open(stop.signal);
+  await rig.elapse(3_000);
+  await rig.elapse(200);
+  rig.stream.say({ $case: "redirect", value: { leaderAddr: "m1:2377" } });
+  await settle();
+  await rig.elapse(3_000);
+  t.same(rig.dialled, ["m1:2377", "m2:2377", "m1:2377", "m1:2377 via m2:2377"]);
+  t.match(rig.stream.written[0]?.body?.value, { via: "m2:2377" });
+  rig.stream.say({ $case: "welcome", value: { sessionId: "s", heartbeatMs: 60_000, spreadMs: 0 } });
+  await rig.elapse(5_000);
+  t.equal(rig.dialled.length, 4);
+  rig.isLinkBroken = false;
+  await rig.elapse(5_000);
+  t.same(rig.dialled.slice(4), ["m1:2377"], "it returns to the direct way");
+});
