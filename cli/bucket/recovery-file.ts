@@ -1,5 +1,6 @@
-import { open, stat, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { utf16Of } from "../../src/base/text.ts";
 import { syncDir } from "../../src/files/durable.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { readBytes } from "../compose-file/read-bytes.ts";
@@ -50,30 +51,75 @@ export async function createRecoveryFile(path: string, access: BucketAccess): Pr
   await syncDir(dirname(path));
 }
 
-/** Reads lines of NAME=VALUE, also with `export` and quotes. Errors quote nothing from the file. */
-export function readVariables(path: string): Record<string, string> {
-  const lines = readBytes(path).toString("utf8").split(/\r?\n/);
+/** Editors replace straight quotes with typographic ones. */
+const QUOTES = `'"‘’‚“”„`;
+const VALUES = [
+  `'([^']*)'\\s+#.*`,
+  `"([^"]*)"\\s+#.*`,
+  `[${QUOTES}](.*)[${QUOTES}]`,
+  `(?![${QUOTES}])(.*)`,
+];
+const ASSIGNMENT = new RegExp(`^(?:export\\s+)?(\\w+)=(?:${VALUES.join("|")})$`);
+const ADDRESS_LINE = new RegExp(`^(?:export\\s+)?${ADDRESS}=`);
+/** What a decoder makes of bytes in another encoding. */
+const UNREADABLE = "\uFFFD";
+
+/** Comments may be in any encoding. */
+function textOf(bytes: Buffer): string {
+  return new TextDecoder(utf16Of(bytes) ?? "utf-8").decode(bytes);
+}
+
+function linesOf(text: string): readonly string[] {
+  return text.split(/\r\n|[\n\r\u2028\u2029]/).map(line => line.trim());
+}
+
+/** Lines before `strictFrom` may be any text. Errors quote nothing from the file. */
+function variablesOf(
+  lines: readonly string[],
+  path: string,
+  strictFrom = 0,
+): Record<string, string> {
   const entries = lines.flatMap((line, i) => {
-    if (/^\s*(?:#|$)/.test(line)) return [];
-    const [, name, , value] = /^\s*(?:export\s+)?(\w+)=(["']?)(.*)\2$/.exec(line.trimEnd()) ?? [];
-    if (name !== undefined && value !== undefined) return [[name, value] as const];
-    throw new CliError(`${path}: line ${i + 1} is not NAME=VALUE`, EXIT_USAGE);
+    // An editor may have wrapped a long line after `export`.
+    if (/^(?:#|$|export$)/.test(line)) return [];
+    const [, name, ...values] = ASSIGNMENT.exec(line) ?? [];
+    if (name === undefined && i < strictFrom) return [];
+    const place = `${path}: line ${i + 1}`;
+    if (name === undefined) throw new CliError(`${place} is not NAME=VALUE`, EXIT_USAGE);
+    if (line.includes(UNREADABLE))
+      throw new CliError(`${place} is not UTF-8 text: save the file as UTF-8`, EXIT_USAGE);
+    return [[name, values.join("")] as const];
   });
   return Object.fromEntries(entries);
 }
 
-export function readRecoveryFile(path: string): BucketAccess {
-  const { [ADDRESS]: address, [PASSWORD]: password, ...credentials } = readVariables(path);
-  if (address !== undefined && password !== undefined) return { address, credentials, password };
-  throw new CliError(`${path} is not a recovery file of swarmd bucket set`, EXIT_USAGE);
+/** Reads lines of NAME=VALUE, also with `export` and quotes. */
+export function readVariables(path: string): Record<string, string> {
+  return variablesOf(linesOf(textOf(readBytes(path))), path);
 }
 
-/** Reads only the beginning of a regular file, because a backup may be large, or a pipe. */
-export async function isRecoveryFile(path: string): Promise<boolean> {
-  if (!(await stat(path)).isFile()) return false;
-  const file = await open(path, "r");
-  const { buffer } = await file.read(Buffer.alloc(HEADER.length)).finally(() => file.close());
-  return buffer.toString() === HEADER;
+/** Accepts the file as editors and password managers return it, also with a title or wrapped comments. */
+export function parseRecoveryFile(bytes: Buffer, path: string): BucketAccess {
+  const text = textOf(bytes);
+  // A field for a password has no line breaks.
+  const isFlat = linesOf(text.trim()).length === 1;
+  const lines = linesOf(isFlat ? text.replace(/export\s+(?=\w+=['‘’‚])/g, "\n") : text);
+  const start = lines.findIndex(line => ADDRESS_LINE.test(line));
+  const variables = start < 0 ? {} : variablesOf(lines, path, start);
+  const { [ADDRESS]: address, [PASSWORD]: password, ...credentials } = variables;
+  if (address !== undefined && password !== undefined) return { address, credentials, password };
+  const lacks = `it has no line export ${address === undefined ? ADDRESS : PASSWORD}='…'`;
+  throw new CliError(`${path} is not a recovery file of swarmd bucket set: ${lacks}`, EXIT_USAGE);
+}
+
+export function readRecoveryFile(path: string): BucketAccess {
+  return parseRecoveryFile(readBytes(path), path);
+}
+
+/** Tells the start of a recovery file, also of a damaged one, from that of a backup, which is binary. */
+export function isRecoveryFile(start: Buffer): boolean {
+  const text = textOf(start);
+  return !text.includes("\0") && (text.includes(ADDRESS) || text.includes(HEADER));
 }
 
 export function bodyOf({ address, credentials, password }: BucketAccess) {

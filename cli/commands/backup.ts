@@ -1,11 +1,13 @@
 import { createReadStream } from "node:fs";
 import { mkdtemp, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { KIB } from "../../src/base/units.ts";
 import { syncDir } from "../../src/files/durable.ts";
 import type { ClusterImageView } from "../../src/model/answers/cluster-image-view.ts";
-import { isRecoveryFile, readRecoveryFile } from "../bucket/recovery-file.ts";
+import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
+import { isRecoveryFile, parseRecoveryFile } from "../bucket/recovery-file.ts";
 import type { Addresses } from "../bucket/restore.ts";
 import { restoreCluster } from "../bucket/restore.ts";
 import { readBytes } from "../compose-file/read-bytes.ts";
@@ -84,8 +86,11 @@ async function imagesNote(context: CliContext): Promise<string> {
   }
 }
 
-async function restoreState(context: CliContext, file: string, flags: RestoreFlags): Promise<void> {
-  const access = readRecoveryFile(file);
+async function restoreState(
+  context: CliContext,
+  access: BucketAccess,
+  flags: RestoreFlags,
+): Promise<void> {
   await ensureDaemon(context);
   await restoreCluster(context, context.client(), access, flags);
   context.out(
@@ -94,11 +99,41 @@ async function restoreState(context: CliContext, file: string, flags: RestoreFla
   );
 }
 
+/** Far more than a recovery file has. */
+const START_BYTES = 256 * KIB;
+
 async function restore(context: CliContext, file: string, flags: RestoreFlags): Promise<void> {
-  if (await isRecoveryFile(file)) return restoreState(context, file, flags);
+  // The file is read only once, because it may be a pipe.
+  const stream = createReadStream(file);
+  try {
+    const start = await readStart(stream);
+    if (isRecoveryFile(start)) await restoreState(context, parseRecoveryFile(start, file), flags);
+    else await restoreFile(context, Readable.from(whole(start, stream)), flags);
+  } finally {
+    stream.destroy();
+  }
+}
+
+async function readStart(stream: Readable): Promise<Buffer> {
+  let start = Buffer.alloc(0);
+  for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
+    start = Buffer.concat([start, chunk]);
+    if (start.length >= START_BYTES) break;
+  }
+  return start;
+}
+
+async function* whole(start: Buffer, rest: Readable): AsyncGenerator<Buffer, void> {
+  yield start;
+  yield* rest;
+}
+
+async function restoreFile(
+  context: CliContext,
+  stream: Readable,
+  flags: RestoreFlags,
+): Promise<void> {
   const headers = await passphraseHeaders(flags);
-  // Fails for a missing file before a daemon is started.
-  await (await open(file, "r")).close();
   await ensureDaemon(context);
   const answer = await context.client().open("POST", "/swarmd/v1/restore", {
     query: {
@@ -108,7 +143,7 @@ async function restore(context: CliContext, file: string, flags: RestoreFlags): 
       force: flags.force === true,
     },
     headers: { "Content-Type": "application/octet-stream", ...headers },
-    stream: createReadStream(file),
+    stream,
     signal: context.signal,
   });
   let text = "";
