@@ -9,7 +9,7 @@ import { groupBy } from "../../base/group-by.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Right } from "../../model/access/person.ts";
-import { USE_STEP_MS } from "../../model/state/access-entries.ts";
+import { renewalCommand, USE_STEP_MS } from "../../model/state/access-entries.ts";
 import { formatHostPort, type HostPort } from "../../rpc/address.ts";
 import { RPC_LIMITS } from "../../rpc/limits.ts";
 import { ALPN_HTTP, TlsListener } from "../../rpc/listener.ts";
@@ -187,15 +187,13 @@ export class PeoplePort {
   #reasonFor(key: string, code: string): string {
     const entry = this.#deps.credentials.entryOf(key);
     if (entry === null) return FOREIGN;
-    const { name, role, project, expiresAtMs } = entry;
+    const { name, expiresAtMs } = entry;
     if (code !== "CERT_HAS_EXPIRED") {
       return `the certificate of ${name} cannot be used (${code}): is this manager's clock correct?`;
     }
-    const place = project === "" ? "" : ` --project ${project}`;
     return (
       `the certificate of ${name} expired on ${new Date(expiresAtMs).toISOString().slice(0, 10)}: ` +
-      `an admin can create a new one with \`swarmd access add ${name} --role ${role}${place} > ` +
-      `${name}.tar\``
+      `an admin can create a new one with \`${renewalCommand(entry)}\``
     );
   }
 

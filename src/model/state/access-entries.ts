@@ -1,4 +1,5 @@
 import type { Person, Right } from "../access/person.ts";
+import { isAtLeast } from "../access/projects.ts";
 import type { AccessEntry } from "./rows.ts";
 import type { TableView } from "./view.ts";
 
@@ -14,6 +15,23 @@ export function rightsOf(
   return [...entries.all()]
     .filter(entry => entry.name === name && entry.expiresAtMs > nowMs)
     .map(({ role, project }) => ({ role, project }));
+}
+
+/** Whether a new key makes the renewal of an earlier one unnecessary. */
+export function replaces(later: Right & { readonly name: string }, earlier: AccessEntry): boolean {
+  return (
+    later.name === earlier.name &&
+    later.project === earlier.project &&
+    isAtLeast(later.role, earlier.role)
+  );
+}
+
+/** The command for a new key with the same right and address. */
+export function renewalCommand({ name, role, project, address }: AccessEntry): string {
+  // A shell takes the brackets of an IPv6 address for a pattern.
+  const word = /^[\w.:-]*$/.test(address) ? address : `'${address.replaceAll("'", "'\\''")}'`;
+  const flags = `${project && ` --project ${project}`}${word && ` --address ${word}`}`;
+  return `swarmd access add ${name} --role ${role}${flags} > ${name}.tar`;
 }
 
 /** The person to whom a key belongs; null without a valid entry for it. */

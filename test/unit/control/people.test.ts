@@ -139,7 +139,18 @@ t.test("a person gets a certificate for a key, and may have several", async t =>
   t.same(apiNames(store.view), ["10.0.0.1", "m1", "shop.example.com"]);
   clock.advance(91 * 24 * HOUR_MS);
   await add("ada");
-  t.equal(store.view.table("access").size, 1, "expired entries go with the next one");
+  const projects = (): string[] =>
+    store.view
+      .table("access")
+      .unordered()
+      .map(({ project }) => project)
+      .sort();
+  t.same(projects(), ["", "shop"], "an expired entry goes with its successor, and no other");
+  t.ok(apiNames(store.view).includes("shop.example.com"));
+  await add("ada", { project: "shop" });
+  t.same(projects(), ["", "shop", "shop"], "a lower role is no successor");
+  await add("ada", more);
+  t.same(projects(), ["", "shop", "shop"]);
   await client.call("access.remove", { name: "ada" }, never);
   await t.rejects(client.call("access.remove", { name: "ada" }, never), { code: "not_found" });
   t.not((await add("ada")).rootPem, first.rootPem, "the root goes with the last person");

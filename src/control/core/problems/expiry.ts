@@ -2,6 +2,7 @@ import { groupBy } from "../../../base/group-by.ts";
 import { listed } from "../../../base/text.ts";
 import { MS_PER_DAY } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { renewalCommand, replaces } from "../../../model/state/access-entries.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { nodeHostname } from "../lookup.ts";
@@ -68,8 +69,12 @@ export function expiryProblems(
 function keyProblems(view: StateView, nowMs: number): Problem[] {
   const keys = view.table("access").unordered();
   return [...groupBy(keys, ({ name, project }) => `${name}/${project}`)].flatMap(([user, own]) => {
-    const last = own.reduce((a, b) => (a.expiresAtMs > b.expiresAtMs ? a : b));
-    const { name, role, project, createdAtMs, expiresAtMs } = last;
+    // The last key with the highest role. A later one with a lower role does not keep its right.
+    const last = own.reduce((a, b) => {
+      const [earlier, later] = a.expiresAtMs > b.expiresAtMs ? [b, a] : [a, b];
+      return replaces(later, earlier) ? later : earlier;
+    });
+    const { name, createdAtMs, expiresAtMs } = last;
     const isShortLived = expiresAtMs - createdAtMs < KEY_WARNING_MS;
     if (isShortLived || !expiresSoon(createdAtMs, expiresAtMs, KEY_WARNING_MS, nowMs)) return [];
     return {
@@ -77,7 +82,7 @@ function keyProblems(view: StateView, nowMs: number): Problem[] {
       key: `expiry/key/${user}`,
       text: `The key of ${name} ${expiresAtMs > nowMs ? "expires soon" : "has expired"}`,
       detail: timeLeft(expiresAtMs, nowMs),
-      command: `swarmd access add ${name} --role ${role}${project && ` --project ${project}`}`,
+      command: renewalCommand(last),
     };
   });
 }

@@ -3,9 +3,8 @@ import { MS_PER_DAY } from "../../../base/units.ts";
 import type { Person, Role } from "../../../model/access/person.ts";
 import { checkProjectName } from "../../../model/access/projects.ts";
 import type { AccessGrant, AccessView } from "../../../model/answers/access-view.ts";
-import { rightsOf, USE_STEP_MS } from "../../../model/state/access-entries.ts";
+import { replaces, rightsOf, USE_STEP_MS } from "../../../model/state/access-entries.ts";
 import { apiAddresses, DEFAULT_API_PORT } from "../../../model/state/api-port.ts";
-import type { AccessEntry } from "../../../model/state/rows.ts";
 import { formatHostPort, parseHostPort } from "../../../rpc/address.ts";
 import { ADMINS, ofAnyProject } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
@@ -50,9 +49,9 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
     const expiresAtMs = nowMs + LIFE_MS;
     const { certificatePem, key } = tokens.signPerson({ name, publicKeyPem, expiresAtMs }, root);
     const entries = [...view.table("access").all()];
-    const isOver = (entry: AccessEntry): boolean =>
-      entry.name === name && entry.expiresAtMs <= nowMs;
-    if (entries.length >= ENTRIES_MAX) {
+    // Other expired keys stay, so that `status` still names their rights and addresses.
+    const over = entries.filter(entry => entry.expiresAtMs <= nowMs && replaces(args, entry));
+    if (entries.length - over.length >= ENTRIES_MAX) {
       const text = `there are ${ENTRIES_MAX} keys already: remove some with \`swarmd access rm\``;
       throw new SwarmError("resource_exhausted", text);
     }
@@ -60,9 +59,7 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
       const row = { id: key, name, role, project, address, expiresAtMs, usedAtMs: 0 };
       await ctx.submit([
         { op: "patch", table: "cluster", id: cluster.id, fields: { accessRoot: root } },
-        ...entries
-          .filter(isOver)
-          .map(({ id }) => ({ op: "delete" as const, table: "access" as const, id })),
+        ...over.map(({ id }) => ({ op: "delete" as const, table: "access" as const, id })),
         { op: "create", table: "access", row },
       ]);
     }
