@@ -3,6 +3,7 @@ import type { BackupJob } from "../../model/node/backup-work.ts";
 import { BEFORE_LABEL } from "../../model/service/options/backup.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Retention } from "../../model/state/bucket-rows.ts";
+import { CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
@@ -31,9 +32,9 @@ export const CHECK_EVERY_MS = 7 * MS_PER_DAY;
 /** For all repositories together. Free tiers allow downloads of 1 GB a day. */
 const SAMPLE_BYTES = 200 * MIB;
 
-/** How much of its data the check of one repository reads. */
+/** How much of its data the check of one repository reads. Those of removed volumes are not checked. */
 export function sampleBytes(view: StateView): number {
-  return SAMPLE_BYTES / Math.max(1, view.table("backups").size);
+  return SAMPLE_BYTES / [CLUSTER_BACKUP, ...keptNames(view)].length;
 }
 
 function skips({ service, slot }: VolumeUser, name: string): boolean {

@@ -1,12 +1,13 @@
 import t, { type Test } from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { MIB, MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import type { BackupRunDeps } from "../../../src/bucket/backup-run.ts";
 import { Backups } from "../../../src/bucket/backups.ts";
 import { dueWorkItems } from "../../../src/bucket/core/agenda.ts";
 import { bucketView, newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
+import { sampleBytes } from "../../../src/bucket/core/policy.ts";
 import { backupProblems } from "../../../src/control/core/problems/backups.ts";
 import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
@@ -140,6 +141,14 @@ t.test("a volume that many replicas share is in one backup, like each of their o
   const items = dueWorkItems(sim.store.view, view().backups, sim.clock.nowMs());
   const names = items.flatMap(item => item.names).filter(name => /^(data|own)/.test(name));
   t.same([names.length, new Set(names).size], [106, 106]);
+});
+
+t.test("the rows of removed volumes do not shrink the sample of a check", async t => {
+  const { sim } = world(t);
+  const before = sampleBytes(sim.store.view);
+  for (const name of ["a", "b", "c"])
+    sim.store.put({ op: "create", table: "backups", row: newBackup(name, 0) });
+  t.same([before, sampleBytes(sim.store.view)], [100 * MIB, 100 * MIB]);
 });
 
 t.test("a deployment reaches the bucket within minutes", async t => {
