@@ -15,7 +15,7 @@ export const RECHECK_MS = 30_000;
 export interface ManagerCopiesDeps {
   readonly store: Pick<StateStore, "view" | "onCommit" | "onRestore">;
   readonly images: {
-    readonly store: Pick<ImageStore, "find">;
+    readonly store: Pick<ImageStore, "find" | "markUsed">;
     readonly holds: Pick<ImageHolds, "keepOnly" | "hold">;
     readonly taker: Pick<ImageTaker, "take">;
   };
@@ -84,6 +84,7 @@ class Copies {
         if (!isSwarmError(before, "data_loss")) await images.taker.take(image, signal);
         const found = await images.store.find(image, signal);
         if (found === null) throw before ?? new Error("it was removed at once");
+        await images.store.markUsed(image, found);
         const isHeld = held.has(imageKey(image)) || heldIds.get(image) === found.Id;
         if (!isHeld) await images.holds.hold(image, found, signal);
         held.add(imageKey(image));

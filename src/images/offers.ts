@@ -32,6 +32,7 @@ export interface ImageOffersDeps {
     | "firstLayers"
     | "isPulled"
     | "loadAny"
+    | "loadPushed"
   >;
   readonly taker: Pick<ImageTaker, "holders">;
   readonly clock: Clock;
@@ -120,6 +121,11 @@ export class ImageOffers {
   /** Loads the images of an archive into this manager's Engine. */
   load(...args: Parameters<ImageStore["loadAny"]>): Promise<readonly LoadMessage[]> {
     return this.#deps.store.loadAny(...args);
+  }
+
+  /** See `ImageStore.loadPushed`. */
+  loadPushed(...args: Parameters<ImageStore["loadPushed"]>): Promise<readonly LoadMessage[]> {
+    return this.#deps.store.loadPushed(...args);
   }
 
   /**

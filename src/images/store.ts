@@ -24,6 +24,7 @@ import { DamagedCopies, damagedImage } from "./damaged-copies.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
 import { filesOfImage } from "./layer-files.ts";
+import type { PushedTags, Tag } from "./pushed-tags.ts";
 
 /** An Engine with a slow disk may need this long to begin with a large image. */
 const ARCHIVE_TIMEOUT_MS = 10 * 60_000;
@@ -58,9 +59,12 @@ export class ImageStore {
   readonly #engine: DockerEngine;
   readonly #deps: EngineImagesDeps;
   readonly #images: EngineImages;
+  readonly #pushed: PushedTags | null;
   readonly damaged: DamagedCopies;
 
-  constructor(engine: DockerEngine, deps: EngineImagesDeps) {
+  /** @param pushed - without it, the tags of pushes stay. */
+  constructor(engine: DockerEngine, deps: EngineImagesDeps, pushed: PushedTags | null = null) {
+    this.#pushed = pushed;
     this.#engine = engine;
     this.#deps = deps;
     this.#images = new EngineImages(engine, deps);
@@ -268,11 +272,17 @@ export class ImageStore {
   }
 
   /**
-   * Removes a name of `held`, and the image if it has no other. Returns false if it stays, because
-   * containers use it.
+   * Removes a name of `held` with the tag that its push has brought, and the image if it has no other
+   * name. Returns false if it stays, because containers use it.
    */
   async release(name: string, signal: AbortSignal): Promise<boolean> {
     try {
+      // The own name goes last: if the Engine refuses to remove the image, the next sweep finds it.
+      for (const tag of (await this.#pushed?.goingWith(name)) ?? []) {
+        const found = await this.#images.inspect(tag.name, signal);
+        if (found?.Id === tag.id) await this.#images.remove(tag.name, signal);
+      }
+      await this.#pushed?.forgetGone(() => this.#images.list(signal));
       await this.#images.remove(name, signal);
       return true;
     } catch (error) {
@@ -347,6 +357,29 @@ export class ImageStore {
       throw damagedImage(name, damage);
     }
     return messages;
+  }
+
+  /** Like `loadAny`, for images that are sent for services. Their tags go when those are done with them. */
+  async loadPushed(
+    archive: EngineBody,
+    signal: AbortSignal,
+    skip = 0,
+  ): Promise<readonly LoadMessage[]> {
+    await this.#pushed?.forgetGone(() => this.#images.list(signal));
+    const before = await this.#images.list(signal);
+    const messages = await this.loadAny(archive, signal, skip);
+    const loaded: Tag[] = [];
+    for (const name of messages.flatMap(message => loadedImage(message) ?? [])) {
+      const found = await this.#images.inspect(name, signal);
+      if (found?.RepoTags?.includes(name)) loaded.push({ name, id: found.Id });
+    }
+    await this.#pushed?.record(loaded, before);
+    return messages;
+  }
+
+  /** A service needs this image of the cluster. `found` is this node's copy. */
+  async markUsed(image: string, found: ImageAnswer): Promise<void> {
+    await this.#pushed?.markUsed(image, found.Id);
   }
 
   /** Loads an image of the cluster. Throws `data_loss` if the archive has another one. */

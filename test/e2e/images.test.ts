@@ -154,6 +154,11 @@ t.test("an image that one manager has built", { skip }, async t => {
       await must(builder, "image", "prune");
       return !(await must(builder, "image", "ls")).includes("tool:1");
     });
+    t.equal(
+      (await builder.docker(["images", "-q", "tool"])).trim(),
+      "",
+      "the pushed tag is gone too",
+    );
     t.match(await must(builder, "image", "ls"), /^app:2\.swarmd-[0-9a-f]{12} +web +m1, /m);
   });
 

@@ -120,6 +120,7 @@ export const NO_OFFERS: ManagerParts["images"] = {
   noteCopies: async () => "",
   pushRefusal: async () => notScripted(),
   load: async () => notScripted(),
+  loadPushed: async () => notScripted(),
 };
 
 /** A node that records the calls. */

@@ -61,8 +61,12 @@ async function loadChecked(exchange: Exchange, known: KnownLayers): Promise<void
 }
 
 async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number): Promise<void> {
-  const { response, deps, signal } = exchange;
-  const messages = await managerOf(deps).images.load(archive, signal, skip);
+  const { query, response, deps, signal } = exchange;
+  const { images } = managerOf(deps);
+  const isPush = skip > 0 || query.get("image") !== null;
+  const messages = await (isPush
+    ? images.loadPushed(archive, signal, skip)
+    : images.load(archive, signal));
   response.writeHead(200, { "Content-Type": "application/json" });
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
 }

@@ -1,5 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
@@ -14,6 +15,7 @@ import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { ImageHolds } from "../../images/holds.ts";
+import { PushedTags } from "../../images/pushed-tags.ts";
 import { ImageStore } from "../../images/store.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
 import { ImageTaker, type NodeImages } from "../../images/taker.ts";
@@ -30,6 +32,7 @@ import { renewThroughManagers } from "../../tls/join.ts";
 import { Renewer } from "../../tls/renewer.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import type { DaemonConfig } from "../config.ts";
+import { workerDirOf } from "../disk/folders.ts";
 import { NodeRecord } from "../disk/node-record.ts";
 import type { NodeState, NodeStateFile } from "../disk/node-state.ts";
 import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-service.ts";
@@ -105,7 +108,11 @@ export class ClusterNode {
       { limits: RAFT_CLIENT_LIMITS },
       { identity, clock, logger, isLast },
     );
-    const store = new ImageStore(deps.engine, deps);
+    const pushed = new PushedTags(
+      join(workerDirOf(options.config.dataDir), "pushed-images.json"),
+      logger,
+    );
+    const store = new ImageStore(deps.engine, deps, pushed);
     const managers = (): readonly string[] => this.#managersForImages();
     const dial = (addr: string, onread?: OnRead): Promise<Duplex> =>
       this.#clients.http(addr, onread);

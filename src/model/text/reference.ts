@@ -69,6 +69,12 @@ export function repositoryOf(image: string): string {
   return `${domain}/${path}`;
 }
 
+/** The registry, the path and the tag. It is the same for all spellings of a name. */
+export function taggedNameOf(image: string): string {
+  const { domain, path, tag } = parseImageReference(image);
+  return `${domain}/${path}:${tag || "latest"}`;
+}
+
 /** Whether the name has the host of another registry than the default one. */
 export function isOfRegistry(image: string): boolean {
   return parseImageReference(image).domain !== DEFAULT_DOMAIN;

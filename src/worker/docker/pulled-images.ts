@@ -1,14 +1,13 @@
-import { readFile } from "node:fs/promises";
 import type { Clock } from "../../base/clock.ts";
-import { errnoOf, errorMessage, isSwarmError, orNull } from "../../base/errors.ts";
+import { errorMessage, isSwarmError, orNull } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { MS_PER_HOUR } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
-import { replaceFile } from "../../files/durable.ts";
+import { ListFile } from "../../files/list-file.ts";
 import { boundedText, fieldsOf, itemsOf, timeOf } from "../../model/api/untrusted.ts";
 import { type Answerers, IMAGES_PAGE } from "../../model/node/questions.ts";
 import { type Disk, RELIEF_PERCENT, usedPercent } from "../../model/state/disk.ts";
-import { parseImageReference } from "../../model/text/reference.ts";
+import { taggedNameOf } from "../../model/text/reference.ts";
 
 /** The times of use only give an order, so they are saved rarely. */
 const SAVE_USE_MS = MS_PER_HOUR;
@@ -35,24 +34,20 @@ export interface PulledImagesDeps {
 
 /** Remembers the images that swarmd has brought from registries, because it removes no others. */
 export class PulledImages {
-  readonly #file: string;
+  /** The longest unused first. Without the file, fewer images are removed. */
+  readonly #file: ListFile<Pulled>;
   readonly #deps: PulledImagesDeps;
-  /** The longest unused first. */
-  #images: readonly Pulled[] = [];
-  /** Reading and writing the file take turns. */
-  #work: Promise<void>;
   #savedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(file: string, deps: PulledImagesDeps) {
-    this.#file = file;
+    this.#file = new ListFile(file, readPulled, error => this.#warn(error));
     this.#deps = deps;
-    this.#work = this.#load();
   }
 
   readonly answers: Answerers<"pulled-images" | "remove-images"> = {
     "pulled-images": async () => {
-      await this.#work;
-      return { images: this.#images.flatMap(({ names }) => names).slice(0, IMAGES_PAGE) };
+      const images = await this.#file.read();
+      return { images: images.flatMap(({ names }) => names).slice(0, IMAGES_PAGE) };
     },
     "remove-images": async ({ unneeded }, signal) => {
       await this.#makeRoom(new Set(unneeded), signal);
@@ -62,35 +57,50 @@ export class PulledImages {
 
   /** A task uses this image. `isNew`: its pull has brought it. */
   async record(name: string, id: string, isNew: boolean): Promise<void> {
-    await this.#work;
     const usedAtMs = this.#deps.clock.nowMs();
-    const known = this.#images.find(image => image.id === id);
+    const before = await this.#file.read();
+    const known = before.find(image => image.id === id);
     if (known === undefined && !isNew) return;
     const without = (names: readonly string[]): string[] => names.filter(one => one !== name);
-    const others = this.#images
-      .filter(image => image !== known)
-      .map(image => ({ ...image, names: without(image.names) }));
-    const used = { id, names: [...without(known?.names ?? []), name], usedAtMs };
-    this.#images = [...others, used].slice(-IMAGES_PAGE);
-    if (isNew) this.#deps.onChange();
-    if (!known?.names.includes(name) || usedAtMs - this.#savedAtMs > SAVE_USE_MS) this.#save();
+    const isSaved = !known?.names.includes(name) || usedAtMs - this.#savedAtMs > SAVE_USE_MS;
+    if (isSaved) this.#savedAtMs = usedAtMs;
+    void this.#file.change(images => {
+      const others = images
+        .filter(image => image.id !== id)
+        .map(image => ({ ...image, names: without(image.names) }));
+      const names = images.find(image => image.id === id)?.names ?? [];
+      return [...others, { id, names: [...without(names), name], usedAtMs }];
+    }, isSaved);
+    if (!isNew) return;
+    this.#deps.onChange();
+    if (before.length >= IMAGES_PAGE)
+      await this.#forgetGone(usedAtMs).catch(error => this.#warn(error));
+  }
+
+  /** Somebody else may remove the images, for example with `docker image prune -a`. */
+  async #forgetGone(nowMs: number): Promise<void> {
+    const listed = await this.#deps.engine
+      .docker(new AbortController().signal)
+      .listImages({ all: true });
+    const ids = new Set(listed.map(({ Id }) => Id));
+    await this.#file.change(images =>
+      images.filter(({ id, usedAtMs }) => ids.has(id) || usedAtMs >= nowMs),
+    );
   }
 
   async #makeRoom(unneeded: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const { engine, clock, disk, onChange } = this.#deps;
-    await this.#work;
     const freshMs = clock.nowMs() - FRESH_MS;
     const containers = await engine.docker(signal).listContainers({ all: true });
     const inUse = new Set(containers.map(({ ImageID }) => ImageID));
-    for (const { id } of this.#images) {
+    for (const { id } of await this.#file.read()) {
       const now = await disk();
       if (now === null || usedPercent(now) <= RELIEF_PERCENT) break;
-      const image = this.#images.find(one => one.id === id);
+      const image = (await this.#file.read()).find(one => one.id === id);
       if (image === undefined || inUse.has(id) || image.usedAtMs > freshMs) continue;
       if (!image.names.every(name => unneeded.has(name))) continue;
       if (!(await this.#remove(image, signal))) continue;
-      this.#images = this.#images.filter(one => one.id !== id);
-      this.#save();
+      await this.#file.change(images => images.filter(one => one.id !== id));
     }
     onChange();
   }
@@ -100,9 +110,9 @@ export class PulledImages {
     const docker = this.#deps.engine.docker(signal, REMOVE_TIMEOUT_MS);
     const found = await orNull(docker.getImage(id).inspect());
     if (found === null) return true;
-    const own = new Set(names.map(tagOf));
+    const own = new Set(names.map(taggedNameOf));
     const tags = (found.RepoTags ?? []).filter(tag => !tag.includes("@"));
-    if (!tags.every(tag => own.has(tagOf(tag)))) return false;
+    if (!tags.every(tag => own.has(taggedNameOf(tag)))) return false;
     try {
       // Without force, the Engine refuses an id that has several names.
       for (const name of [...tags, ...(found.RepoDigests ?? []), id]) {
@@ -117,26 +127,6 @@ export class PulledImages {
     return true;
   }
 
-  /** Without the file, fewer images are removed, and nothing else is lost. */
-  async #load(): Promise<void> {
-    try {
-      this.#images = itemsOf(
-        JSON.parse(await readFile(this.#file, "utf8")),
-        IMAGES_PAGE,
-        readPulled,
-      );
-    } catch (error) {
-      if (errnoOf(error) !== "ENOENT") this.#warn(error);
-    }
-  }
-
-  #save(): void {
-    this.#savedAtMs = this.#deps.clock.nowMs();
-    this.#work = this.#work
-      .then(() => replaceFile(this.#file, JSON.stringify(this.#images)))
-      .catch((error: unknown) => this.#warn(error));
-  }
-
   #warn(error: unknown): void {
     this.#deps.logger.warn("cannot keep the list of pulled images", { error: errorMessage(error) });
   }
@@ -148,9 +138,4 @@ function readPulled(value: unknown): Pulled | null {
   return boundedText(id) === ""
     ? null
     : { id: boundedText(id), names: texts, usedAtMs: timeOf(usedAtMs) };
-}
-
-function tagOf(name: string): string {
-  const { domain, path, tag } = parseImageReference(name);
-  return `${domain}/${path}:${tag || "latest"}`;
 }

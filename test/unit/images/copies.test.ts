@@ -23,9 +23,13 @@ t.test(
   async t => {
     const [store, clock, stop] = [new MemoryStore(), new VirtualClock(), new AbortController()];
     const [present, held] = [new Set<string>(), new Map<string, string>()];
+    const used = new Set<string>();
     const [loads, warnings]: [string[], string[]] = [[], []];
     const images: ManagerCopiesDeps["images"] = {
-      store: { find: async image => (present.has(image) ? FOUND : null) },
+      store: {
+        find: async image => (present.has(image) ? FOUND : null),
+        markUsed: async image => void used.add(image),
+      },
       taker: {
         take: async image => {
           if (!present.has(image)) loads.push(image);
@@ -49,6 +53,7 @@ t.test(
     }
     await nextTurn();
     t.same([...held.keys()], [GOOD]);
+    t.same([...used], [GOOD]);
 
     // As after `docker system prune -a`.
     present.clear();

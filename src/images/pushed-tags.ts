@@ -1,0 +1,87 @@
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { ListFile } from "../files/list-file.ts";
+import { boundedText, fieldsOf } from "../model/api/untrusted.ts";
+import { givenName, nameOnNode } from "../model/service/options/cluster-image.ts";
+import { isImageReference, taggedNameOf } from "../model/text/reference.ts";
+import type { ImageAnswer } from "./content.ts";
+
+/** A tag as the Engine lists it, and the id of its image. */
+export interface Tag {
+  readonly name: string;
+  readonly id: string;
+}
+
+interface Pushed extends Tag {
+  /** swarmd's own name for the image. Empty until a service has used it since the push. */
+  readonly ownName: string;
+}
+
+type Listed = readonly Pick<ImageAnswer, "Id" | "RepoTags">[];
+
+/**
+ * Remembers the tags that pushes have brought to this Engine, because swarmd removes no other tags of
+ * users. One that no service has used yet stays, too: its release may come days later.
+ */
+export class PushedTags {
+  readonly #file: ListFile<Pushed>;
+
+  constructor(path: string, logger: Logger) {
+    this.#file = new ListFile(path, readPushed, error =>
+      logger.warn("cannot keep the list of pushed images", { error: errorMessage(error) }),
+    );
+  }
+
+  /**
+   * A push has loaded these tags. A tag that the image had before is its builder's.
+   *
+   * @param before - the Engine's images when the push began.
+   */
+  async record(loaded: readonly Tag[], before: Listed): Promise<void> {
+    const ids = new Map(
+      before.flatMap(({ Id, RepoTags }) => (RepoTags ?? []).map(tag => [tag, Id])),
+    );
+    const existed = ({ name, id }: Tag): boolean => ids.get(name) === id;
+    await this.#file.change(known => {
+      const brought = loaded.filter(tag => !existed(tag) || known.some(one => isSame(one, tag)));
+      const others = known.filter(one => !loaded.some(({ name }) => name === one.name));
+      return [...others, ...brought.map(tag => ({ ...tag, ownName: "" }))];
+    });
+  }
+
+  /** A service needs this image of the cluster, which has this id here. */
+  async markUsed(image: string, id: string): Promise<void> {
+    const isNew = (one: Pushed): boolean =>
+      one.id === id &&
+      one.ownName === "" &&
+      taggedNameOf(one.name) === taggedNameOf(givenName(image));
+    const ownName = taggedNameOf(nameOnNode(image));
+    if (!(await this.#file.read()).some(isNew)) return;
+    await this.#file.change(known => known.map(one => (isNew(one) ? { ...one, ownName } : one)));
+  }
+
+  /** The tags that go with swarmd's own name, provided that they still have their ids. */
+  async goingWith(name: string): Promise<readonly Tag[]> {
+    return (await this.#file.read()).filter(({ ownName }) => ownName === taggedNameOf(name));
+  }
+
+  /** Forgets the tags that were removed, or have moved to another image. */
+  async forgetGone(list: () => Promise<Listed>): Promise<void> {
+    // A push that ends during the question is not among these.
+    const known = await this.#file.read();
+    if (known.length === 0) return;
+    const tags = new Map((await list()).map(({ Id, RepoTags }) => [Id, RepoTags]));
+    const gone = new Set(known.filter(({ name, id }) => !tags.get(id)?.includes(name)));
+    if (gone.size > 0) await this.#file.change(now => now.filter(one => !gone.has(one)));
+  }
+}
+
+function isSame(a: Tag, b: Tag): boolean {
+  return a.name === b.name && a.id === b.id;
+}
+
+function readPushed(value: unknown): Pushed | null {
+  const { name, id, ownName } = fieldsOf(value);
+  const pushed = { name: boundedText(name), id: boundedText(id), ownName: boundedText(ownName) };
+  return isImageReference(pushed.name) ? pushed : null;
+}
