@@ -11,7 +11,8 @@ import { CliError } from "../errors.ts";
 const RISK =
   "If the rest of the cluster is running, these services have failed over. Then two copies take writes, " +
   "and those on this host will be set aside.\n" +
-  "The standby gets no writes until the managers are back. If this host dies before that, it lacks all of them.\n";
+  "The standby gets no writes until the managers are back. " +
+  "If this host dies before that, it lacks all of them.\n";
 
 function namespaceOf(pid: string): Promise<string | null> {
   // EACCES: a process that not even root may inspect is not a container.

@@ -2,7 +2,6 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
 import { ALPN_H2, ALPN_RELAY } from "./listener.ts";
-import { askForRelay } from "./relay.ts";
 import { TlsDialer, type TlsDialerDeps, type TlsDialerOptions } from "./tls-dialer.ts";
 
 export interface NodeCredentialsDeps extends TlsDialerDeps {
@@ -67,7 +66,11 @@ export class NodeCredentials extends ChannelCredentials {
   async #relayed(tcp: Socket): Promise<Socket> {
     if (this.#relay === undefined) return tcp;
     const outer = await this.#relay.dialer.secure(tcp);
-    await askForRelay(outer, this.#relay.to);
+    const addr = Buffer.from(this.#relay.to);
+    // If the write fails, so does the next handshake.
+    await new Promise(written =>
+      outer.write(Buffer.concat([Buffer.of(addr.length), addr]), written),
+    );
     return outer;
   }
 }

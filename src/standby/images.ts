@@ -11,6 +11,7 @@ import type { StandbyDeps } from "./lease.ts";
 const PATIENCE_MS = 1_000;
 /** Registries limit their requests. */
 const REST_MS = 30_000;
+const REMEDY = "Push it to a registry that the node reaches, or use swarmd image push";
 
 interface Image {
   /** Why the node lacks it; empty if it has it. Null before the first answer. */
@@ -39,7 +40,7 @@ export class StandbyImages {
       const lack = await this.#lackOf({ nodeId, image, registryAuth }, signal);
       return (
         lack &&
-        `node ${hostOf(view, nodeId)} lacks the image ${withoutPins(image)}: ${lack}. Push it to a registry that the node reaches, or use swarmd image push`
+        `node ${hostOf(view, nodeId)} lacks the image ${withoutPins(image)}: ${lack}. ${REMEDY}`
       );
     });
     return (await Promise.all(lacks)).find(lack => lack !== "") ?? "";

@@ -46,7 +46,8 @@ export function standbyNotes(view: StateView, service: Service, nowMs: number): 
   const obstacle = escapes.find(why => why !== "") ?? whyNotIntended(view, row, nowMs);
   const promise =
     obstacle === ""
-      ? `once that is armed, it fails over and loses at most ${LEASE_MS / MS_PER_S} s. Without a quorum of managers it falls silent`
+      ? `once that is armed, it fails over and loses at most ${LEASE_MS / MS_PER_S} s. ` +
+        `Without a quorum of managers it falls silent`
       : `it does not fail over by itself, because ${obstacle}`;
   return [`${name}: standby on ${where}; ${promise}${restart}`];
 }

@@ -14,13 +14,14 @@ export function linkProblems(view: StateView): readonly Problem[] {
       .table("members")
       .unordered()
       .some(({ nodeId }) => nodeId === id);
+    const vote = isManager ? ", but does not vote" : "";
     return {
       key: `link/${id}`,
       kind: "network",
       level: "urgent",
       text: `The link between ${leader} and ${name} is broken`,
       detail:
-        `${name} is connected through ${via}, and keeps its tasks${isManager ? ", but does not vote" : ""}. ` +
+        `${name} is connected through ${via}, and keeps its tasks${vote}. ` +
         "Check the firewalls and the network of both hosts",
       command: "swarmd network doctor",
       link: `#/hosts/${id}`,

@@ -99,10 +99,11 @@ function ofComparison(row: Standby, nowMs: number): Finding | null {
   const isRepaired = id === chainId ? verifiedAtMs > atMs : verifiedAtMs > 0;
   if (isRepaired && elapsedMs(nowMs, atMs) >= RETRY_AFTER_MS) return null;
   const next = differs || id !== chainId ? "A new whole copy replaces it" : "The copy is kept";
+  const outcome = isRepaired ? "The present copy is verified" : next;
   return {
     level: "warning",
     text: `The standby of ${titleOf(row)} failed its verification at ${timeOfDay(atMs)}`,
-    detail: `${failure}. ${isRepaired ? "The present copy is verified" : next}. Check the kernel log of that host for disk errors`,
+    detail: `${failure}. ${outcome}. Check the kernel log of that host for disk errors`,
   };
 }
 

@@ -2,26 +2,18 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { withDeadline } from "../base/deadline.ts";
-import { errorMessage, SwarmError } from "../base/errors.ts";
+import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { joinStreams, readExactly } from "../tunnel/stream.ts";
-import { parseHostPort } from "./address.ts";
+import { parseHostPort } from "../rpc/address.ts";
+import { joinStreams, readExactly } from "./stream.ts";
 
 /**
- * A manager connects a node to the leader if those two cannot reach each other. The node names the
- * leader's address, and then speaks TLS with the leader itself. So the relay can read and forge nothing.
+ * A manager connects a node to the leader if those two cannot reach each other. The node sends the
+ * leader's address behind its length, and then speaks TLS with the leader itself. So the relay can read and
+ * forge nothing.
  */
 
-const CONNECTED = Buffer.from("+");
 const CONNECT_MS = 2_000;
-
-/** The node's side. Afterwards the socket leads to that address. */
-export async function askForRelay(socket: Socket, addr: string): Promise<void> {
-  const name = Buffer.from(addr);
-  socket.write(Buffer.concat([Buffer.of(name.length), name]));
-  if ((await readExactly(socket, CONNECTED.length)) === null)
-    throw new SwarmError("unavailable", `it does not relay to ${addr}`);
-}
 
 export interface RelayDeps {
   /** Empty if there is none. */
@@ -30,7 +22,7 @@ export interface RelayDeps {
   readonly logger: Logger;
 }
 
-/** The manager's side. It connects to no address but the leader's. */
+/** It connects to no address but the leader's. */
 export async function relay(socket: Socket, deps: RelayDeps): Promise<void> {
   const { signal: never } = new AbortController();
   try {
@@ -41,7 +33,6 @@ export async function relay(socket: Socket, deps: RelayDeps): Promise<void> {
       if (!addr || addr !== deps.leaderAddr()) throw new Error("that is not the leader");
       const leader = connect({ ...parseHostPort(addr), noDelay: true, signal });
       await once(leader, "connect");
-      socket.write(CONNECTED);
       joinStreams(socket, leader);
       // TLS has no use for one direction alone, and a dead leader would never end the other.
       socket.once("end", () => leader.destroySoon());

@@ -2,10 +2,10 @@ import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { RpcClients } from "../../../src/rpc/clients.ts";
 import { CAClient, CAService } from "../../../src/rpc/gen/swarmd/v1/ca.ts";
-import { relay } from "../../../src/rpc/relay.ts";
 import { RpcServer } from "../../../src/rpc/server.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { CA_ACCESS } from "../../../src/tls/ca-service.ts";
+import { relay } from "../../../src/tunnel/relay.ts";
 import { TestCa, TestIdentitySource } from "../../support/test-ca.ts";
 
 t.test("a manager relays to the leader only, which sees the node's own certificate", async t => {
