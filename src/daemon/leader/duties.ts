@@ -1,4 +1,4 @@
-import { aborted, TaskGroup } from "../../base/async.ts";
+import { TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -88,7 +88,7 @@ export class LeaderDuties {
     if (!raft.readOnly) this.#startWriters(group, dispatcher, audit);
     this.#dispatcher = dispatcher;
     try {
-      await Promise.race([group.done, aborted(signal)]);
+      await group.ended();
     } finally {
       this.#dispatcher = null;
       await group.close();

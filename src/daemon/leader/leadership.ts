@@ -1,3 +1,4 @@
+import { LinkedController } from "../../base/linked-controller.ts";
 import type { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { type LeaderDeps, LeaderDuties } from "./duties.ts";
 import { leadTerm } from "./term.ts";
@@ -37,7 +38,7 @@ export class Leadership {
    * the present term too, and resolves when its duties have ended.
    */
   start(signal: AbortSignal): () => Promise<void> {
-    let term = new AbortController();
+    let term = new LinkedController();
     const stopListening = this.#deps.raft.onLeadership(event => {
       const nowMs = this.#deps.clock.monoMs();
       const sinceMs = this.#leaderlessSinceMs ?? nowMs;
@@ -45,8 +46,8 @@ export class Leadership {
       if (event.role === "leader" && event.term !== this.#term) {
         this.#term = event.term;
         term.abort();
-        term = new AbortController();
-        this.#lead(AbortSignal.any([term.signal, signal]), event.term, nowMs - sinceMs);
+        term = new LinkedController(signal);
+        this.#lead(term.signal, event.term, nowMs - sinceMs);
       } else if (event.role !== "leader") term.abort();
     });
     return async () => {

@@ -2,7 +2,7 @@ import { hostname, uptime } from "node:os";
 import { join } from "node:path";
 import type { ServiceError } from "@grpc/grpc-js";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
-import { aborted, TaskGroup, withSignal } from "../../base/async.ts";
+import { TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage, isDiskFull, type SwarmError, toSwarmError } from "../../base/errors.ts";
@@ -335,7 +335,7 @@ export class WorkerSide {
       await this.#agent.run(inner);
     });
     try {
-      await Promise.race([group.done, aborted(signal)]);
+      await group.ended();
     } finally {
       this.#tunnels.close();
       await group.close();

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type Duplex, PassThrough, type Readable, type Writable } from "node:stream";
 import { programEnv } from "../../base/commands.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import { joinStreams } from "../../tunnel/stream.ts";
 
 /** Runs the programs that read and write the data of volumes. They may take hours. */
@@ -112,7 +113,7 @@ async function serve(
     if (write && stdin) {
       // The exit code tells if the program has stopped reading.
       stdin.on("error", () => undefined);
-      await Promise.race([write(stdin), once(child, "exit")]);
+      await firstOf([write(stdin), once(child, "exit")]);
       // The input may be incomplete, and the program would take its end for success.
       signal.throwIfAborted();
       stdin.end();
