@@ -8,6 +8,7 @@ export const LONG_FILES = [
   "test/process/access-log.test.ts",
   "test/process/commands-end.test.ts",
   "test/process/first-hour.test.ts",
+  "test/process/leaks.test.ts",
   "test/process/page.test.ts",
   "test/process/slow-plan.test.ts",
   "test/process/wrong-clock.test.ts",

@@ -24,7 +24,7 @@ const withoutLevel: Plugin = {
 };
 
 /** Replaces the text of source files. Their paths start at the root of the repository. */
-function withTexts(texts: ReadonlyMap<string, string>): Plugin {
+export function withTexts(texts: ReadonlyMap<string, string>): Plugin {
   return {
     name: "with-texts",
     setup(context) {

@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 /** Weak references and native objects are freed one collection after their owners. */
-const COLLECTIONS = 3;
+const COLLECTIONS = 2;
 
 setFlagsFromString("--expose_gc");
 const collect = runInNewContext("gc") as () => void;

@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Test } from "tap";
 import type { Commands, LineProgram, LinePrograms } from "../../src/base/commands.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRng } from "../../src/base/rng.ts";
@@ -64,7 +63,7 @@ export interface OverlayNode {
 
 /** The overlay networks of a node whose host is made of `commands`. */
 export async function overlayNode(
-  t: Test,
+  t: { teardown(undo: () => void): void },
   { commands, wireguard, saved, onEngine = [], records, addr, underlay }: OverlayNodeOptions,
 ): Promise<OverlayNode> {
   // Not tap's folder: a socket's path has 107 bytes at most, and what is longer is cut.
