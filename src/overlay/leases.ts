@@ -97,10 +97,9 @@ export class LocalLeases {
     const taskId = this.#deps.state.leases.get(key);
     if (taskId === undefined) return;
     const spares = this.#spare.get(networkId) ?? [];
-    this.#spare.set(
-      networkId,
-      spares.filter(lease => lease.taskId !== taskId),
-    );
+    const others = spares.filter(lease => lease.taskId !== taskId);
+    if (others.length > 0) this.#spare.set(networkId, others);
+    else this.#spare.delete(networkId);
     try {
       await this.source?.release(taskId);
     } catch (error) {

@@ -27,6 +27,7 @@ export class RetryingWorker {
   #running: Promise<void> = Promise.resolve();
   #waiting: Promise<void> | null = null;
   #failed = newDeferred<void>();
+  #isRunning = false;
   /** Error of the last run; empty if it succeeded. */
   #error = "";
   /**
@@ -45,7 +46,8 @@ export class RetryingWorker {
    * Resolves when a run that began after this call has succeeded. Rejects when the signal aborts.
    */
   request(): Promise<void> {
-    this.#waiting ??= this.#running.then(
+    if (this.#waiting !== null) return this.#waiting;
+    this.#waiting = this.#running.then(
       () => this.#start(),
       () => this.#start(),
     );
@@ -72,6 +74,11 @@ export class RetryingWorker {
     return this.#error === "";
   }
 
+  /** Whether everything requested so far is done. */
+  get isIdle(): boolean {
+    return this.#waiting === null && !this.#isRunning;
+  }
+
   /** Resolves when everything requested so far is done. */
   settled(): Promise<void> {
     return this.#waiting ?? this.#running;
@@ -79,6 +86,7 @@ export class RetryingWorker {
 
   #start(): Promise<void> {
     this.#waiting = null;
+    this.#isRunning = true;
     this.#running = this.#untilDone();
     return this.#running;
   }
@@ -92,6 +100,7 @@ export class RetryingWorker {
         await withSignal(this.#work(), signal);
         this.#error = "";
         this.problem = "";
+        this.#isRunning = false;
         return;
       } catch (error) {
         signal.throwIfAborted();

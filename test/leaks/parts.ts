@@ -14,7 +14,7 @@ import { HostTables, overlayNode, SELF } from "../support/overlay-node.ts";
 import { aNode } from "../support/rows.ts";
 import { Scene } from "../support/standby-scene.ts";
 import type { VirtualClock } from "../support/virtual-clock.ts";
-import { drive, advanceUntil } from "../support/virtual-run.ts";
+import { advanceUntil } from "../support/virtual-run.ts";
 import type { Activity, Owner } from "./activity.ts";
 
 /** Activities whose programs need root. The real classes run in virtual time, without these programs. */
@@ -71,7 +71,7 @@ function nodesOf(clock: VirtualClock, rounds: () => readonly string[]) {
   return { carrier: { ask }, forget };
 }
 
-/** The two messages of the leader that a node gets for each task on the ingress network, which needs no name server. */
+/** The messages of the leader that a node gets for each task on the ingress network, which needs no name server. */
 async function assignments(owner: Owner): Promise<Activity> {
   const { overlay, clock } = await overlayNode(owner, {
     commands: new HostTables(),
@@ -93,6 +93,11 @@ async function assignments(owner: Owner): Promise<Activity> {
     const id = `net/${taskId}`;
     const names = { id, networkId: "net", taskId, serviceId: "job", name: taskId, nodeId: "n2" };
     const item = { ...names, addr: "10.0.0.2", mac: "02:42:0a:00:00:02", serving: true };
+    // The network of another project has ended meanwhile.
+    overlay.apply({
+      changes: [{ action: "remove", kind: "network", id: taskId }],
+      isComplete: false,
+    });
     for (const change of [
       { action: "update", item },
       { action: "remove", id },

@@ -100,10 +100,19 @@ export class NetworkPrograms {
   #workerOf(networkId: string): RetryingWorker {
     let worker = this.#workers.get(networkId);
     if (worker === undefined) {
+      this.#forgetRemoved();
       worker = new RetryingWorker(networkId, () => this.#counted(networkId), this.#deps);
       this.#workers.set(networkId, worker);
     }
     return worker;
+  }
+
+  /** Each message of the leader waits for all workers, so those of removed networks must go. */
+  #forgetRemoved(): void {
+    for (const [id, { isIdle }] of this.#workers) {
+      const isRemoved = this.#deps.table.network(id) === undefined && !this.#programs.has(id);
+      if (isIdle && isRemoved) this.#workers.delete(id);
+    }
   }
 
   /** Connects a container to its network. Throws unavailable if the network is not here. */

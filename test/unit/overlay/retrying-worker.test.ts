@@ -5,6 +5,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { RetryingWorker } from "../../../src/overlay/retrying-worker.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
+import { drive } from "../../support/virtual-run.ts";
 
 t.test("a stop during work whose result is ignored leaves no unhandled rejection", async t => {
   const stop = new AbortController();
@@ -23,4 +24,19 @@ t.test("a stop during work whose result is ignored leaves no unhandled rejection
   await t.rejects(awaited, { message: "shutting down" });
   // tap fails the test if Node.js reports a rejection by now.
   await setImmediate();
+});
+
+t.test("a worker is idle only after a success", async t => {
+  const [clock, { signal }] = [new VirtualClock(), new AbortController()];
+  const deps = { clock, rng: new SeededRng(1), logger: silentLogger, signal };
+  let failures = 1;
+  const work = async (): Promise<void> => {
+    if (failures-- > 0) throw new Error("busy");
+  };
+  const worker = new RetryingWorker("rules", work, deps);
+  const done = worker.request();
+  t.equal(worker.isIdle, false);
+  t.same([await worker.tried(), worker.isIdle], [false, false]);
+  await drive(clock, done);
+  t.equal(worker.isIdle, true);
 });
