@@ -15,6 +15,9 @@ const POLL_MS = 200;
 /** Programs that change services wait for an answer about this long. */
 const COPY_WAIT_MS = 30_000;
 
+/** Only the change of a single service asks about copies, so the images of plans and stacks add up. */
+const FRESH_MAX = 100;
+
 export const IN_REGISTRY = "a registry has an image with this name: choose another name";
 
 export interface ImageOffersDeps {
@@ -70,7 +73,7 @@ export class ImageOffers {
       chooseDigest(view, name, contentDigest(found), literalDigest(found));
     if (!canAllTake(view)) return null;
     const offered = await store.offer(name, digestOf, signal);
-    if (offered !== null) this.#fresh.add(offered.image);
+    if (offered !== null) this.#noteFresh(offered.image);
     const inUse = imageInUse(view, name);
     return offered ?? (inUse === null ? null : store.offerCopy(inUse, signal));
   }
@@ -79,8 +82,14 @@ export class ImageOffers {
   async offerContent(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const { store, view } = this.#deps;
     const offered = await store.offerContent(image, signal);
-    if (offered !== null && !neededImages(view).has(image)) this.#fresh.add(image);
+    if (offered !== null && !neededImages(view).has(image)) this.#noteFresh(image);
     return offered;
+  }
+
+  #noteFresh(image: string): void {
+    this.#fresh.add(image);
+    const [oldest = ""] = this.#fresh;
+    if (this.#fresh.size > FRESH_MAX) this.#fresh.delete(oldest);
   }
 
   /**
