@@ -243,7 +243,10 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
       "[path]",
       "a local directory or mounted file; without it, an archive is read from standard input",
     )
-    .option("-f, --force", FORCE_HELP)
+    .option(
+      "-f, --force",
+      `also if this copy may be the newest after a restore of the state, and ${FORCE_HELP}`,
+    )
     .action((ref: string, path: string | undefined, flags) =>
       importVolume(context, ref, path, flags),
     );

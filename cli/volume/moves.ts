@@ -38,6 +38,34 @@ export function progressText(move: MoveView): string {
 
 export const isOpen = ({ phase }: MoveView): boolean => phase !== "done" && phase !== "failed";
 
+const asideRefs = ({ to, keptAs = [] }: MoveView): string =>
+  keptAs.map(name => `${to}/${name}`).join(" ");
+
+function doneText(move: MoveView): string {
+  const { kind, volumes, from, to } = move;
+  const [names, aside] = [namesOf(move), asideRefs(move)];
+  const is = volumes.length === 1 ? "is" : "are";
+  // Its command names the earlier data.
+  if (kind === "restore") return `${names} ${is} restored on ${to} now.`;
+  const what = kind === "import" ? "has the data of the archive," : is;
+  const old = volumes.map(name => `${from}/${name}`).join(" ");
+  const rest =
+    kind === "move"
+      ? ` The old copy stays until you run: swarmd volume rm ${old}`
+      : aside && ` The earlier data stays until you run: swarmd volume rm ${aside}`;
+  return `${names} ${what} on ${to} now.${rest}`;
+}
+
+/** Once the target has the order to replace the data, nobody may say that it is unchanged. */
+export function failureText(move: MoveView): string {
+  const { kind, volumes, from, message, keptAs } = move;
+  const [names, aside] = [namesOf(move), asideRefs(move)];
+  if (keptAs !== undefined)
+    return `${names}: ${message}${aside && `. If so, the earlier data is in ${aside}`}`;
+  const verb = volumes.length === 1 ? "stays" : "stay";
+  return `${names} ${verb} ${kind === "move" ? `on ${from}` : "unchanged"}: ${message}`;
+}
+
 /** Waits for the end of the moves, and tells it. Throws if one fails. */
 export async function followMoves(
   context: CliContext,
@@ -54,23 +82,9 @@ export async function followMoves(
     progress.draw(lines);
     return lines.length === 0 ? own : new Pending(lines.join("; "));
   });
-  for (const move of moves.filter(({ phase }) => phase === "done")) {
-    const old = move.volumes.map(name => `${move.from}/${name}`).join(" ");
-    const rest =
-      move.kind === "move" ? ` The old copy stays until you run: swarmd volume rm ${old}` : "";
-    const what =
-      move.kind === "import"
-        ? "has the data of the archive, on"
-        : `${move.volumes.length === 1 ? "is" : "are"} ${move.kind === "restore" ? "restored " : ""}on`;
-    context.out(`${namesOf(move)} ${what} ${move.to} now.${rest}\n`);
-  }
-  const failures = moves
-    .filter(({ phase }) => phase === "failed")
-    .map(move => {
-      const verb = move.volumes.length === 1 ? "stays" : "stay";
-      const stays = move.kind === "move" ? `${verb} on ${move.from}` : `${verb} unchanged`;
-      return `${namesOf(move)} ${stays}: ${move.message}`;
-    });
+  for (const move of moves.filter(({ phase }) => phase === "done"))
+    context.out(`${doneText(move)}\n`);
+  const failures = moves.filter(({ phase }) => phase === "failed").map(failureText);
   if (failures.length > 0) throw new CliError(failures.join("\n"));
 }
 

@@ -11,8 +11,8 @@ import {
 import { type Change, isStale } from "../model/state/change.ts";
 import { backupOf, bucketOf } from "../model/volumes/backups.ts";
 import { resticRepository } from "../recovery/repositories.ts";
-import type { MoverDeps } from "../volumes/move-run.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
+import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
 import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";

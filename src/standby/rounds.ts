@@ -10,7 +10,7 @@ import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
 import { hostOf } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
-import { isReplaceable } from "../volumes/core/move-plan.ts";
+import { isReplaceable } from "../volumes/core/guard.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { chainOf, parentAmong, RETRY_AFTER_MS } from "./core/evidence.ts";
 import { Places } from "./core/places.ts";

@@ -1,3 +1,7 @@
+import { MS_PER_S } from "../base/units.ts";
+import type { StateView } from "../model/state/view.ts";
+import { recordOn } from "../model/volumes/homes.ts";
+
 /** Docker's limit for names, less the suffix. */
 const NAME_CHARS = 230;
 
@@ -5,4 +9,11 @@ const NAME_CHARS = 230;
 export function asideName(name: string, atMs: number): string {
   const stamp = new Date(atMs).toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
   return `${name.slice(0, NAME_CHARS)}.before-${stamp}`;
+}
+
+/** Data may be replaced twice within a second. */
+export function freeAsideName(view: StateView, nodeId: string, name: string, atMs: number): string {
+  const aside = asideName(name, atMs);
+  const isTaken = recordOn(view, nodeId, aside) !== undefined;
+  return isTaken ? freeAsideName(view, nodeId, name, atMs + MS_PER_S) : aside;
 }

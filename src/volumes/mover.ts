@@ -1,18 +1,40 @@
-import { aborted, TaskGroup } from "../base/async.ts";
-import { MS_PER_HOUR } from "../base/units.ts";
-import { isHolding, isUnderWay } from "../model/volumes/moves.ts";
+import { TaskGroup } from "../base/async.ts";
+import { inParts } from "../model/state/change.ts";
+import type { VolumeMove } from "../model/state/volume-rows.ts";
+import { isHolding, isRoutine, isUnderWay } from "../model/volumes/moves.ts";
+import { patchMove } from "../orchestrator/core/move-planner.ts";
 import { onChanges } from "../state/on-changes.ts";
-import { MoveRun, type MoverDeps } from "./move-run.ts";
+import { runMove } from "./move-run.ts";
+import type { MoverDeps } from "./open-move.ts";
+import { discardStage, sweepStages } from "./stage-removal.ts";
 
-/** Moves that copy at the same time. Each is as fast as the disks or the network allow. */
+/**
+ * Routine moves that copy at the same time, and as many others beside them. Each is as fast as the disks
+ * or the network allow.
+ */
 const AT_ONCE = 2;
+const QUEUED = "waits for other moves";
 
 /** Runs on the leader, until the signal aborts. It carries out the moves, also those of earlier leaders. */
 export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<void> {
-  const { store } = deps;
+  const { store, logger } = deps;
   const group = new TaskGroup(signal);
   const runs = new Map<string, AbortController>();
-  const step = async (): Promise<null> => {
+  const start = (move: VolumeMove): void => {
+    const ended = new AbortController();
+    runs.set(move.id, ended);
+    group.start("move", async leading => {
+      await runMove(move, deps, [ended.signal, leading]);
+      leading.throwIfAborted();
+      const { phase, message } = store.view.table("moves").get(move.id) ?? {};
+      logger.info("a move of volumes has ended", { volumes: move.names, phase, message });
+      await discardStage(move, deps, leading);
+    });
+  };
+  // A move that waits for a job gives its place to the next one.
+  const isAtWork = ({ id, message }: VolumeMove): boolean =>
+    runs.has(id) && (message === "" || message === QUEUED);
+  const step = async (inner: AbortSignal): Promise<null> => {
     const moves = store.view.table("moves").unordered().filter(isUnderWay);
     for (const [id, ended] of runs) {
       if (moves.some(move => move.id === id)) continue;
@@ -20,20 +42,22 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       runs.delete(id);
     }
     for (const move of moves.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
+      if (runs.has(move.id)) continue;
+      const rivals = moves.filter(one => isAtWork(one) && isRoutine(one) === isRoutine(move));
       // Tasks that have stopped must not wait for other moves.
-      if (runs.has(move.id) || (runs.size >= AT_ONCE && !isHolding(move))) continue;
-      const ended = new AbortController();
-      runs.set(move.id, ended);
-      group.start("move", inner => new MoveRun(move, deps).run(ended.signal, inner));
+      if (rivals.length < AT_ONCE || isHolding(move)) start(move);
     }
+    const queued = moves.filter(({ id, message }) => !runs.has(id) && message !== QUEUED);
+    for (const part of inParts(queued.map(move => patchMove(move, { message: QUEUED }))))
+      await store.submit(part, inner);
     return null;
   };
   // The last leader may have died before it had these removed.
   for (const move of store.view.table("moves").unordered()) {
-    if (isUnderWay(move) || deps.clock.nowMs() - move.updatedAtMs > MS_PER_HOUR) continue;
-    group.start("stage", inner => new MoveRun(move, deps).discardStage(inner));
+    if (!isUnderWay(move)) group.start("stage", inner => discardStage(move, deps, inner));
   }
   const duty = { tables: ["moves"], failure: "cannot start the moves of volumes", step } as const;
   group.start("moves", inner => onChanges(duty, deps, inner));
-  await Promise.race([group.done, aborted(signal)]).finally(() => group.close());
+  group.start("stages", inner => sweepStages(deps, inner));
+  await group.ended().finally(() => group.close());
 }

@@ -68,21 +68,32 @@ export class NodeJobs {
     }
   }
 
-  /** A job with this id that the node knows is not started again. Without `start`, it must know it. */
+  /** A job with this id that the node knows is not started again. */
   async run(
     nodeId: string,
-    start: LocalJob | undefined,
+    start: LocalJob,
     signal: AbortSignal,
     id = this.#deps.ids.newId(),
   ): Promise<JobReport> {
     for (;;) {
-      const report = await this.ask(
-        nodeId,
-        { kind: "volume-job", id, ...(start && { start }) },
-        signal,
-      );
+      const report = await this.ask(nodeId, { kind: "volume-job", id, start }, signal);
       if (report.state === "done") return report;
       if (report.state !== "running") throw this.#failure(nodeId, report.error || RESTARTED);
+    }
+  }
+
+  /** The same for a job that must be prepared. That is done whenever the node does not know the job. */
+  async runOnce(
+    nodeId: string,
+    id: string,
+    prepare: () => Promise<LocalJob>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (let order = {}; ; ) {
+      const { state, error } = await this.ask(nodeId, { kind: "volume-job", id, ...order }, signal);
+      if (state === "done") return;
+      if (state === "failed") throw this.#failure(nodeId, error);
+      order = state === "unknown" ? { start: await prepare() } : {};
     }
   }
 

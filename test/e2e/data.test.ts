@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import type { LabHost } from "../lab/lab.ts";
 import { census, labUnavailable, must, startLab, swarmd, tasksOf, until } from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
+import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
 
 /** Tests docs/data.md on real Engines: tasks go to their data, and the data can move. */
@@ -168,7 +168,13 @@ t.test("local volumes", { skip }, async t => {
       stderr: /the archive was not imported/,
     });
     t.equal(await inFolder(m1, "shop_copy", DESCRIBE_FILES), files);
-    t.notMatch(await m1.docker(["volume", "ls"]), /stage/);
+    const { stdout } = await shell("swarmd volume import m1/shop_copy <db.tar");
+    const [, aside = ""] = /swarmd volume rm m1\/(shop_copy\.before-\S+)$/m.exec(stdout) ?? [];
+    t.equal(await inFolder(m1, aside, DESCRIBE_FILES), files, "an import keeps the earlier data");
+    await must(m1, "volume", "rm", `m1/${aside}`);
+    await eventually(async () => !/stage/.test(await m1.docker(["volume", "ls"])), {
+      what: "the stages are removed",
+    });
   });
 
   await t.test("an export fails if the data changes meanwhile", async t => {

@@ -18,7 +18,12 @@ import t, { type Test } from "tap";
 import { withSignal } from "../../src/base/async.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
-import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
+import type {
+  JobReport,
+  LocalJob,
+  Permitted,
+  StreamJob,
+} from "../../src/model/node/volume-work.ts";
 import { realClock } from "../../src/system/real.ts";
 import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
 import { labUnavailable } from "../support/e2e.ts";
@@ -101,7 +106,11 @@ function world(t: Test, root = t.testdir(), hasList = true) {
   };
   const copy = async (flushedAtMs: number | null) => b.end(await startCopy(flushedAtMs));
   const install = (needsEmpty = false) =>
-    b.run({ action: "install", stageId: "m", volumes: [{ name: "data", labels: {}, needsEmpty }] });
+    b.run({
+      action: "install",
+      stageId: "m",
+      volumes: [{ name: "data" as Permitted, labels: {}, needsEmpty }],
+    });
   /** Moves the volume. `meanwhile` runs between the two copies. */
   const move = async (meanwhile = (): void => undefined): Promise<readonly string[]> => {
     const { startedAtMs } = await a.run({ action: "flush", names: ["data"] });
@@ -244,11 +253,9 @@ t.test("a copy that breaks off is never installed, and its stage goes", { skip }
   await copy(null);
   t.match(await install(true), { state: "failed", error: /not empty/ });
   t.same(readdirSync(target()), ["old"]);
-  const restarted = hostOf("b", b.disk)
-    .host.run(signal)
-    .catch(() => "stopped");
-  t.teardown(() => void restarted);
-  await eventually(() => b.disk.volumes.size === 1, { what: "the next daemon removes the stage" });
+  const { answers } = hostOf("b", b.disk).host;
+  await answers["keep-stages"]({ kind: "keep-stages", ids: [] }, signal);
+  t.equal(b.disk.volumes.size, 1, "the next daemon removes the stage when the move has ended");
 });
 
 t.test("a full disk ends a copy and an import at once", { skip }, async t => {

@@ -36,7 +36,7 @@ interface Sender {
 
 /**
  * A model of src/volumes/host/host-volumes.ts for one process of swarmd, with its real queue of jobs.
- * Jobs and stages end with the process.
+ * Jobs and stages end with the process, as on nodes of release 0.4.
  */
 export class VolumeJobs {
   readonly #nodeId: string;

@@ -131,7 +131,8 @@ export const VOLUME_ARCHIVE_ROUTES = [
     query: { force: boolParam },
     help:
       "Unpacks the tar archive in the body, and returns the move that makes it the data of the volume. " +
-      "`?force=true`: also if a node that is down may still use the volume.",
+      "The present data is kept under another name. `?force=true`: also if a node that is down may still " +
+      "use the volume, or if this copy may be the newest after a restore of the state.",
     answer: async ({ params, query }, exchange) => {
       const job = { ...params, ...query, id: exchange.deps.ids.newId() };
       const { id, name } = job;

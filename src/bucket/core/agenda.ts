@@ -7,7 +7,7 @@ import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
-import { moveOf } from "../../model/volumes/moves.ts";
+import { isWaiting, moveOf } from "../../model/volumes/moves.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -65,7 +65,10 @@ export function dueWorkItems(
   backups: readonly BackupView[],
   nowMs: number,
 ): readonly WorkItem[] {
-  const free = backups.filter(({ name }) => moveOf(view, name) === undefined);
+  const free = backups.filter(({ name }) => {
+    const move = moveOf(view, name);
+    return move === undefined || isWaiting(move);
+  });
   const byName = new Map(free.map(backup => [backup.name, backup]));
   const known = new Map<string, WorkItem>();
   const backUp = (first: BackupView): WorkItem => {

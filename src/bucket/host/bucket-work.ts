@@ -174,7 +174,7 @@ export class BucketWork implements BucketWorker {
     if (newest === undefined) throw new SwarmError("not_found", "the bucket has no backup of it");
     const stages = this.#stages;
     try {
-      const dir = await stages.open(job.stageId, job.name, signal);
+      const dir = await stages.openScratch(job.stageId, job.name, signal);
       await needRoom(dir, await roomFor(newest, repository.restic), "the check");
       await repository.restic.restore(newest.id, dir, { isVerified: true });
     } finally {

@@ -3,7 +3,7 @@ import type { ConflictKind } from "../../model/service/conflicts.ts";
 /** Operations that hold the same lock run one after another. */
 export type Lock =
   | ConflictKind
-  | `${"secret" | "config" | "network" | "stack" | "version"}/${string}`
+  | `${"secret" | "config" | "network" | "stack" | "version" | "volume"}/${string}`
   | "access"
   | "bucket"
   | "edge settings"

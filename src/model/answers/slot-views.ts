@@ -94,6 +94,8 @@ export interface MoveView extends MoveOffer {
   readonly copiedBytes: number;
   /** Why it has failed, or what it waits for. */
   readonly message: string;
+  /** Set once the target has the order to replace data: the volumes in which it keeps the earlier data. */
+  readonly keptAs?: readonly string[];
 }
 
 /** The reason why a slot stays on a node. */

@@ -47,6 +47,7 @@ import {
   type JobOnNode,
   type JobReport,
   type LocalJob,
+  type Permitted,
   type VolumeReport,
 } from "./volume-work.ts";
 
@@ -135,6 +136,11 @@ const KINDS = {
     timeoutMs: 10_000,
     decode: decodeJobReport,
   }),
+  /** These moves to the node are under way. It removes the stages of all others. */
+  "keep-stages": kind<{ readonly ids: readonly string[] }, Nothing>({
+    timeoutMs: 15_000,
+    decode: nothing,
+  }),
   /** A manager starts two jobs, and connects them. */
   "relay-volume": kind<{ readonly from: JobOnNode; readonly to: JobOnNode }, Nothing>({
     timeoutMs: 20_000,
@@ -156,7 +162,10 @@ const KINDS = {
     decode: decodeDigestReport,
   }),
   /** The node removes the containers of ended tasks that keep the volume. */
-  "remove-volume": kind<{ readonly name: string }, Nothing>({ timeoutMs: 15_000, decode: nothing }),
+  "remove-volume": kind<{ readonly name: Permitted }, Nothing>({
+    timeoutMs: 15_000,
+    decode: nothing,
+  }),
   /** Fails with the remedy unless the node has the programs for backups, and reaches that address. */
   "can-back-up": kind<{ readonly address?: string }, Nothing>({
     timeoutMs: 15_000,

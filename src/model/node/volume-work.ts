@@ -142,6 +142,11 @@ export interface Installation {
   readonly keptAs?: string;
 }
 
+declare const PERMIT: unique symbol;
+/** The name of a volume that may lose its data. Only `mayDestroy` makes one, so no order bypasses it. */
+export type Permitted = string & { readonly [PERMIT]: true };
+export type PermittedInstallation = Installation & { readonly name: Permitted };
+
 /** Work without a tunnel. */
 export type LocalJob =
   | BucketJob
@@ -152,7 +157,7 @@ export type LocalJob =
   | {
       readonly action: "install";
       readonly stageId: string;
-      readonly volumes: readonly Installation[];
+      readonly volumes: readonly PermittedInstallation[];
     }
   | { readonly action: "discard"; readonly stageId: string };
 

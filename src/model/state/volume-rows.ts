@@ -77,6 +77,11 @@ export interface VolumeMove extends RowMeta {
   readonly copiedBytes: number;
   /** When the source wrote its caches to disk before the first copy, on its own clock. */
   readonly flushedAtMs?: number;
+  /**
+   * Set before the target gets the order to install. For each name: the volume in which its present data is
+   * set aside, or an empty string. COMPAT(0.4): such a leader does not set it.
+   */
+  readonly asideNames?: readonly string[];
   /** The import replaces no data: tasks were running when it was requested. */
   readonly needsEmpty?: true;
   /** The source is still to be drained, when the moves that began with this one are done. */

@@ -81,7 +81,9 @@ export function withoutDrain(view: StateView, nodeId: string): readonly Change[]
   return moves.map(({ id }) => ({ op: "patch", table: "moves", id, fields: { drains: false } }));
 }
 
-export type MoveStep = Partial<Pick<VolumeMove, "phase" | "message" | "flushedAtMs" | "drains">>;
+export type MoveStep = Partial<
+  Pick<VolumeMove, "phase" | "message" | "flushedAtMs" | "asideNames" | "drains">
+>;
 
 /** Fails if the move has changed meanwhile, for example because it was canceled. */
 export function patchMove({ id, version }: VolumeMove, fields: MoveStep): Change {

@@ -1,4 +1,4 @@
-import type { Change } from "../../model/state/change.ts";
+import { type Change, patchOf } from "../../model/state/change.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeFields, VolumeMove } from "../../model/state/volume-rows.ts";
 import { newGeneration } from "../../model/volumes/backups.ts";
@@ -10,7 +10,7 @@ import {
   putVolume,
   recordOn,
 } from "../../model/volumes/homes.ts";
-import { isHeldBy } from "../../model/volumes/moves.ts";
+import { isHeldBy, MOVE_KINDS } from "../../model/volumes/moves.ts";
 import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { standbysAfter } from "../../model/volumes/standbys.ts";
@@ -50,13 +50,12 @@ function lineageOf(view: StateView, move: VolumeMove, name: string): string {
  * task takes them for the home, and the next move may replace them.
  */
 export function announceCopies(view: StateView, move: VolumeMove): readonly Change[] {
-  const changes = move.names.flatMap((name): readonly Change[] => {
+  return move.names.flatMap((name): readonly Change[] => {
     const lineage = lineageOf(view, move, name);
     const copy = { ...targetRecord(view, move, name), ...AS_LEFT, lineage };
-    const id = slotVolumeId(move.fromId, name);
-    return [{ op: "patch", table: "volumes", id, fields: { lineage } }, putVolume(view, copy)];
+    const source = recordOn(view, move.fromId, name);
+    return [...(source ? [patchOf("volumes", source, { lineage })] : []), putVolume(view, copy)];
   });
-  return [...changes, patchMove(move, { phase: move.phase })];
 }
 
 /** Records the node's volume `keptAs` as left. It gets data of volume `name`. */
@@ -72,7 +71,7 @@ export function recordAside(
 
 /** Whether the move gives up the copy on this node. Replicas on other nodes keep their own. */
 function isFormer({ kind, fromId, toId }: VolumeMove, nodeId: string): boolean {
-  return kind === "move" ? nodeId === fromId : nodeId !== toId;
+  return MOVE_KINDS[kind].result === "new home" ? nodeId === fromId : nodeId !== toId;
 }
 
 /** These changes come before `commitChanges`. They may be many, and do no harm if the move fails. */
@@ -81,7 +80,7 @@ export function forgetChanges(view: StateView, move: VolumeMove): readonly Chang
   return nodes.flatMap(({ id }) => forgetRuns(view, id, move.names));
 }
 
-/** The former home may have gone down during the download. Its tasks must not go on when it returns. */
+/** The former home may have gone down during the move. Its tasks must not go on when it returns. */
 function endSilentTasks(
   view: StateView,
   move: VolumeMove,
@@ -92,15 +91,16 @@ function endSilentTasks(
     .flatMap(id => view.tasksOfNode(id))
     .filter(task => occupiesNode(task) && isHeldBy(view, task, move))
     .map(task =>
-      givenUp(task, "its volume was restored while this node was down", move.updatedAtMs),
+      givenUp(task, "its volume got other data while this node was down", move.updatedAtMs),
     );
 }
 
 /** The one transaction after which the target is the home. */
 export function commitChanges(view: StateView, move: VolumeMove): readonly Change[] {
   const done = [...standbysAfter(view, move), patchMove(move, { phase: "done", message: "" })];
-  if (move.kind === "pool" || move.kind === "unpool") return done;
-  const isCopy = move.kind === "move";
+  const { result } = MOVE_KINDS[move.kind];
+  if (result === "in place") return done;
+  const isCopy = result === "new home";
   const former = move.names
     .flatMap(name => homesOf(view, name))
     .filter(({ nodeId }) => isFormer(move, nodeId));
@@ -114,6 +114,6 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     return putVolume(view, { ...targetRecord(view, move, name), ...lineage });
   });
   const backups = isCopy ? [] : newGeneration(view, move.names, move.updatedAtMs);
-  const ends = move.kind === "restore" ? endSilentTasks(view, move, former) : [];
+  const ends = isCopy ? [] : endSilentTasks(view, move, former);
   return [...ends, ...left, ...homes, ...backups, ...done];
 }

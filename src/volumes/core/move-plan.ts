@@ -1,13 +1,13 @@
 import { listed } from "../../base/text.ts";
 import { MIB } from "../../base/units.ts";
-import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../model/node/volume-work.ts";
+import type { DiskAmount, VolumeReport } from "../../model/node/volume-work.ts";
 import { DATA_LABEL } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { formatBytes } from "../../model/service/resources.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { homesOf, isHome, lineageOn, recordOn } from "../../model/volumes/homes.ts";
-import { isUnderWay, MOVED_AT_ONCE_MAX, moveOf } from "../../model/volumes/moves.ts";
+import { homesOf } from "../../model/volumes/homes.ts";
+import { isUnderWay, MOVED_AT_ONCE_MAX, whyMoving } from "../../model/volumes/moves.ts";
 import { standbyOn } from "../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import {
@@ -23,6 +23,7 @@ import { type Demand, demandOf, NO_DEMAND } from "../../scheduler/core/demand.ts
 import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
 import { demandOfGroup } from "../../scheduler/core/pair-demand.ts";
 import { Survey } from "../../scheduler/core/survey.ts";
+import { mayDestroy } from "./guard.ts";
 
 /** Whether volumes can move, and where to. All of this is decided before anything stops. */
 
@@ -72,8 +73,8 @@ export function obstacleNow(
   names: readonly string[],
   report: VolumeReport,
 ): string {
-  const moving = names.find(name => moveOf(view, name) !== undefined);
-  if (moving !== undefined) return `volume ${moving} is being moved: see swarmd volume moves`;
+  const moving = whyMoving(view, names);
+  if (moving !== "") return moving;
   const used = report.volumes.find(one => names.includes(one.name) && one.containers.length > 0);
   return used === undefined
     ? ""
@@ -82,19 +83,6 @@ export function obstacleNow(
 
 export function rsyncAdvice(host: string): string {
   return `rsync is not installed on node ${host}: install it there, for example with apt install rsync`;
-}
-
-/** Whether a move may replace this copy: it is empty, or an older state of the volume that moves. */
-export function isReplaceable(
-  view: StateView,
-  fromId: string,
-  toId: string,
-  copy: MeasuredVolume,
-): boolean {
-  const lineage = lineageOn(view, fromId, copy.name);
-  const there = recordOn(view, toId, copy.name);
-  if (copy.obstacle !== "" || (there !== undefined && isHome(there))) return false;
-  return copy.isEmpty || (lineage !== "" && lineageOn(view, toId, copy.name) === lineage);
 }
 
 /** Chooses or checks the targets of moves from one node. Each choice counts for the next ones. */
@@ -158,14 +146,10 @@ export class MoveTargets {
     const report = this.#reports.get(node.id) ?? "it was not asked";
     if (typeof report === "string") return `no answer from node ${host}: ${report}`;
     if (!report.hasRsync) return rsyncAdvice(host);
-    const copy = report.volumes.find(one => {
-      return names.includes(one.name) && !isReplaceable(this.#view, this.#fromId, node.id, one);
-    });
-    if (copy !== undefined) {
-      return (
-        `node ${host} has another volume ${copy.name} with data: go back to that one ` +
-        `(swarmd volume use ${host}/${copy.name}), or remove it (swarmd volume rm ${host}/${copy.name})`
-      );
+    for (const found of report.volumes.filter(({ name }) => names.includes(name))) {
+      const copy = { nodeId: node.id, name: found.name, found };
+      const permit = mayDestroy(this.#view, { ...copy, action: "overwrite", fromId: this.#fromId });
+      if (typeof permit === "string") return permit;
     }
     const underWay = this.#view
       .table("moves")
@@ -177,10 +161,7 @@ export class MoveTargets {
     );
     const { bytes, files } = this.#withPromised(node.id, size);
     const hasCopy = standbyOn(this.#view, node.id, names) !== undefined;
-    return (
-      obstacleNow(this.#view, names, report) ||
-      (hasCopy ? "" : lackOfRoom(host, { bytes: bytes + coming, files }, report.room))
-    );
+    return hasCopy ? "" : lackOfRoom(host, { bytes: bytes + coming, files }, report.room);
   }
 }
 

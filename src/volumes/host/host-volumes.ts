@@ -12,7 +12,7 @@ import type {
   UpkeepJob,
 } from "../../model/node/backup-work.ts";
 import type { Answerers, Question } from "../../model/node/questions.ts";
-import type { RoundJob, StandbyJob } from "../../model/node/standby-work.ts";
+import type { PromoteJob, RoundJob, StandbyJob } from "../../model/node/standby-work.ts";
 import type { TunnelTarget } from "../../model/node/tunnel.ts";
 import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
 import type { TunnelEnd } from "../../tunnel/dialer.ts";
@@ -28,8 +28,8 @@ import { Stages } from "./stages.ts";
 import { exportFolder, importFolder } from "./tar.ts";
 import { type UserWatch, watchUsers } from "./volume-users.ts";
 
-/** Stages of moves that nobody has finished are removed this often. */
-const SWEEP_MS = 600_000;
+/** Jobs that ended long ago are forgotten this often. */
+const TIDY_MS = 600_000;
 /** In place of a stage's id, so that the jobs that use shadow copies run one after another. */
 const SHADOW_COPIES = "shadow-copies";
 
@@ -63,6 +63,7 @@ export interface HostVolumesDeps {
 
 type VolumeQuestion =
   | "find-volumes"
+  | "keep-stages"
   | "mark-volumes"
   | "measure-volumes"
   | "remove-volume"
@@ -77,8 +78,6 @@ export class HostVolumes {
   readonly #jobs: Jobs;
   readonly #stages: Stages;
   readonly #stopped = new AbortController();
-  /** As `stageId/name`: stages whose data is whole and final. No others are installed. */
-  readonly #complete = new Set<string>();
 
   constructor(
     options: { readonly nodeId: string; readonly runDir: string },
@@ -91,6 +90,10 @@ export class HostVolumes {
     const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
     this.answers = {
       "find-volumes": (question, signal) => findVolumes(question, deps, signal),
+      "keep-stages": async ({ ids }) => {
+        await this.#sweep(id => !ids.includes(id), this.#stopped.signal);
+        return {};
+      },
       "mark-volumes": (question, signal) => writeMarks(question, deps, signal),
       "measure-volumes": (question, signal) => meter.report(question, signal),
       "remove-volume": (question, signal) => removeVolume(question, deps, signal),
@@ -102,24 +105,36 @@ export class HostVolumes {
     };
   }
 
-  /** Removes forgotten stages until the signal aborts. The first are those from before this start. */
+  /** Works until the signal aborts. The scratch stages from before this start are removed. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#deps;
     try {
-      for (let isDue = true; ; isDue ||= !this.#jobs.isEmpty) {
+      for (let isSwept = false; ; ) {
+        if (!isSwept) isSwept = await this.#sweep((_, isScratch) => isScratch, signal);
+        await sleep(this.#deps.clock, TIDY_MS, signal);
         this.#jobs.forgetOld();
-        try {
-          if (isDue) await this.#stages.discard(id => !this.#jobs.usesStage(id), signal);
-          isDue = false;
-        } catch (error) {
-          signal.throwIfAborted();
-          logger.info("unused copies of volumes are removed later", { error: errorMessage(error) });
-        }
-        await sleep(clock, SWEEP_MS, signal);
       }
     } finally {
       this.#stopped.abort(signal.reason);
       await this.#jobs.close();
+    }
+  }
+
+  /**
+   * Returns whether it has succeeded. Stages with a recent job stay: their move may have begun since the
+   * leader's question, and an import has none until its archive is unpacked.
+   */
+  async #sweep(isOver: Parameters<Stages["discard"]>[0], signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#stages.discard(
+        (id, isScratch) => isOver(id, isScratch) && !this.#jobs.usesStage(id),
+        signal,
+      );
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      const fields = { error: errorMessage(error) };
+      this.#deps.logger.info("unused copies of volumes are removed later", fields);
+      return false;
     }
   }
 
@@ -213,7 +228,7 @@ export class HostVolumes {
     stream.on("error", () => stream.destroy());
     stream.once("close", () => left.abort(new SwarmError("canceled", "the client has left")));
     try {
-      const dir = await this.#stages.open(stageId, name, signal);
+      const dir = await this.#stages.openScratch(stageId, name, signal);
       await this.#deps.bucket.download(part, dir, AbortSignal.any([signal, left.signal]));
       await exportFolder({ dir, stream, signal }, null);
     } finally {
@@ -226,20 +241,21 @@ export class HostVolumes {
     stream: Duplex,
     signal: AbortSignal,
   ): Promise<void> {
-    const key = `${job.stageId}/${job.name}`;
-    this.#complete.delete(key);
-    const dir = await this.#stages.open(job.stageId, job.name, signal);
+    const { stageId, name } = job;
     if (job.action === "receive") {
       const { flushedAtMs, hasList = false } = job;
+      const dir = await this.#stages.open(stageId, name, signal);
       await receiveFolder({ dir, stream, signal }, { flushedAtMs, hasList });
+      if (flushedAtMs !== null) return;
     } else {
+      const dir = await this.#stages.openScratch(stageId, name, signal);
       await importFolder({ dir, stream, signal }).catch(async (error: unknown) => {
         // It may have filled the disk.
-        await this.#stages.discard(id => id === job.stageId, signal);
+        await this.#stages.discard(id => id === stageId, signal);
         throw error;
       });
     }
-    if (job.action === "import" || job.flushedAtMs === null) this.#complete.add(key);
+    await this.#stages.complete(stageId, name, signal);
   }
 
   #start(id: string, job: LocalJob): void {
@@ -263,26 +279,32 @@ export class HostVolumes {
       for (const name of job.names)
         await flush(await folderOf(this.#deps.engine, name, signal), signal);
     } else if (job.action === "install") {
-      for (const { name } of job.volumes) {
-        if (this.#complete.delete(`${job.stageId}/${name}`)) continue;
-        throw new SwarmError("failed_precondition", `the new data of volume ${name} is gone`);
-      }
-      await this.#stages.install(job.stageId, job.volumes, signal);
+      await this.#stages.installComplete(job.stageId, job.volumes, signal);
+    } else if (job.action === "promote") {
+      await this.#promote(job, signal);
     } else if (job.action === "restore") {
       await this.#deps.bucket.restore(job, signal);
-      for (const { name } of job.volumes) this.#complete.add(`${job.stageId}/${name}`);
+      for (const { name } of job.volumes) await this.#stages.complete(job.stageId, name, signal);
     } else if (job.action === "set-aside") {
       await this.#stages.setAside(job.name, job.keptAs, signal);
-      await removeVolume({ kind: "remove-volume", name: job.name }, this.#deps, signal);
+      await removeVolume(job, this.#deps, signal);
     } else if (job.action === "pool" || "standbyId" in job) {
       await this.#deps.pool.work(job, signal);
     } else if (job.action !== "discard") {
       await this.#deps.bucket.maintain(job, signal);
     } else {
-      for (const key of this.#complete)
-        if (key.startsWith(`${job.stageId}/`)) this.#complete.delete(key);
       await this.#stages.discard(id => id === job.stageId, signal);
     }
+  }
+
+  /** A promotion that a restart has interrupted is finished, and not made again. */
+  async #promote(job: PromoteJob, signal: AbortSignal): Promise<void> {
+    const volumes = job.volumes.map(({ as: name, keptAs }) => {
+      return { name, labels: {}, needsEmpty: false, ...(keptAs && { keptAs }) };
+    });
+    if (await this.#stages.isInstalling(job.stageId, volumes, signal))
+      await this.#stages.installComplete(job.stageId, volumes, signal);
+    else await this.#deps.pool.work(job, signal);
   }
 
   /** Connects two jobs. Workers accept no connections, so a manager does it, if possible one of the two. */

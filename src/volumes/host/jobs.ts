@@ -6,7 +6,7 @@ import type { JobReport } from "../../model/node/volume-work.ts";
 
 /** A question about a job that runs is answered after this time. */
 const REPORT_AFTER_MS = 1_000;
-/** A stage that no job has used for this long belongs to a move that has ended. */
+/** Nobody asks for the end of a job after this time. */
 const FORGOTTEN_AFTER_MS = 3_600_000;
 
 export interface JobOrder {
@@ -70,10 +70,6 @@ export class Jobs {
     const result = order.result?.();
     const bytes = order.bytes?.() ?? 0;
     return { state, error: end?.error ?? "", startedAtMs, bytes, ...(result && { result }) };
-  }
-
-  get isEmpty(): boolean {
-    return this.#jobs.size === 0;
   }
 
   usesStage(stageId: string): boolean {

@@ -2,7 +2,6 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import { poolPlaceOf, removePooledData } from "../../engine/pool-links.ts";
 import { inspectVolume } from "../../engine/volumes.ts";
-import type { Question } from "../../model/node/questions.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
 
@@ -15,7 +14,7 @@ const IN_USE_POLL_MS = 250;
  * a container keeps it.
  */
 export async function removeVolume(
-  { name }: Question<"remove-volume">,
+  { name }: { readonly name: string },
   { engine, clock }: { readonly engine: Engine; readonly clock: Clock },
   signal: AbortSignal,
 ): Promise<object> {

@@ -9,8 +9,8 @@ export const VOLUME_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/volumes/move-run.ts",
-        from: 'if (this.#move.kind !== "use") await this.#install(signal);',
-        to: "",
+        from: "stopped: [install(overOlderState)]",
+        to: "stopped: []",
       },
     ],
   },

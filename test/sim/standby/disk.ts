@@ -31,6 +31,8 @@ export class Disk {
   readonly #ledger: Ledger;
   readonly #chance: Chance;
   readonly #digests = new WeakMap<SimProcess, RoundDigests>();
+  /** The ids of the stages whose data is in their volumes. */
+  readonly #installed = new Set<string>();
   readonly #queues = new WeakMap<SimProcess, Jobs>();
 
   constructor(ledger: Ledger, chance: Chance) {
@@ -154,12 +156,14 @@ export class Disk {
     if (job.action === "drop-rounds") this.#drop(daemon, job.standbyId, job.rounds);
     else if (job.action === "set-aside") this.#setAside(job.name, job.keptAs);
     else if (job.action === "promote") {
+      if (this.#installed.has(job.stageId)) return;
       const data = this.rounds.get(job.round);
       if (data === undefined) throw new Error(MISSING_ROUND);
       for (const { as, keptAs } of job.volumes) {
         this.#setAside(as, keptAs);
         this.volumes.set(as, { data });
       }
+      this.#installed.add(job.stageId);
     } else if (job.action !== "flush" && job.action !== "discard")
       throw new SwarmError("unimplemented", `${job.action} is not simulated`);
   }

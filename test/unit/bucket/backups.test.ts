@@ -428,3 +428,16 @@ t.test("a failed backup is repeated at once if its data was replaced meanwhile",
   await elapse(sim.clock, 2_000);
   t.equal(done("backup").length, 3);
 });
+
+t.test("a volume gets backups while its move waits, and none while it is copied", async t => {
+  const { sim, view } = world(t);
+  const due = (): readonly string[] =>
+    dueWorkItems(sim.store.view, view().backups, Number.MAX_SAFE_INTEGER).flatMap(
+      ({ kind, names }) => (kind === "backup" ? names : []),
+    );
+  const id = sim.hold({ kind: "move", names: ["data"], fromId: "n1", toId: "n2" });
+  for (const message of ["", "waits for other moves"]) {
+    sim.store.put({ op: "patch", table: "moves", id, fields: { phase: "copying", message } });
+    t.equal(due().includes("data"), message !== "");
+  }
+});

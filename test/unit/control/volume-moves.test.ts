@@ -3,6 +3,7 @@ import t, { type Test } from "tap";
 import { addHostCommands } from "../../../cli/commands/host.ts";
 import { addNodeCommands } from "../../../cli/commands/node.ts";
 import { addVolumeCommands } from "../../../cli/commands/volume.ts";
+import { failureText } from "../../../cli/volume/moves.ts";
 import { GIB } from "../../../src/base/units.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { MeasuredVolume, VolumeReport } from "../../../src/model/node/volume-work.ts";
@@ -160,10 +161,33 @@ t.test("of many requests at once one starts a move, and it can be canceled", asy
   const requests = Array.from({ length: 10 }, () => ({ ...MOVE, id: anId() }));
   const answers = await Promise.all(requests.map(args => refusal(rig, "volume.move", args)));
   t.equal(answers.filter(text => /is being moved/.test(text)).length, 9);
-  t.match(await refusal(rig, "volume.remove", { node: "w1", name: "data" }), /^4/);
+  t.match(await refusal(rig, "volume.remove", { node: "w2", name: "data" }), /is being moved/);
   t.equal(await refusal(rig, "move.cancel", { name: "data" }), "done");
   t.match(movesIn(rig), [{ phase: "failed", message: /canceled by/ }]);
   t.match(await refusal(rig, "move.cancel", { name: "data" }), /^404/);
+});
+
+t.test("a move cannot be canceled once its target has the order to install", async t => {
+  const rig = await world();
+  await rig.client.call("volume.move", MOVE, never);
+  const fields = { phase: "stopped", asideNames: [] } as const;
+  rig.store.put({ op: "patch", table: "moves", id: MOVE.id, fields });
+  t.match(await refusal(rig, "move.cancel", { name: "data" }), /is about to end/);
+});
+
+t.test("an import that fails after its order does not say that nothing has changed", async t => {
+  const rig = await world();
+  const row = { id: "i", names: ["data"], fromId: "", toId: "w1", bytes: 0, copiedBytes: 0 };
+  const failed = { kind: "import", phase: "failed", message: "node w1 is down" } as const;
+  const texts = async (): Promise<readonly string[]> =>
+    (await rig.client.call("move.list", {}, never)).map(failureText);
+  rig.store.put({ op: "create", table: "moves", row: { ...row, ...failed } });
+  t.same(await texts(), ["data stays unchanged: node w1 is down"]);
+  rig.store.put({ op: "patch", table: "moves", id: "i", fields: { asideNames: ["data.before"] } });
+  t.same(await texts(), [
+    "data: node w1 is down; node w1 may have the new data already. " +
+      "If so, the earlier data is in w1/data.before",
+  ]);
 });
 
 t.test("the volumes of a node move together or not at all", async t => {

@@ -1,15 +1,18 @@
 import t, { type Test } from "tap";
+import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../src/model/node/volume-work.ts";
+import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
+import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { movingWith } from "../../../src/volumes/core/move-plan.ts";
 import { runMoves } from "../../../src/volumes/mover.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
-import { advanceUntil, elapse } from "../../support/virtual-run.ts";
+import { advanceUntil, elapse, settle } from "../../support/virtual-run.ts";
 
 const LEADER = "n5";
 const SOURCE = { name: "data", obstacle: "", labels: {} };
@@ -119,6 +122,107 @@ t.test("the removal of a stage is repeated, also by the next leader", async t =>
     await elapse(sim.clock, 300_000);
     t.equal(discards, 3, leader);
   }
+});
+
+t.test("the leader tells each node which stages it still wants", async t => {
+  const { sim, move, finish } = aStoppedMove(t);
+  const told = new Map<string, readonly string[]>();
+  await finish((nodeId, question) => {
+    if (question.kind === "keep-stages") told.set(nodeId, question.ids);
+    // The last copy lasts until then.
+    const isCopying = question.kind === "relay-volume" && told.size === 0;
+    return isCopying ? sleep(sim.clock, 400_000).then(() => ({})) : null;
+  });
+  t.same([told.get("n1"), told.get("n2")], [[], [move()?.id]]);
+  await elapse(sim.clock, 300_000);
+  t.same(told.get("n2"), []);
+});
+
+for (const [what, change, message] of [
+  ["the target has got data", null, "node n2 has another volume data with data"],
+  ["the source was left", { releasedTask: "" }, "another copy of volume data was used meanwhile"],
+] as const) {
+  t.test(`a move installs nothing if ${what} during the last copy`, async t => {
+    const { sim, move, finish } = aStoppedMove(t);
+    const actions: string[] = [];
+    await finish((_, question) => {
+      if (question.kind === "volume-job" && question.start) actions.push(question.start.action);
+      if (question.kind !== "measure-volumes") return null;
+      if (change === null) return { volumes: [SOURCE] };
+      const id = slotVolumeId("n1", "data");
+      sim.store.put({ op: "patch", table: "volumes", id, fields: change });
+      return null;
+    });
+    t.match(move(), { phase: "failed", message });
+    t.same(actions, ["discard"]);
+  });
+}
+
+t.test("a move installs over an empty volume only while that is empty", async t => {
+  const { finish } = aStoppedMove(t);
+  const orders: unknown[] = [];
+  await finish((_, question) => {
+    if (question.kind === "volume-job" && question.start?.action === "install")
+      orders.push(...question.start.volumes);
+  });
+  t.same(orders, [{ name: "data", labels: {}, needsEmpty: true }]);
+});
+
+t.test("an import into an empty volume fails if tasks have written to it meanwhile", async t => {
+  const { sim, move, finish } = aStoppedMove(t);
+  const fields = { kind: "import", fromId: "", toId: "n1", needsEmpty: true } as const;
+  sim.store.put({ op: "patch", table: "moves", id: move()?.id ?? "", fields });
+  await finish(() => null);
+  t.match(move(), { phase: "failed", message: "volume data is not empty any more" });
+  t.equal(move()?.asideNames, undefined, "so it can say that nothing has changed");
+});
+
+t.test("a restore passes the routine moves, and those that wait say so", async t => {
+  const { store, clock, rng } = new DataCluster(2);
+  const bucket = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
+  store.put({ op: "create", table: "bucket", row: bucket });
+  for (const id of ["move1", "move2", "move3", "move4", "restore"]) {
+    const kind = id === "restore" ? id : "move";
+    const row = {
+      id,
+      names: [id],
+      fromId: "n1",
+      toId: "n2",
+      bytes: 0,
+      copiedBytes: 0,
+      message: "",
+    };
+    store.put({ op: "create", table: "moves", row: { ...row, kind, phase: "copying" } });
+    clock.advance(1);
+  }
+  const started: string[] = [];
+  const ask = (_: string, question: NodeQuestion): Promise<object> => {
+    const start = question.kind === "volume-job" ? question.start : undefined;
+    if (start?.action === "flush") started.push(...start.names);
+    if (start?.action === "restore") started.push(start.stageId);
+    return new Promise(() => undefined);
+  };
+  const term = new AbortController();
+  t.teardown(() => term.abort());
+  const deps = { store, clock, ids: new RngIdSource(rng), logger: silentLogger, nodeId: LEADER };
+  const sendRound = (): Promise<void> => Promise.reject(new Error("there is no standby"));
+  runMoves({ ...deps, sendRound, carrier: { ask } }, term.signal).catch(() => undefined);
+  const queued = (): readonly string[] =>
+    [...store.view.table("moves").all()].flatMap(({ id, message }) =>
+      message === "waits for other moves" ? id : [],
+    );
+  await settle();
+  t.same(
+    [started, queued()],
+    [
+      ["move1", "move2", "restore"],
+      ["move3", "move4"],
+    ],
+  );
+  const fields = { message: "waits for the end of job dump" };
+  store.put({ op: "patch", table: "moves", id: "move1", fields });
+  await settle();
+  t.same([started.at(-1), queued()], ["move3", ["move4"]], "a move that waits gives up its place");
 });
 
 t.test("the kept volumes of a removed service still move together", async t => {

@@ -19,7 +19,7 @@ t.test("a volume goes with the container of a task that ended before its start",
     getContainer: (id: string) => ({ remove: async () => containers.delete(id) }),
   };
   const engine = { docker: () => docker } as unknown as Engine;
-  await removeVolume({ kind: "remove-volume", name: "data" }, { engine, clock: realClock }, never);
+  await removeVolume({ name: "data" }, { engine, clock: realClock }, never);
   t.equal(containers.size, 0);
 });
 
@@ -41,6 +41,6 @@ t.test("a volume is removed although the agent removes its container at the same
     }),
   };
   const engine = { docker: () => docker } as unknown as Engine;
-  await removeVolume({ kind: "remove-volume", name: "data" }, { engine, clock: realClock }, never);
+  await removeVolume({ name: "data" }, { engine, clock: realClock }, never);
   t.same(answers, []);
 });

@@ -5,7 +5,7 @@ import { oldCopyProblems } from "../../../src/control/core/problems/volumes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { doubtAbout } from "../../../src/model/volumes/trust.ts";
-import { isReplaceable } from "../../../src/volumes/core/move-plan.ts";
+import { isReplaceable } from "../../../src/volumes/core/guard.ts";
 import { VolumeMarker } from "../../../src/volumes/marker.ts";
 import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
 import { aStatus } from "../../support/rows.ts";

@@ -2,7 +2,7 @@ import type { Chosen } from "../../../bucket/core/moments.ts";
 import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
 import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-work.ts";
-import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
+import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Node } from "../../../model/state/rows.ts";
@@ -14,8 +14,9 @@ import { standbysOf } from "../../../model/volumes/standbys.ts";
 import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
-import { asideName } from "../../../volumes/aside-name.ts";
-import { lackOfRoom, MoveTargets, obstacleNow } from "../../../volumes/core/move-plan.ts";
+import { freeAsideName } from "../../../volumes/aside-name.ts";
+import type { Permit } from "../../../volumes/core/guard.ts";
+import { lackOfRoom, MoveTargets } from "../../../volumes/core/move-plan.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import type { OperationContext } from "../../context.ts";
@@ -24,6 +25,7 @@ import { refuse } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import { nodeRemoval } from "../nodes/nodes.ts";
+import { permitOf, withVolumesLocked } from "../volumes/permits.ts";
 import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "../volumes/volume-data.ts";
 import { offerOf } from "../volumes/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
@@ -119,17 +121,23 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
   const names = chosen.map(({ name }) => name);
   const size = { bytes: chosen.reduce((sum, { bytes }) => sum + bytes, 0), files: 0 };
   const node = await targetOf(ctx, args, size);
-  const report = await reportOf(ctx, node, names);
-  checkTarget(view, node, report, size);
-  return ctx.exclusive(["volumes"], async () => {
-    const obstacle = obstacleNow(view, names, report);
-    if (obstacle !== "") refuse(obstacle);
+  return withVolumesLocked(ctx, names, async () => {
+    const report = await reportOf(ctx, node, names);
+    checkTarget(view, node, report, size);
+    const foundOf = (name: string): MeasuredVolume | undefined =>
+      report.volumes.find(one => one.name === name);
+    // It needs no --force, because its plan and its result name the volumes with the present data.
+    const request = { action: "replace", force: true, nodeId: node.id } as const;
+    const askGuard = (): readonly Permit[] =>
+      names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
+    askGuard();
     checkSwitch(view, node, names, args.force || args.isPlan);
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
     );
+    const asideOf = (name: string): string => freeAsideName(view, node.id, name, nowMs);
     const backups = chosen.map(({ id, name, length }) => {
-      return { snapshot: id, ...(length && { length }), keptAs: asideName(name, nowMs) };
+      return { snapshot: id, ...(length && { length }), keptAs: asideOf(name) };
     });
     const row: MoveFields = {
       id: args.id,
@@ -143,16 +151,15 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       copiedBytes: 0,
       message: "",
     };
-    if (!args.isPlan) await startSwitch(ctx, node, row);
-    const hasData = (name: string): boolean =>
-      report.volumes.some(one => one.name === name && !one.isEmpty);
+    const volumes = chosen.map(one => {
+      return { ...one, keptAs: foundOf(one.name)?.isEmpty === false ? asideOf(one.name) : "" };
+    });
+    if (!args.isPlan) await startSwitch(ctx, node, row, askGuard);
     const { to, services } = offerOf(view, row);
     return {
       id: args.isPlan ? "" : row.id,
       to,
-      volumes: chosen.map(one => {
-        return { ...one, keptAs: hasData(one.name) ? asideName(one.name, nowMs) : "" };
-      }),
+      volumes,
       services,
       silentHosts: [...new Set(silentHosts)],
     };

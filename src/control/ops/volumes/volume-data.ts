@@ -10,7 +10,7 @@ import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
 import { homesOf, tasksMounting } from "../../../model/volumes/homes.ts";
-import { moveOf } from "../../../model/volumes/moves.ts";
+import { whyMoving } from "../../../model/volumes/moves.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../../model/volumes/trust.ts";
@@ -18,13 +18,14 @@ import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
-import { obstacleNow } from "../../../volumes/core/move-plan.ts";
+import { fenced, type Permit } from "../../../volumes/core/guard.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import { againIfStale, askerOf, type OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
+import { permitOf, withVolumesLocked } from "./permits.ts";
 import { checkManagers, offerOf } from "./volume-moves.ts";
 import { reportOf } from "./volume-reports.ts";
 
@@ -97,6 +98,7 @@ export async function startSwitch(
   ctx: OperationContext,
   node: Node,
   fields: Pick<MoveFields, "id" | "kind" | "names"> & Partial<MoveFields>,
+  askGuard: () => readonly Permit[] = () => [],
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view, nowMs } = ctx;
   const rest = { fromId: "", toId: node.id, bytes: 0, copiedBytes: 0, message: "" };
@@ -106,13 +108,10 @@ export async function startSwitch(
   );
   // Each round of a standby writes its row, and so does a failover.
   await againIfStale(() => {
-    const busy = row.names.find(name => moveOf(view, name) !== undefined);
-    if (busy !== undefined) refuse(`volume ${busy} is being moved: see swarmd volume moves`);
-    return ctx.submit([
-      ...fenceStandbys(view, row.names),
-      ...ends,
-      { op: "create", table: "moves", row },
-    ]);
+    const moving = whyMoving(view, row.names);
+    if (moving !== "") refuse(moving);
+    const start = { op: "create", table: "moves", row } as const;
+    return ctx.submit(fenced(askGuard(), [...fenceStandbys(view, row.names), ...ends, start]));
   });
   for (const text of splitWarnings(view, row.names, node)) ctx.warn(text);
   return { ...offerOf(view, row), id: row.id };
@@ -166,15 +165,15 @@ async function useVolume(
   // After a restore of the state, that node may have become the home since.
   const isNewer = homesOf(view, args.name).some(home => readVolume(home).newerOn === node.id);
   if (standby !== undefined && !isNewer)
-    return ctx.exclusive(["volumes"], () => promote(ctx, node, standby, args));
-  const report = await reportOf(ctx, node, groupOf(view, [args.name], () => true).names);
-  existing(view, node, args.name, report.volumes);
-  const isThere = (name: string): boolean =>
-    report.volumes.some(one => one.name === name && !one.isEmpty);
-  const { names } = groupOf(view, [args.name], isThere);
-  return ctx.exclusive(["volumes"], async () => {
-    const obstacle = obstacleNow(view, names, { ...report, volumes: [] });
-    if (obstacle !== "") refuse(obstacle);
+    return withVolumesLocked(ctx, standby.names, () => promote(ctx, node, standby, args));
+  const group = groupOf(view, [args.name], () => true).names;
+  // The node is asked under the lock, so that its copy is not removed after its answer.
+  return withVolumesLocked(ctx, group, async () => {
+    const { volumes } = await reportOf(ctx, node, group);
+    existing(view, node, args.name, volumes);
+    const isThere = (name: string): boolean =>
+      volumes.some(one => one.name === name && !one.isEmpty);
+    const { names } = groupOf(view, [args.name], isThere);
     checkSwitch(view, node, names, args.force);
     return startSwitch(ctx, node, { id: args.id, kind: "use", names });
   });
@@ -194,18 +193,19 @@ async function prepareExport(
   return { nodeId: node.id };
 }
 
-/** Returns whether tasks are running. Then the import may only fill their empty volume. */
+/** `needsEmpty`: tasks are running, so the import may only fill their empty volume. */
 async function checkImport(
   ctx: OperationContext,
   node: Node,
   { name, force }: SwitchArgs,
-): Promise<boolean> {
+): Promise<{ readonly needsEmpty: boolean; readonly askGuard: () => readonly Permit[] }> {
   const { view } = ctx;
   checkManagers(view);
   checkName(name);
   const report = await reportOf(ctx, node, [name]);
-  const obstacle = obstacleNow(view, [name], report);
-  if (obstacle !== "") refuse(obstacle);
+  const copy = { nodeId: node.id, name, found: report.volumes[0] };
+  const askGuard = (): readonly Permit[] => [permitOf(view, { ...copy, action: "replace", force })];
+  askGuard();
   report.volumes.forEach(checkCopyable);
   checkSwitch(view, node, [name], force);
   const running = liveTasks(view, [name], node).filter(
@@ -213,7 +213,7 @@ async function checkImport(
   );
   const isEmpty = report.volumes.every(volume => volume.isEmpty);
   const user = running.find(({ nodeId }) => !isEmpty || nodeId !== node.id)?.serviceName;
-  if (user === undefined) return running.length > 0;
+  if (user === undefined) return { needsEmpty: running.length > 0, askGuard };
   return refuse(
     `${user} is running on the data of volume ${name}: stop it first, with swarmd scale ${user}=0`,
   );
@@ -234,14 +234,11 @@ async function finishImport(
   args: SwitchArgs,
 ): Promise<MoveOffer & { readonly id: string }> {
   const node = findNode(ctx.view, args.node);
-  return ctx.exclusive(["volumes"], async () => {
-    const needsEmpty = (await checkImport(ctx, node, args)) ? ({ needsEmpty: true } as const) : {};
-    return startSwitch(ctx, node, {
-      id: args.id,
-      kind: "import",
-      names: [args.name],
-      ...needsEmpty,
-    });
+  const names = [args.name];
+  return withVolumesLocked(ctx, names, async () => {
+    const { needsEmpty, askGuard } = await checkImport(ctx, node, args);
+    const row = { id: args.id, kind: "import", names, ...(needsEmpty && { needsEmpty }) } as const;
+    return startSwitch(ctx, node, row, askGuard);
   });
 }
 

@@ -9,7 +9,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
 import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
-import { lastCopyMs, moveOf } from "../../../model/volumes/moves.ts";
+import { isRoutine, lastCopyMs, MOVE_KINDS, moveOf } from "../../../model/volumes/moves.ts";
 import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
 import { usersOf, type VolumeGroup } from "../../../model/volumes/users.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
@@ -28,6 +28,7 @@ import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None, Ref } from "../../views.ts";
+import { withVolumesLocked } from "./permits.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 
 /** A node that needs longer goes on measuring, and knows the size at the next attempt. */
@@ -142,7 +143,7 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
     });
   };
   // Each round of a standby writes its row.
-  return ctx.exclusive(["volumes"], () => againIfStale(start));
+  return withVolumesLocked(ctx, names, () => againIfStale(start));
 }
 
 interface MoveVolumeArgs extends MoveOptions {
@@ -203,17 +204,16 @@ async function moveAll(
 function listMoves({ view }: OperationContext): readonly MoveView[] {
   const moves = [...view.table("moves").all()].sort((a, b) => a.createdAtMs - b.createdAtMs);
   return moves.map(move => {
-    const { id, phase, copiedBytes, message } = move;
-    return { ...offerOf(view, move), id, phase, copiedBytes, message };
+    const { id, phase, copiedBytes, message, asideNames } = move;
+    const listed = { ...offerOf(view, move), id, phase, copiedBytes, message };
+    if (asideNames === undefined || isRoutine(move)) return listed;
+    // The node may have carried out the order, and failed before it could say so.
+    const open = phase === "failed" ? `; node ${listed.to} may have the new data already` : "";
+    return { ...listed, message: message + open, keptAs: asideNames.filter(Boolean) };
   });
 }
 
-/** A restore replaces the data in place, so it can be canceled only while it downloads. */
-function isCancelable({ kind, phase }: MoveFields): boolean {
-  return kind === "move" || (kind === "restore" && phase === "copying");
-}
-
-/** Until its last write, a move has changed nothing that tasks use. */
+/** Until its order to install, a move has changed no volume. */
 async function cancelMove(
   ctx: OperationContext,
   { name }: { readonly name: string },
@@ -221,8 +221,9 @@ async function cancelMove(
   // The move writes its progress into the same row.
   await againIfStale(async () => {
     const move = moveOf(ctx.view, name);
-    if (!move || !isCancelable(move))
+    if (!move || !MOVE_KINDS[move.kind].cancelableIn.includes(move.phase))
       throw rpcError("not_found", `volume ${name} is not being moved`);
+    if (move.asideNames !== undefined) refuse(`the move of volume ${name} is about to end`);
     await ctx.submit([patchMove(move, { phase: "failed", message: `canceled by ${ctx.by}` })]);
   });
   return {};

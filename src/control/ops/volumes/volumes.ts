@@ -8,7 +8,7 @@ import { askNode } from "../../../model/node/ask.ts";
 import { QUESTIONS } from "../../../model/node/questions.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
-import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
+import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { giveUpData } from "../../../model/volumes/backups.ts";
 import {
@@ -18,20 +18,26 @@ import {
   recordOn,
   tasksMounting,
 } from "../../../model/volumes/homes.ts";
-import { moveOf } from "../../../model/volumes/moves.ts";
+import { moveOf, whyMoving } from "../../../model/volumes/moves.ts";
 import { withoutStandby } from "../../../model/volumes/standbys.ts";
-import { doubtAbout } from "../../../model/volumes/trust.ts";
 import { isKept, keepsData, mountedNames } from "../../../model/volumes/users.ts";
 import { holdOf, releaseChanges } from "../../../orchestrator/core/slot-release.ts";
-import { occupiesNode } from "../../../scheduler/core/node-info.ts";
-import { allVolumes, isInUse, keptVolumes, namesInCluster } from "../../../volumes/core/listing.ts";
+import { fenced } from "../../../volumes/core/guard.ts";
+import { allVolumes, keptVolumes, namesInCluster } from "../../../volumes/core/listing.ts";
 import { ofAnyProject, ofReplica, only } from "../../access/subjects.ts";
 import { ofVolume, shownVolumes } from "../../access/volumes.ts";
-import { askerOf, type OperationContext, submitInParts, warnOfSilence } from "../../context.ts";
-import { rpcError } from "../../core/errors.ts";
+import {
+  againIfStale,
+  askerOf,
+  type OperationContext,
+  submitInParts,
+  warnOfSilence,
+} from "../../context.ts";
+import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, findService, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None, Ref } from "../../views.ts";
+import { permitOf } from "./permits.ts";
 import { answered, readyNodes, reportsOf, warnOfBackups } from "./volume-reports.ts";
 
 /** A list waits no longer for sizes. */
@@ -121,18 +127,13 @@ async function releaseSlot(
     const text = `node ${tie.hostname} is down and may still run ${tie.replica}: make sure that it`;
     throw rpcError("failed_precondition", `${text} does not, then release ${tie.replica} by force`);
   }
-  for (const name of tie.volumes) checkNotMoving(ctx.view, name);
   const { service, slot } = findReplica(ctx.view, ref);
   const { awaited } = holdOf(ctx.view, service, slot);
-  for (const name of awaited) checkNotMoving(ctx.view, name);
+  const moving = whyMoving(ctx.view, [...tie.volumes, ...awaited]);
+  if (moving !== "") refuse(moving);
   await submitInParts(ctx, releaseChanges(ctx.view, service, slot, ctx.nowMs));
   warnOfBackups(ctx, [...tie.volumes, ...awaited]);
   return tie;
-}
-
-function checkNotMoving(view: StateView, name: string): void {
-  if (moveOf(view, name) === undefined) return;
-  throw rpcError("failed_precondition", `volume ${name} is being moved: see swarmd volume moves`);
 }
 
 /** COMPAT(0.2): nodes of release 0.2 do not remove the containers of ended tasks with the volume. */
@@ -158,31 +159,34 @@ async function removeVolume(
   if (!namesInCluster(view).includes(name)) {
     throw rpcError("not_found", `no service has or had volume ${name} on node ${host}`);
   }
-  const live = tasksMounting(view, nodeId, [name]).find(
-    task => occupiesNode(task) && isWanted(task.desiredState),
-  );
-  const user = volume !== undefined && isInUse(view, volume) ? volume : live;
-  if (user !== undefined) {
-    const text = `volume ${name} on node ${host} is in use by ${replicaName(user.serviceName, user.slot)}`;
-    throw rpcError("failed_precondition", text);
-  }
-  checkNotMoving(view, name);
-  // A copy that is listed as left may have the newest data.
-  const doubt = volume !== undefined && isHome(volume) ? "" : doubtAbout(view, name);
-  if (doubt !== "") throw rpcError("failed_precondition", doubt);
-  await submitInParts(ctx, [
-    ...endedTasks(view, nodeId, name),
-    ...forgetRuns(view, nodeId, [name]),
-  ]);
-  if (view.table("nodes").get(nodeId) !== undefined) {
-    await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name }, ctx.signal);
-  }
-  if (volume === undefined) return {};
-  const givenUp = isHome(volume)
-    ? [...giveUpData(view, [name], ctx.nowMs), ...withoutStandby(view, name)]
-    : [];
-  await ctx.submit([{ op: "delete", table: "volumes", id: volume.id }, ...givenUp]);
+  // Only the volume's own lock, because a slow node must not delay deployments.
+  await ctx.exclusive([`volume/${name}`], async () => {
+    const permit = await againIfStale(async () => {
+      const given = permitOf(view, { action: "remove", nodeId, name });
+      const ended = [...endedTasks(view, nodeId, name), ...forgetRuns(view, nodeId, [name])];
+      await submitInParts(ctx, fenced([given], ended));
+      return given;
+    });
+    if (view.table("nodes").get(nodeId) !== undefined)
+      await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name: permit.name }, ctx.signal);
+    await againIfStale(() => submitInParts(ctx, withoutRecord(ctx, nodeId, name)));
+  });
   return {};
+}
+
+/** A failover may have begun during the removal. Then the standby has the data, and stays. */
+function withoutRecord(
+  { view, nowMs }: OperationContext,
+  nodeId: string,
+  name: string,
+): readonly Change[] {
+  const volume = recordOn(view, nodeId, name);
+  if (volume === undefined) return [];
+  const isGivenUp = isHome(volume) && moveOf(view, name) === undefined;
+  return [
+    { op: "delete", table: "volumes", id: volume.id, ifVersion: volume.version },
+    ...(isGivenUp ? [...giveUpData(view, [name], nowMs), ...withoutStandby(view, name)] : []),
+  ];
 }
 
 export const VOLUME_OPERATIONS = {
