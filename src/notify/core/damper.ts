@@ -63,7 +63,9 @@ export class Damper {
 
   hasBegun({ key, kind }: Problem): boolean {
     const episode = this.#episodes.get(key);
-    return episode !== undefined && episode.lastMs - episode.firstMs >= PROBLEM_KINDS[kind].delayMs;
+    return (
+      episode !== undefined && episode.lastMs - episode.firstMs >= PROBLEM_KINDS[kind].sendAfterMs
+    );
   }
 
   /** The grade of a problem that was sent, once a change of it has lasted. */

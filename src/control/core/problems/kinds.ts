@@ -18,7 +18,7 @@ type KeyParts = readonly string[];
 
 interface KindRules {
   /** A problem is sent after it has lasted this long. */
-  readonly delayMs: number;
+  readonly sendAfterMs: number;
   /**
    * Whether a problem that is no longer listed may last all the same: a greater one hides it, or the
    * attempt to fix it has no result yet. Of something that was removed, nothing is left to examine.
@@ -34,55 +34,55 @@ const endsWhenUnlisted = (): boolean => false;
 
 /** When each kind of problem begins and ends for the receivers of notifications. */
 export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
-  quorum: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  quorum: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // A new cluster waits for its managers.
-  managers: { delayMs: 10 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
+  managers: { sendAfterMs: 10 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
   host: {
-    delayMs: USUAL_DELAY_MS,
+    sendAfterMs: USUAL_DELAY_MS,
     mayLast: (now, [topic, id = ""]) =>
       topic === "engine" &&
       (isAway(now, id) || now.view.table("nodes").get(id)?.description?.isEngineLost === true),
   },
   // Somebody works on the host.
   "drained-host": {
-    delayMs: 15 * MS_PER_MINUTE,
+    sendAfterMs: 15 * MS_PER_MINUTE,
     mayLast: (now, [topic, id = ""]) => topic === "reboot" && isAway(now, id),
   },
-  reboot: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  reboot: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // The node removes images first.
-  disk: { delayMs: 40 * MS_PER_S, mayLast: (now, [, id = ""]) => isAway(now, id) },
+  disk: { sendAfterMs: 40 * MS_PER_S, mayLast: (now, [, id = ""]) => isAway(now, id) },
   // A second probe must agree.
   network: {
-    delayMs: MS_PER_MINUTE,
+    sendAfterMs: MS_PER_MINUTE,
     mayLast: (now, [, id = ""]) =>
       [id, ...(now.view.table("nodes").get(id)?.unreachableFrom ?? [])].some(one =>
         isAway(now, one),
       ),
   },
-  tasks: { delayMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
-  "crash-loop": { delayMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
+  tasks: { sendAfterMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
+  "crash-loop": { sendAfterMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
   update: {
-    delayMs: USUAL_DELAY_MS,
+    sendAfterMs: USUAL_DELAY_MS,
     mayLast: ({ view }, [, id = ""]) => {
       const service = view.table("services").get(id);
       return service !== undefined && isUpdating(service);
     },
   },
-  release: { delayMs: USUAL_DELAY_MS, mayLast: hasNoWorkingSuccessor },
-  run: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
-  data: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
-  standby: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
-  port: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
-  socket: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  release: { sendAfterMs: USUAL_DELAY_MS, mayLast: hasNoWorkingSuccessor },
+  run: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  data: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  standby: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  port: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  socket: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // A new site waits for its certificate.
   site: {
-    delayMs: 2 * MS_PER_MINUTE,
+    sendAfterMs: 2 * MS_PER_MINUTE,
     mayLast: ({ view, listed }, key) =>
       listed.some(one => one.key === key.join("/")) ||
       view.table("maintenance").get(key[1] ?? "")?.isOn === true,
   },
   expiry: {
-    delayMs: USUAL_DELAY_MS,
+    sendAfterMs: USUAL_DELAY_MS,
     mayLast: (now, [, subject]) => {
       const nodes = now.view.table("nodes").unordered();
       return (
@@ -91,9 +91,9 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
     },
   },
   // The next attempt may succeed.
-  backup: { delayMs: 5 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
-  receiver: { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
-  "old-swarm": { delayMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  backup: { sendAfterMs: 5 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
+  receiver: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  "old-swarm": { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
 };
 
 /** Whether a problem that was sent may last, although it is not listed. */
