@@ -1,6 +1,7 @@
-import { readlink, rm, stat } from "node:fs/promises";
+import { readlink, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { orMissing, SwarmError } from "../base/errors.ts";
+import { removeTree } from "../files/remove-tree.ts";
 import type { EngineVolume } from "./volumes.ts";
 
 /**
@@ -65,5 +66,5 @@ export async function removePooledData(place: PoolPlace): Promise<void> {
       "failed_precondition",
       `the volume's data is in ${file}, which is not mounted`,
     );
-  await rm(dirname(dataPathOf(place)), { recursive: true, force: true });
+  await removeTree(dirname(dataPathOf(place)));
 }

@@ -14,6 +14,7 @@ import {
 import { dirname, join, posix } from "node:path";
 import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
 import { syncDir } from "../../files/durable.ts";
+import { removeTree } from "../../files/remove-tree.ts";
 import { parentOf } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
 import {
@@ -74,7 +75,7 @@ export class RunCopies {
       return await this.#make(taskId, volume, fill);
     } catch (error) {
       // Without a record, nothing else would remove it.
-      await rm(copy, { recursive: true, force: true });
+      await removeTree(copy);
       throw error;
     }
   }
@@ -85,7 +86,7 @@ export class RunCopies {
     fill: (copy: string) => Promise<void>,
   ): Promise<RunCopy> {
     const [copy, record] = [copyOf(volume, taskId), this.#recordOf(taskId, volume)];
-    await rm(copy, { recursive: true, force: true });
+    await removeTree(copy);
     await mkdir(dirname(copy), { recursive: true, mode: PRIVATE_DIRECTORY });
     const [inodes, databases] = await Directory.use(volume, root => linkAll(root, copy));
     await fill(copy);
@@ -127,7 +128,7 @@ export class RunCopies {
           await rename(copy, done);
           await syncDir(dirname(copy));
         }
-        await rm(done, { recursive: true, force: true });
+        await removeTree(done);
       });
     }
     await rm(dir, { recursive: true });
