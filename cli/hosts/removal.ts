@@ -1,4 +1,4 @@
-import type { ApiClient } from "../client.ts";
+import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { sshContextsOf } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
@@ -147,6 +147,13 @@ export function quorumWarning(nodes: readonly ApiNode[]): string | null {
     : `${risk}, and needs 3. Promote a worker: swarmd node promote ${nameOf(worker)}`;
 }
 
+/** An earlier attempt may have left volumes in the pool. Without any, the host says that it has left. */
+async function finishLeaving(host: ApiClient): Promise<void> {
+  await host.post("/swarm/leave", undefined, { force: true }).catch((error: unknown) => {
+    if (!(error instanceof ApiError) || error.status !== 503) throw error;
+  });
+}
+
 /**
  * Takes a node out of the cluster, after its tasks have moved and it has handed over its vote. `host` is
  * the daemon of its host, and `context` asks another manager. After an interruption it can be repeated.
@@ -170,6 +177,7 @@ export async function removeNode(
   }
   if (node.Spec.Role === "manager") await setRole(context, [node.ID], "worker");
   if (!hasLeft) await host.post("/swarm/leave", undefined, { force: true });
+  else if (!isOther) await finishLeaving(host);
   // If the host has joined again, its new node has the volumes.
   if (isOther)
     await context.client().call("DELETE", `/nodes/${node.ID}`, { query: { force: true } });

@@ -124,7 +124,10 @@ export interface NodeLifecycle {
   /** Creates a cluster of one manager. Resolves with the node id when it leads. */
   init(request: InitRequest, signal: AbortSignal): Promise<string>;
   join(request: JoinRequest, signal: AbortSignal): Promise<void>;
+  /** Also takes the host's volumes out of the pool of standbys, or refuses. */
   leave(force: boolean, signal: AbortSignal): Promise<void>;
+  /** Does that on a host that has left already. Resolves with whether its pool had volumes. */
+  finishLeaving(signal: AbortSignal): Promise<boolean>;
   /**
    * Returns the whole state as a file, encrypted if there is a passphrase. Needs a manager with a
    * quorum.

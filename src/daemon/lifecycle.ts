@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { NODE_STATE_TEXT } from "../api/node-state.ts";
 import type {
   InitRequest,
@@ -9,6 +10,7 @@ import type {
 import { newDeferred } from "../base/async.ts";
 import { timeoutSignal, withDeadline } from "../base/deadline.ts";
 import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
+import { RngIdSource } from "../base/ids.ts";
 import { fetchCluster } from "../bucket/cluster-backup.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
 import { ImageStore } from "../images/store.ts";
@@ -17,6 +19,7 @@ import type { BucketAccess } from "../model/state/bucket-rows.ts";
 import type { StartMode } from "../raft/driver/options.ts";
 import { formatHostPort, parseHostPort } from "../rpc/address.ts";
 import { readInterfaces } from "../sockets/interfaces.ts";
+import { PoolExit } from "../standby/host/pool-exit.ts";
 import { IdentityStore } from "../tls/identity-store.ts";
 import { parseUnlockKey } from "../tls/unlock-key.ts";
 import { EngineInfo } from "../worker/docker/engine-info.ts";
@@ -313,6 +316,7 @@ export class Lifecycle implements NodeLifecycle {
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }
+      const exit = await this.#checkedPoolExit(signal);
       try {
         await withDeadline(this.#deps.clock, "leaving the cluster", LEAVE_WAIT_MS, signal, limit =>
           running.node.endTasks(limit),
@@ -324,18 +328,36 @@ export class Lifecycle implements NodeLifecycle {
       }
       await running.node.leaveGroup();
       await this.#forget();
+      await exit?.run(signal);
     });
+  }
+
+  async finishLeaving(signal: AbortSignal): Promise<boolean> {
+    const exit = await this.#checkedPoolExit(signal);
+    if (exit === null) return false;
+    await this.#change("leave", () => {
+      this.#mustBeOut();
+      return exit.run(signal);
+    });
+    return true;
+  }
+
+  #checkedPoolExit(signal: AbortSignal): Promise<PoolExit | null> {
+    const deps = { ...this.#deps, ...this.#localEngine(), ids: new RngIdSource(this.#deps.rng) };
+    return PoolExit.prepare(join(this.#runDir, "volumes"), deps, signal);
   }
 
   /** Without the key, the certificate cannot be read, so the cluster is unknown. */
   async #leaveLocked(force: boolean, signal: AbortSignal): Promise<void> {
     if (!force) throw new SwarmError("unavailable", LOCKED_LEAVE);
+    const exit = await this.#checkedPoolExit(signal);
     const node = this.#identity.lockedName;
     const { engineSocket } = this.#config;
     if (node !== null) await removeLeftContainers(node, engineSocket, signal, this.#deps);
     // The user has interrupted the command, so the node stays.
     signal.throwIfAborted();
     await this.#forget();
+    await exit?.run(signal);
   }
 
   async backup(passphrase: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {

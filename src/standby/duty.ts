@@ -12,6 +12,7 @@ import { whyNotIntended } from "./core/arming.ts";
 import { Lapses } from "./core/lapses.ts";
 import { missingStandbys, purposeOf } from "./core/purpose.ts";
 import { Lease, type StandbyDeps, standbyRow } from "./lease.ts";
+import { Leftovers } from "./leftovers.ts";
 import { Rounds } from "./rounds.ts";
 import { Upkeep } from "./upkeep.ts";
 
@@ -73,6 +74,7 @@ export class Standbys {
     const tables = ["standbys", "services", "volumes"] as const;
     const duty = { tables, failure: "cannot create a standby", step };
     group.start("standbys", inner => onChanges(duty, this.#deps, inner));
+    group.start("leftovers", inner => new Leftovers(this.#deps).run(inner));
     await Promise.race([group.done, aborted(signal)]).finally(() => group.close());
   }
 

@@ -1,27 +1,27 @@
-import { SwarmError } from "../base/errors.ts";
+import { isSwarmError, SwarmError } from "../base/errors.ts";
+import { MS_PER_MINUTE } from "../base/units.ts";
+import type { PoolReport } from "../model/node/standby-work.ts";
 import { type Change, patchOf } from "../model/state/change.ts";
-import { hostnameOf, type Task } from "../model/state/rows.ts";
-import { stackOf } from "../model/state/stack-names.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
-import { compareTaskStates } from "../model/state/task-state.ts";
-import type { MoveFields } from "../model/state/volume-rows.ts";
 import { isHome, recordOn, tasksMounting } from "../model/volumes/homes.ts";
 import { isHolding, MOVED_AT_ONCE_MAX, moveOf } from "../model/volumes/moves.ts";
 import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
-import { isUpdating } from "../orchestrator/core/update.ts";
 import { occupiesNode } from "../scheduler/core/node-info.ts";
 import { asideName } from "../volumes/aside-name.ts";
 import { recordAside } from "../volumes/core/move-end.ts";
-import { lackOfRoom, obstacleNow } from "../volumes/core/move-plan.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { isInQuestion } from "./core/arming.ts";
 import { lackOf } from "./core/places.ts";
-import { purposeOf } from "./core/purpose.ts";
+import { type Purpose, purposeOf } from "./core/purpose.ts";
 import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
+import { PoolMoves } from "./pool-moves.ts";
 import type { Rounds } from "./rounds.ts";
 
-const MEASURE_WAIT_MS = 10_000;
+/** A standby that is away for less keeps its chance of a short round. */
+const PINNED_MS = 2 * MS_PER_MINUTE;
+/** The removal of a stack takes less. */
+const PARTLY_USED_MS = 10 * MS_PER_MINUTE;
 
 interface UpkeepDeps extends StandbyDeps {
   readonly lease: Lease;
@@ -33,12 +33,15 @@ export class Upkeep {
   readonly #id: string;
   readonly #deps: UpkeepDeps;
   readonly #jobs: NodeJobs;
+  readonly #moves: PoolMoves;
   #wasUnwanted = false;
+  #partlyUsedSinceMs: number | null = null;
 
   constructor(id: string, deps: UpkeepDeps) {
     this.#id = id;
     this.#deps = deps;
     this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
+    this.#moves = new PoolMoves(deps);
   }
 
   /** Does what is due now. Its errors are for users. */
@@ -46,7 +49,7 @@ export class Upkeep {
     const { store, lease, rounds } = this.#deps;
     await this.#followRejoin(signal);
     const row = this.#row;
-    const { state, names } = purposeOf(store.view, row);
+    const { state, names } = this.#purpose();
     // A stack is removed and created service by service, so the label can be missing for a moment.
     const mayPass = state === "unwanted" && !this.#wasUnwanted;
     this.#wasUnwanted = state === "unwanted";
@@ -62,8 +65,9 @@ export class Upkeep {
     if (state === "merged" || state === "unwanted") {
       await lease.disarm(signal);
       const mustLeave = state === "unwanted" && pooled !== "none";
-      return mustLeave ? this.#startMove("unpool", names, signal) : this.#remove(signal);
+      return mustLeave ? this.#leavePool(names, pooled, signal) : this.#remove(signal);
     }
+    await this.#recordExitObstacle("", signal);
     if (names.length > MOVED_AT_ONCE_MAX)
       refuse(`at most ${MOVED_AT_ONCE_MAX} volumes fail over together`);
     if (pooled !== "all")
@@ -80,10 +84,23 @@ export class Upkeep {
     if (copy === null || isGone(nodeOf(store.view, homeId))) return;
     const former = nodeIds.filter(id => id !== copy.nodeId);
     if (former.length > 0) await rounds.between(() => this.#dropRounds(former, signal), signal);
+    if (this.#isPinningHome()) await rounds.between(() => this.#unpinHome(signal), signal);
   }
 
   get #row(): Standby {
     return standbyRow(this.#deps, this.#id);
+  }
+
+  /** A standby that is `unused` only in part becomes `unwanted` after some time. */
+  #purpose(): Purpose {
+    const { store, clock } = this.#deps;
+    const purpose = purposeOf(store.view, this.#row);
+    const isPartlyUsed =
+      purpose.state === "unused" &&
+      purpose.names.some(name => usersOf(store.view, name).length > 0);
+    this.#partlyUsedSinceMs = isPartlyUsed ? (this.#partlyUsedSinceMs ?? clock.monoMs()) : null;
+    const forMs = clock.monoMs() - (this.#partlyUsedSinceMs ?? clock.monoMs());
+    return forMs < PARTLY_USED_MS ? purpose : { ...purpose, state: "unwanted" };
   }
 
   /** A host that joins again, or on which the state is restored, is another node with the same pool. */
@@ -116,16 +133,63 @@ export class Upkeep {
     if (lack !== "") refuse(lack);
   }
 
-  /** Into the pool or out of it. It waits for deployments and jobs, which a restart could fail. */
+  /** The copy stays up to date until the volumes are out, because that may not be possible for long. */
+  async #leavePool(
+    names: readonly string[],
+    pooled: PoolReport["pooled"],
+    signal: AbortSignal,
+  ): Promise<void> {
+    let obstacle = "";
+    try {
+      await this.#startMove("unpool", names, signal);
+    } catch (error) {
+      if (!isSwarmError(error, "failed_precondition")) throw error;
+      obstacle = error.message;
+    }
+    await this.#recordExitObstacle(obstacle, signal);
+    if (pooled === "all" && this.#row.copy !== null) await this.#deps.rounds.next(names, signal);
+  }
+
+  async #recordExitObstacle(exitObstacle: string, signal: AbortSignal): Promise<void> {
+    if (exitObstacle !== (this.#row.exitObstacle ?? ""))
+      await this.#deps.lease.write(() => ({ exitObstacle }), signal);
+  }
+
+  /** Whether the parent of the next round may keep deleted files in a pool where writes fail. */
+  #isPinningHome(): boolean {
+    const { store, clock } = this.#deps;
+    const { copy, homeId, names } = this.#row;
+    return (
+      nodeOf(store.view, homeId)?.description?.pool?.shortage === "full" &&
+      copy !== null &&
+      clock.nowMs() - copy.atMs > PINNED_MS &&
+      names.every(name => moveOf(store.view, name) === undefined)
+    );
+  }
+
+  /** Live data comes first, although the next round is then a whole copy. */
+  async #unpinHome(signal: AbortSignal): Promise<void> {
+    const { homeId } = this.#row;
+    const standbyId = this.#id;
+    const question = { kind: "pool", standbyId, names: this.#row.names } as const;
+    const { rounds, lack } = await this.#jobs.ask(homeId, question, signal);
+    if (rounds.length === 0 || lack !== "") return;
+    // The commit proves that no later leader has recorded one of them as the copy.
+    await this.#deps.lease.write(() => ({}), signal);
+    if (this.#row.homeId === homeId && this.#isPinningHome())
+      await this.#jobs.run(homeId, { action: "drop-rounds", standbyId, rounds }, signal);
+  }
+
+  /** Into the pool or out of it. */
   async #startMove(
     kind: "pool" | "unpool",
     names: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
-    const { store, ids } = this.#deps;
+    const { store } = this.#deps;
     const { view } = store;
     const toId = this.#row.homeId;
-    if (this.#isBusy(names)) return;
+    if (this.#moves.isBusy(toId, names)) return;
     const services = names.flatMap(name => usersOf(view, name)).map(({ service }) => service);
     const triedFor = `${kind} ${services.reduce((sum, { specVersion }) => sum + specVersion, 0)}`;
     // Each attempt may restart the services, so the next one is the user's decision.
@@ -136,40 +200,14 @@ export class Upkeep {
       );
       const remedy = `To try again: swarmd service update --force ${services[0]?.spec.Name}`;
       const failure = failed && `its data could not be copied (${failed.message}). ${remedy}`;
-      refuse(failure ?? (this.#row.reason || remedy));
+      refuse(failure ?? ((kind === "pool" ? this.#row.reason : this.#row.exitObstacle) || remedy));
     }
-    const question = { kind: "measure-volumes", names, waitMs: MEASURE_WAIT_MS } as const;
-    const report = await this.#jobs.ask(toId, question, signal);
+    const row = await this.#moves.plan(kind, toId, names, signal);
     // The measuring takes time, in which a rollback may have undone the change of the label.
-    const isUnwanted = purposeOf(view, this.#row).state === "unwanted";
-    if (this.#isBusy(names) || isUnwanted !== (kind === "unpool")) return;
-    const bytes = report.volumes.reduce((sum, { size }) => sum + (size?.bytes ?? 0), 0);
-    const odd = report.volumes.find(({ obstacle }) => obstacle !== "");
-    const node = nodeOf(view, toId);
-    const obstacle =
-      (odd && `swarmd cannot copy volume ${odd.name}: ${odd.obstacle}`) ||
-      (report.volumes.length < names.length && "a volume is missing on its node") ||
-      obstacleNow(view, names, report) ||
-      lackOfRoom(node ? hostnameOf(node) : toId, { bytes, files: 0 }, report.room);
-    if (obstacle) refuse(obstacle);
-    const progress = { phase: "copying", bytes, copiedBytes: 0, message: "" } as const;
-    const row: MoveFields = { id: ids.newId(), kind, names, fromId: "", toId, ...progress };
+    const isUnwanted = this.#purpose().state === "unwanted";
+    if (row === null || isUnwanted !== (kind === "unpool")) return;
     const fence = patchOf("standbys", this.#row, { reason: "", triedFor });
     await store.submit([fence, { op: "create", table: "moves", row }], signal);
-  }
-
-  #isBusy(names: readonly string[]): boolean {
-    const { view } = this.#deps.store;
-    const services = names.flatMap(name => usersOf(view, name)).map(({ service }) => service);
-    const stacks = new Set(services.map(({ spec }) => stackOf(spec.Labels)));
-    const releases = view.table("releases").unordered();
-    return (
-      names.some(name => moveOf(view, name) !== undefined) ||
-      services.some(isUpdating) ||
-      // Its node may be copying the volumes into the pool already.
-      tasksMounting(view, this.#row.homeId, names).some(isPreparing) ||
-      releases.some(({ stack, state }) => state === "deploying" && stacks.has(stack))
-    );
   }
 
   /** The old home of a failover has the later writes. They get a name of their own, and stay. */
@@ -286,10 +324,6 @@ export class Upkeep {
     }
     return away;
   }
-}
-
-function isPreparing({ status }: Task): boolean {
-  return compareTaskStates(status.state, "ready") < 0;
 }
 
 function refuse(reason: string): never {

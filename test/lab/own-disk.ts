@@ -34,7 +34,7 @@ mount --bind /run/.boot-id /proc/sys/kernel/random/boot_id`;
  * EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH. On any other file system it would stop the
  * machine, so the open folder itself must be on the loop device of the disk's file.
  */
-const SHUT_DOWN = `
+export const SHUT_DOWN = `
 my ($disk, $folder) = @ARGV;
 open(my $dir, "<", $folder) or die "$folder: $!\\n";
 my $dev = (stat $dir)[0];

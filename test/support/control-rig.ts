@@ -168,6 +168,10 @@ class ScriptedLifecycle implements NodeLifecycle, WorkerParts {
   async join(...args: unknown[]): Promise<void> {
     this.asked.push(["join", args[0]]);
   }
+  async finishLeaving(): Promise<boolean> {
+    return false;
+  }
+
   async leave(...args: unknown[]): Promise<void> {
     this.asked.push(["leave", args[0]]);
   }

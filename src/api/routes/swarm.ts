@@ -81,6 +81,7 @@ async function join(exchange: Exchange): Promise<void> {
 async function leave(exchange: Exchange): Promise<void> {
   const { lifecycle } = exchange.deps;
   if (lifecycle.state().localNodeState === "inactive") {
+    if (await lifecycle.finishLeaving(exchange.signal)) return exchange.replyEmpty(200);
     throw new SwarmError("unavailable", NODE_STATE_TEXT.noSwarm);
   }
   const force = boolParam(exchange.query, "force");

@@ -43,6 +43,7 @@ import { idsFrom } from "../derived-ids.ts";
 import { dryRunContext } from "../dry-run.ts";
 import { probeRequirements } from "../ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
+import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { checkedChanges, withLocks } from "./apply-steps.ts";
 import { backupNotes, locateKeptVolumes } from "./data-places.ts";
@@ -118,6 +119,7 @@ export async function deployProject(
     warnings: [
       ...warnings,
       ...ofServices,
+      ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
       ...backupNotes(ctx.view, volumes),
       ...watcherNotes(dryRun.view, stack),
     ],

@@ -13,6 +13,7 @@ import {
 import { abilitiesWith } from "../state/abilities.ts";
 import { MAX_HOST_NETWORKS } from "../state/host-networks.ts";
 import { MESH_LAGGING_MAX } from "../state/mesh.ts";
+import { decodePoolUse } from "../state/pool-use.ts";
 import {
   type MeshKey,
   type NodeDescription,
@@ -119,6 +120,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
     ...diskOf(fields["disk"]),
+    ...decodePoolUse(fields["pool"]),
   };
 }
 

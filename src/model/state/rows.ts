@@ -16,6 +16,7 @@ import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { Disk } from "./disk.ts";
+import type { PoolUse } from "./pool-use.ts";
 import type { Receiver } from "./receiver-rows.ts";
 import type { Release } from "./release-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
@@ -90,6 +91,8 @@ export interface NodeDescription extends Abilities {
   readonly standbyLack?: string;
   /** It is reported again when its use has changed by one percent. Absent: unknown. */
   readonly disk?: Disk;
+  /** Absent if the node has no pool of standbys. */
+  readonly pool?: PoolUse;
   /** Absent if the node has no overlay networks. */
   readonly overlay?: OverlayCapability;
 }

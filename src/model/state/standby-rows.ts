@@ -64,6 +64,8 @@ export interface Standby extends RowMeta {
   readonly isHomeEmpty?: boolean;
   /** The specs for which a move into or out of the pool has begun, and has not succeeded. */
   readonly triedFor?: string;
+  /** Why the volumes stay in the pool, although no service has the label. Empty or absent: no reason. */
+  readonly exitObstacle?: string;
 }
 
 export type StandbyFields = Omit<Standby, "version" | "createdAtMs" | "updatedAtMs">;

@@ -71,6 +71,8 @@ export function isHeldBy(view: StateView, task: Task, move: VolumeMove): boolean
   if (spec === undefined) return false;
   const isOnTarget = task.nodeId === move.toId;
   if (MOVE_KINDS[move.kind].sparesTarget && isOnTarget) return false;
+  // An old copy leaves a pool, and the task uses another one.
+  if (move.kind === "unpool" && !isOnTarget && task.nodeId !== "") return false;
   // Its copies on other nodes are its own.
   if (readService(spec).isGlobal && !isOnTarget && task.nodeId !== move.fromId) return false;
   return withCompanions(view, { id: task.serviceId, spec }).some(service => {

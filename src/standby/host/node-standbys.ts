@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { allOf } from "../../base/async.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { Turns } from "../../base/turns.ts";
 import type { VolumeSnapshot } from "../../bucket/host/shadow-copies.ts";
@@ -15,6 +16,7 @@ import { Gates } from "./gates.ts";
 import { standbyLack } from "./lack.ts";
 import { omittedFrom } from "./omissions.ts";
 import { Pool, type PoolDeps, removeSubvolume } from "./pool.ts";
+import { PoolMeter } from "./pool-meter.ts";
 import {
   Pooling,
   type PoolingDeps,
@@ -36,6 +38,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   readonly answers: Answerers<"gate" | "pool" | "round-digest">;
   readonly #deps: NodeStandbysDeps;
   readonly #pool: Pool;
+  readonly #meter: PoolMeter;
   readonly #pooling: Pooling;
   readonly #snapshots: Snapshots;
   readonly #gates: Gates;
@@ -53,6 +56,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     const pool = new Pool(deps);
     this.#deps = deps;
     this.#pool = pool;
+    this.#meter = new PoolMeter({ ...deps, pool });
     this.#pooling = new Pooling(options.runDir, { ...deps, pool });
     this.#snapshots = new Snapshots({ ...deps, pool });
     const rules = new KernelGateRules(options.gatesDir, deps);
@@ -66,7 +70,9 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    return this.#pool.run(signal).finally(() => this.#snapshots.digests.close());
+    return allOf([this.#pool.run(signal), this.#meter.run(signal)]).finally(() =>
+      this.#snapshots.digests.close(),
+    );
   }
 
   /** The daemon is about to end, and the containers must not fall silent for that. */
@@ -78,7 +84,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     );
   }
 
-  async describe(): Promise<Pick<NodeDescription, "standbyLack">> {
+  async describe(): Promise<Pick<NodeDescription, "standbyLack" | "pool">> {
     const nowMs = this.#deps.clock.monoMs();
     if (nowMs >= this.#lack.untilMs) {
       const text = await standbyLack();
@@ -87,7 +93,8 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
         untilMs: text === "" ? Number.POSITIVE_INFINITY : nowMs + LACK_KNOWN_MS,
       };
     }
-    return this.#lack.text === "" ? {} : { standbyLack: this.#lack.text };
+    const { text } = this.#lack;
+    return { ...(text !== "" && { standbyLack: text }), ...(await this.#meter.describe()) };
   }
 
   work(job: StandbyJob, signal: AbortSignal): Promise<void> {
@@ -134,7 +141,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     await this.#pool.find(signal);
     for (const { volume } of volumes) await dataFolderOf(volume);
     if ((await omittedFrom(volumes, signal)) !== "") return null;
-    const subvolume = await this.#pool.snapshotForBackup(source, this.#deps.ids.newId(), signal);
+    const subvolume = await this.#pool.snapshotForBackup(source, signal);
     const folders = names.map(name => {
       const { folder = "" } = volumes.find(({ volume }) => volume.Name === name)?.place ?? {};
       return dataPathOf({ subvolume, folder });

@@ -1,23 +1,35 @@
-import { chmod, chown, mkdir, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { newDeferred, withSignal } from "../../base/async.ts";
+import { readdir, rm, rmdir, stat } from "node:fs/promises";
+import { release } from "node:os";
+import { basename, dirname, join } from "node:path";
+import { allOf, newDeferred, withSignal } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, orMissing, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { Semaphore } from "../../base/semaphore.ts";
-import { isMountPoint, type PoolPaths, poolPathsOf, poolPlaceOf } from "../../engine/pool-links.ts";
+import { compareText } from "../../base/text.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
+import {
+  isMountPoint,
+  type PoolPaths,
+  type PoolPlace,
+  poolPathsOf,
+  poolPlaceOf,
+} from "../../engine/pool-links.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
-import { replaceFile, syncDir } from "../../files/durable.ts";
-import { formatBytes } from "../../model/service/resources.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
-import { outputOf, runProgram } from "../../volumes/host/programs.ts";
+import { failureOf, outputOf, runProgram } from "../../volumes/host/programs.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
-import { FIRST_BYTES, growthOf, neededFor } from "../core/pool-size.ts";
+import { Arrivals } from "./arrivals.ts";
+import { createPoolFile, mountPoolFile, PoolFile } from "./pool-file.ts";
+import { PoolSizer } from "./pool-sizer.ts";
 
-/** A bulk import must not use up the pool's free space between two checks. */
+/** A bulk import must not use up the pool's free space between two checks of its size. */
+const SIZE_CHECK_MS = 100;
 const CHECK_MS = 1_000;
-const BLOCK_BYTES = 512;
+const STAGE_PREFIX = "swarmd-stage-";
 const BACKUP_PREFIX = "backup-";
+/** A write that began this long before a snapshot may still be under way. */
+const WRITE_MS = MS_PER_MINUTE;
 
 export interface PoolDeps {
   readonly engine: Engine;
@@ -34,6 +46,33 @@ export async function removeSubvolume(path: string, signal: AbortSignal): Promis
   if ((await orMissing(stat(path))) !== null) await btrfs(["subvolume", "delete", path], signal);
 }
 
+export interface PooledVolume {
+  readonly name: string;
+  readonly place: PoolPlace;
+}
+
+/** The Engine's volumes that link into the pool, by name. Stages are left out. */
+export async function pooledVolumes(
+  engine: Engine,
+  signal: AbortSignal,
+): Promise<readonly PooledVolume[]> {
+  const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } = await engine
+    .docker(signal)
+    .listVolumes();
+  const pooled: PooledVolume[] = [];
+  for (const volume of Volumes ?? []) {
+    const place = await poolPlaceOf(volume);
+    if (place !== null && !volume.Name.startsWith(STAGE_PREFIX))
+      pooled.push({ name: volume.Name, place });
+  }
+  return pooled.sort((a, b) => compareText(a.name, b.name));
+}
+
+export interface MountedPool extends PoolPaths {
+  readonly sizer: PoolSizer;
+  readonly arrivals: Arrivals;
+}
+
 /**
  * The btrfs file system of a node, in a file beside the Engine's volumes. It exists only while it has
  * something, and stays mounted when the daemon ends.
@@ -42,51 +81,106 @@ export class Pool {
   readonly #deps: PoolDeps;
   readonly #alone = new Semaphore({ slots: 1 });
   #paths: PoolPaths | undefined;
-  #isMounted = false;
-  #mounted = newDeferred<void>();
+  #open: MountedPool | null = null;
+  #opened = newDeferred<void>();
   #users = 0;
 
   constructor(deps: PoolDeps) {
     this.#deps = deps;
   }
 
+  /** Null unless this daemon has found it mounted. */
+  get mounted(): MountedPool | null {
+    return this.#open;
+  }
+
   /** Mounts the pool, and returns its folder. Null if the node has none. */
-  find(signal: AbortSignal): Promise<string | null> {
-    return this.#alone.use(signal, () => this.#mount(signal));
+  async find(signal: AbortSignal): Promise<string | null> {
+    return (await this.#alone.use(signal, () => this.#mount(signal)))?.mount ?? null;
+  }
+
+  /** The same, but it cleans nothing up: another `Pool` of this daemon may be working in it. */
+  async mountOnly(signal: AbortSignal): Promise<PoolPaths | null> {
+    const paths = await this.#pathsOf(signal);
+    if (await isMountPoint(paths.mount)) return paths;
+    if ((await orMissing(stat(paths.file), ["ENOENT", "EACCES"])) === null) return null;
+    await mountPoolFile(paths, signal);
+    return paths;
   }
 
   /** Works in the pool, which is created if necessary. */
-  async use<T>(work: (mount: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+  async use<T>(
+    work: (mount: string, pool: MountedPool) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
     this.#users += 1;
     try {
-      const mount = await this.#alone.use(signal, async () => {
+      const pool = await this.#alone.use(signal, async () => {
         return (await this.#mount(signal)) ?? (await this.#create(signal));
       });
-      return await work(mount);
+      return await work(pool.mount, pool);
     } finally {
       this.#users -= 1;
     }
   }
 
-  /** Makes room for so much new data, within `use`. Throws if the disk lacks it. */
-  reserve(bytes: number, signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, () => this.#grow(bytes, signal));
+  /**
+   * A snapshot of the subvolume, for one backup at a time. The caller removes it, or else the next daemon.
+   * Its path is always the same, because restic finds the previous backup by that.
+   */
+  async snapshotForBackup(subvolume: string, signal: AbortSignal): Promise<string> {
+    const path = join(dirname(subvolume), BACKUP_PREFIX + basename(subvolume));
+    const since = `@${Math.floor((this.#deps.clock.nowMs() - WRITE_MS) / MS_PER_S)}`;
+    await removeSubvolume(path, signal);
+    await btrfs(["subvolume", "snapshot", subvolume, path], signal);
+    // A snapshot can have the time of a write without its data. With another ctime, the next backup reads
+    // such a file again. Files that refuse this are immutable, or can only grow.
+    const touch = ["-type", "f", "-newerct", since, "-exec", "touch", "-c", "-a", "{}", "+"];
+    const end = await runProgram(["find", path, ...touch], { signal });
+    if (end.code === 0 || /^(.*not permitted\n)+$/.test(end.stderr)) return path;
+    await removeSubvolume(path, signal);
+    throw failureOf("find", end);
   }
 
-  /** A read-only snapshot of the subvolume. The caller removes it, or else the next daemon. */
-  async snapshotForBackup(subvolume: string, id: string, signal: AbortSignal): Promise<string> {
-    const path = join(dirname(subvolume), BACKUP_PREFIX + id);
-    await btrfs(["subvolume", "snapshot", "-r", subvolume, path], signal);
-    return path;
-  }
-
-  /** Mounts the pool after a boot, keeps room in it, and removes it when it is empty. */
+  /** Mounts the pool after a boot, resizes it, and removes it when it is empty. */
   async run(signal: AbortSignal): Promise<void> {
+    const tend = async (): Promise<void> => {
+      if ((await this.find(signal)) === null) await withSignal(this.#opened.promise, signal);
+      await this.tend(signal);
+    };
+    const resize = async (): Promise<void> => {
+      if (this.#open === null) await withSignal(this.#opened.promise, signal);
+      await this.#open?.sizer.check(signal);
+    };
+    await allOf([
+      this.#repeat(tend, CHECK_MS, signal),
+      this.#repeat(resize, SIZE_CHECK_MS, signal),
+    ]).finally(() => this.#open?.sizer.close());
+  }
+
+  /** Removes what is no longer used, and the pool itself if it is empty. */
+  async tend(signal: AbortSignal): Promise<void> {
+    const pool = await this.#alone.use(signal, async () => {
+      const open = this.#open;
+      if (open === null || !(await isMountPoint(open.mount))) return null;
+      if (this.#users === 0) await removeEmptySubvolumes(open.mount, signal);
+      const names = await readdir(open.mount);
+      open.sizer.isLive = names.some(name => name.startsWith("data-"));
+      if (this.#users > 0 || names.length > 0) return open;
+      await this.#close();
+      await outputOf(["umount", open.mount], signal);
+      await rm(open.file);
+      await rmdir(open.mount);
+      return null;
+    });
+    await pool?.sizer.repair(signal);
+  }
+
+  async #repeat(work: () => Promise<void>, everyMs: number, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#deps;
-    for (let trouble = ""; ; await sleep(clock, CHECK_MS, signal)) {
+    for (let trouble = ""; ; await sleep(clock, trouble === "" ? everyMs : CHECK_MS, signal)) {
       try {
-        if ((await this.find(signal)) === null) await withSignal(this.#mounted.promise, signal);
-        await this.#alone.use(signal, () => this.#tend(signal));
+        await work();
         trouble = "";
       } catch (error) {
         signal.throwIfAborted();
@@ -98,6 +192,14 @@ export class Pool {
     }
   }
 
+  async #close(): Promise<void> {
+    const open = this.#open;
+    if (open === null) return;
+    this.#open = null;
+    this.#opened = newDeferred();
+    await open.sizer.close();
+  }
+
   async #pathsOf(signal: AbortSignal): Promise<PoolPaths> {
     if (this.#paths !== undefined) return this.#paths;
     const { DockerRootDir: root } = await this.#deps.engineInfo.read(signal);
@@ -106,102 +208,45 @@ export class Pool {
     return this.#paths;
   }
 
-  async #mount(signal: AbortSignal): Promise<string | null> {
-    const { file, mount } = await this.#pathsOf(signal);
-    if (!(await isMountPoint(mount))) {
-      if ((await orMissing(stat(file), ["ENOENT", "EACCES"])) === null) return null;
-      await mkdir(mount, { recursive: true, mode: 0o700 });
-      await outputOf(["mount", "-t", "btrfs", "-o", "loop,noatime,nodiscard", file, mount], signal);
-      // As closed as the Engine's root, whose group is that of remapped containers.
-      await chown(mount, 0, (await stat(dirname(file))).gid);
-      await chmod(mount, 0o710);
-      // Without this, all data is cached twice. Not every disk allows it.
-      await runProgram(["losetup", "--direct-io=on", await deviceOf(mount, signal)], { signal });
-    }
-    if (this.#isMounted) return mount;
+  async #mount(signal: AbortSignal): Promise<MountedPool | null> {
+    if (this.#open !== null && (await isMountPoint(this.#open.mount))) return this.#open;
+    await this.#close();
+    const paths = await this.mountOnly(signal);
+    if (paths === null) return null;
+    const { mount } = paths;
     for (const name of await readdir(mount)) {
       if (name.startsWith(BACKUP_PREFIX)) await removeSubvolume(join(mount, name), signal);
     }
-    this.#isMounted = true;
-    this.#mounted.resolve();
-    return mount;
+    // One that a power cut has interrupted prevents every resizing. The command fails if there is none.
+    await runProgram(["btrfs", "balance", "cancel", mount], { signal });
+    const file = await PoolFile.open(paths, signal);
+    const sizer = new PoolSizer({ ...this.#deps, file, kernel: release() });
+    this.#open = { ...paths, sizer, arrivals: new Arrivals({ ...this.#deps, sizer }) };
+    this.#opened.resolve();
+    return this.#open;
   }
 
-  async #create(signal: AbortSignal): Promise<string> {
-    const { file, mount } = await this.#pathsOf(signal);
-    const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } =
-      await this.#deps.engine.docker(signal).listVolumes();
+  async #create(signal: AbortSignal): Promise<MountedPool> {
+    const { file } = await this.#pathsOf(signal);
+    const [volume] = await pooledVolumes(this.#deps.engine, signal);
     // Somebody may bring the old one back.
-    for (const volume of Volumes ?? []) {
-      if ((await poolPlaceOf(volume)) === null) continue;
+    if (volume !== undefined)
       throw new SwarmError(
         "failed_precondition",
-        `${file} is missing, which has volume ${volume.Name}`,
+        `${file} is missing, which has volume ${volume.name}`,
       );
-    }
-    const fresh = `${file}.new`;
-    checkRoom(neededFor(FIRST_BYTES), await freeBytesOf(dirname(file)));
-    try {
-      await replaceFile(fresh, "");
-      await outputOf(["fallocate", "--length", String(FIRST_BYTES), fresh], signal);
-      // Each fsync writes several tree nodes, so they get the smallest size that the kernel allows.
-      const nodes = `--nodesize=${(await outputOf(["getconf", "PAGESIZE"], signal)).trim()}`;
-      await outputOf(["mkfs.btrfs", "--nodiscard", "--metadata=single", nodes, fresh], signal);
-      await rename(fresh, file);
-    } finally {
-      await rm(fresh, { force: true });
-    }
-    await syncDir(dirname(file));
-    await this.#mount(signal);
-    return mount;
-  }
-
-  async #grow(bytes: number, signal: AbortSignal): Promise<void> {
-    const { file, mount } = await this.#pathsOf(signal);
-    const { size, blocks } = await stat(file);
-    const [poolFree, diskFree] = await Promise.all([freeBytesOf(mount), freeBytesOf(file)]);
-    if (bytes > poolFree) checkRoom(neededFor(bytes - poolFree), diskFree);
-    const growth = growthOf({ size, poolFree: poolFree - bytes, diskFree });
-    // fstrim makes holes, and btrfs becomes read-only if a full disk cannot fill one.
-    if (growth === 0 && blocks * BLOCK_BYTES >= size) return;
-    await outputOf(["fallocate", "--length", String(size + growth), file], signal);
-    await outputOf(["losetup", "--set-capacity", await deviceOf(mount, signal)], signal);
-    await btrfs(["filesystem", "resize", "max", mount], signal);
-  }
-
-  async #tend(signal: AbortSignal): Promise<void> {
-    const { file, mount } = await this.#pathsOf(signal);
-    if (!(await isMountPoint(mount))) return;
-    if (this.#users > 0 || (await this.#hasContent(mount, signal))) return this.#grow(0, signal);
-    await outputOf(["umount", mount], signal);
-    this.#isMounted = false;
-    this.#mounted = newDeferred();
-    await rm(file);
-    await rmdir(mount);
-  }
-
-  /** Removes the subvolumes whose last volume or snapshot is gone. */
-  async #hasContent(mount: string, signal: AbortSignal): Promise<boolean> {
-    for (const name of await readdir(mount)) {
-      if (!/^(data|rounds)-/.test(name)) continue;
-      const entries = await readdir(join(mount, name), { withFileTypes: true });
-      if (!entries.some(one => one.isDirectory())) await removeSubvolume(join(mount, name), signal);
-    }
-    return (await readdir(mount)).length > 0;
+    await createPoolFile(file, signal);
+    const pool = await this.#mount(signal);
+    if (pool === null) throw new SwarmError("failed_precondition", `${file} was removed`);
+    return pool;
   }
 }
 
-async function deviceOf(mount: string, signal: AbortSignal): Promise<string> {
-  return (await outputOf(["findmnt", "--noheadings", "--output=SOURCE", mount], signal)).trim();
-}
-
-async function freeBytesOf(path: string): Promise<number> {
-  const { bavail, bsize } = await statfs(path);
-  return bavail * bsize;
-}
-
-function checkRoom(needed: number, free: number): void {
-  if (free >= needed) return;
-  const text = `the disk has no room for the pool: ${formatBytes(needed)} needed, ${formatBytes(free)} free`;
-  throw new SwarmError("resource_exhausted", text);
+/** Those whose last volume or snapshot is gone. */
+async function removeEmptySubvolumes(mount: string, signal: AbortSignal): Promise<void> {
+  for (const name of await readdir(mount)) {
+    if (!/^(data|rounds)-/.test(name)) continue;
+    const entries = await readdir(join(mount, name), { withFileTypes: true });
+    if (!entries.some(one => one.isDirectory())) await removeSubvolume(join(mount, name), signal);
+  }
 }

@@ -1,10 +1,11 @@
-import { mkdir, readdir, rm, stat } from "node:fs/promises";
+import { mkdir, readdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { orMissing, SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import { dataPathOf, type PoolPlace, poolPlaceOf } from "../../engine/pool-links.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { flush } from "../../files/durable.ts";
+import { removeTree } from "../../files/remove-tree.ts";
 import type { PoolJob, PoolReport } from "../../model/node/standby-work.ts";
 import { folderOf, isEmptyFolder, listVolumes } from "../../volumes/host/folders.ts";
 import { bytesOf } from "../../volumes/host/measure.ts";
@@ -69,10 +70,10 @@ export class Pooling {
     const volumes = await placesOf(this.#deps, job.names, signal);
     if (!job.isPooled) {
       const pooled = volumes.flatMap(({ volume, place }) => (place === null ? [] : volume.Name));
-      return this.#copy(job, pooled, signal);
+      return this.#takeOut(job, pooled, signal);
     }
     const strays = straysOf(volumes);
-    await pool.use(async mount => {
+    await pool.use(async (mount, { sizer }) => {
       const subvolume = subvolumeOf(volumes) ?? join(mount, `data-${job.stageId}`);
       let bytes = 0;
       for (const name of strays) {
@@ -83,9 +84,22 @@ export class Pooling {
         const isNew = (await mkdir(dataPathOf(place), { recursive: true })) !== undefined;
         if (isNew) bytes += await bytesOf(await folderOf(this.#deps.engine, name, signal), signal);
       }
-      await pool.reserve(bytes, signal);
+      await sizer.reserve(bytes, signal);
       await this.#copy(job, strays, signal);
     }, signal);
+  }
+
+  /** The pool first gives the disk as much of its free space as the copies need. */
+  async #takeOut(job: PoolJob, names: readonly string[], signal: AbortSignal): Promise<void> {
+    const { engine, pool } = this.#deps;
+    let bytes = 0;
+    for (const name of names) {
+      // Otherwise an earlier round has copied the volume, and the tasks may be waiting.
+      if (await isEmptyFolder(await this.#stages.open(job.stageId, name, signal)))
+        bytes += await bytesOf(await folderOf(engine, name, signal), signal);
+    }
+    const copy = (): Promise<void> => this.#copy(job, names, signal);
+    await (pool.mounted?.sizer.leaving(bytes, copy, signal) ?? copy());
   }
 
   async #copy(job: PoolJob, names: readonly string[], signal: AbortSignal): Promise<void> {
@@ -119,6 +133,6 @@ export class Pooling {
 /** The lists of the copy would be in every snapshot. */
 async function removeSiblings(dir: string): Promise<void> {
   for (const name of await readdir(dirname(dir))) {
-    if (name !== "_data") await rm(join(dirname(dir), name), { recursive: true });
+    if (name !== "_data") await removeTree(join(dirname(dir), name));
   }
 }

@@ -6,11 +6,20 @@ import { errnoOf, orMissing, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import { dataFolderOf } from "../../engine/pool-links.ts";
 import { flush, replaceFile, syncDir } from "../../files/durable.ts";
+import { removeTree } from "../../files/remove-tree.ts";
 import { boundedText, fieldsOf, jsonOf, textMapOf } from "../../model/api/untrusted.ts";
 import type { PromoteJob, RoundJob } from "../../model/node/standby-work.ts";
 import { checkUnused } from "../../volumes/host/folders.ts";
-import { failureOf, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
+import {
+  failureOf,
+  outputOf,
+  type ProgramOptions,
+  runProgram,
+  WITH_DAEMON,
+} from "../../volumes/host/programs.ts";
+import type { Transfer } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
+import type { Arrivals } from "./arrivals.ts";
 import { digestOf } from "./digest.ts";
 import { omittedFrom } from "./omissions.ts";
 import { btrfs, removeSubvolume } from "./pool.ts";
@@ -22,7 +31,7 @@ const LABELS_MAX = 100;
 const PENDING = ".pending";
 
 /** The stream comes from another node. It can reach nothing but the snapshots of its own standby. */
-const RECEIVE = 'mount --bind "$0" "$0" && exec btrfs receive -e --chroot "$0" <&3';
+const RECEIVE = 'mount --bind "$0" "$0" && exec btrfs receive -e --chroot "$0"';
 
 /** Sends, receives and promotes the snapshots of standbys. Those of one are in `rounds-ID`. */
 export class Snapshots {
@@ -62,7 +71,7 @@ export class Snapshots {
   }
 
   transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void> {
-    return this.#deps.pool.use(async mount => {
+    return this.#deps.pool.use(async (mount, { sizer, arrivals }) => {
       const dir = roundsIn(mount, job.standbyId);
       if ((await orMissing(stat(dir))) === null) await btrfs(["subvolume", "create", dir], signal);
       // Left by rounds that have failed. A home needs only parents, because it has the data itself.
@@ -73,20 +82,15 @@ export class Snapshots {
             : await isComplete(path);
         if (!isNeeded) await removeRound(path, signal);
       }
-      if (job.action === "receive-round") await markPending(dir, job.round);
-      const command =
-        job.action === "send-round"
-          ? await this.#prepareSend(job, dir, signal)
-          : await this.#prepareReceive(job.bytes, dir, signal);
-      const end = await runProgram([...WITH_DAEMON, ...command], { stream, signal });
-      const said = end.stderr.replace(/^(At subvol|At snapshot|Chroot to) .*\n/gm, "");
-      if (end.code !== 0) throw failureOf("btrfs", { ...end, stderr: said });
-      if (job.action === "send-round") return;
-      if (!(await isReadOnly(join(dir, job.round))))
-        throw new SwarmError("failed_precondition", "the snapshot has not arrived");
-      await flush(dir, signal);
-      await rm(join(dir, job.round + PENDING));
-      await syncDir(dir);
+      if (job.action === "receive-round") return receive(job, { dir, stream, signal }, arrivals);
+      const command = await this.#prepareSend(job, dir, signal);
+      try {
+        await sizer.sending(() => runBtrfs(command, { stream, signal }));
+      } catch (error) {
+        // It would keep the blocks of files that are deleted before the next round.
+        await removeRound(join(dir, job.round), signal);
+        throw error;
+      }
     }, signal);
   }
 
@@ -109,7 +113,7 @@ export class Snapshots {
       await btrfs(["subvolume", "snapshot", snapshot, subvolume], signal);
       for (const name of await readdir(subvolume)) {
         const isUsed = volumes.some(({ folder }) => folder === name);
-        if (!isUsed) await rm(join(subvolume, name), { recursive: true });
+        if (!isUsed) await removeTree(join(subvolume, name));
       }
       await this.#stages.install(stageId, volumes, signal);
     }, signal);
@@ -134,15 +138,6 @@ export class Snapshots {
     await btrfs(["subvolume", "snapshot", "-r", subvolume, join(dir, round)], signal);
     const base = parent === "" ? [] : ["-p", join(dir, parent)];
     return ["sh", "-c", 'exec btrfs send "$@" >&3', "sh", ...base, join(dir, round)];
-  }
-
-  async #prepareReceive(
-    bytes: number,
-    dir: string,
-    signal: AbortSignal,
-  ): Promise<readonly string[]> {
-    await this.#deps.pool.reserve(bytes, signal);
-    return ["unshare", "--mount", "sh", "-c", RECEIVE, dir];
   }
 
   /** A state that was restored names a round that later ones have replaced. */
@@ -177,6 +172,35 @@ export class Snapshots {
 
 function roundsIn(mount: string, standbyId: string): string {
   return join(mount, `rounds-${standbyId}`);
+}
+
+async function receive(
+  { standbyId, round, bytes }: Extract<RoundJob, { action: "receive-round" }>,
+  { dir, stream, signal }: Transfer,
+  arrivals: Arrivals,
+): Promise<void> {
+  await markPending(dir, round);
+  try {
+    await arrivals.receive({ standbyId, dir, bytes }, stream, signal, write =>
+      runBtrfs(["unshare", "--mount", "sh", "-c", RECEIVE, dir], { write, signal }),
+    );
+  } catch (error) {
+    // The next round may go to another node, and live data may need the room now.
+    await removeRound(join(dir, round), signal);
+    await btrfs(["filesystem", "sync", dir], signal);
+    throw error;
+  }
+  if (!(await isReadOnly(join(dir, round))))
+    throw new SwarmError("failed_precondition", "the snapshot has not arrived");
+  await flush(dir, signal);
+  await rm(join(dir, round + PENDING));
+  await syncDir(dir);
+}
+
+async function runBtrfs(command: readonly string[], options: ProgramOptions): Promise<void> {
+  const end = await runProgram([...WITH_DAEMON, ...command], options);
+  const said = end.stderr.replace(/^(At subvol|At snapshot|Chroot to) .*\n/gm, "");
+  if (end.code !== 0) throw failureOf("btrfs", { ...end, stderr: said });
 }
 
 /** The marks of rounds that never began go: a stream may break before its first byte. */

@@ -1,22 +1,79 @@
 import fc from "fast-check";
 import t from "tap";
 import { GIB, MIB } from "../../../src/base/units.ts";
-import { growthOf, neededFor } from "../../../src/standby/core/pool-size.ts";
+import {
+  cutOf,
+  freeOf,
+  growthOf,
+  type PoolDemand,
+  type PoolSpace,
+  SMALLEST_BYTES,
+  sparseChunks,
+} from "../../../src/standby/core/pool-size.ts";
 
-t.test("a pool keeps a fifth free, and at least 1 GiB", async t => {
-  const diskFree = 500 * GIB;
-  t.equal(growthOf({ size: 2 * GIB, poolFree: GIB, diskFree }), 0);
-  t.equal(growthOf({ size: 2 * GIB, poolFree: 768 * MIB, diskFree }), 512 * MIB);
-  t.equal(growthOf({ size: 100 * GIB, poolFree: 15 * GIB, diskFree }), 10 * GIB);
+const LIVE: PoolDemand = {
+  isLive: true,
+  incoming: 0,
+  burst: 0,
+  reserveMax: Number.POSITIVE_INFINITY,
+};
+const NEW: PoolSpace = {
+  size: SMALLEST_BYTES,
+  unallocated: 220 * MIB,
+  dataGaps: 8 * MIB,
+  metadataGaps: 8 * MIB,
+  diskFree: 60 * GIB,
+  diskTotal: 80 * GIB,
+};
+
+function resized(space: PoolSpace, by: number): PoolSpace {
+  const { size, unallocated, diskFree } = space;
+  return { ...space, size: size + by, unallocated: unallocated + by, diskFree: diskFree - by };
+}
+
+function settled(space: PoolSpace, demand = LIVE): PoolSpace {
+  const by = growthOf(space, demand) - cutOf(space, demand);
+  return by === 0 ? space : settled(resized(space, by), demand);
+}
+
+const freeGib = (space: Partial<PoolSpace>, demand: Partial<PoolDemand> = {}): number =>
+  Math.round((10 * freeOf(settled({ ...NEW, ...space }, { ...LIVE, ...demand }))) / GIB) / 10;
+
+t.test("the reserve follows the disk's free space", async t => {
+  t.same(
+    [1, 10, 60, 2_000].map(gib => freeGib({ diskFree: gib * GIB })),
+    [0.7, 1.1, 4, 16.3],
+  );
+  t.equal(freeGib({}, { isLive: false }), 0.3, "copies need little");
+  t.equal(freeGib({ diskFree: 10 * GIB }, { burst: 4 * GIB }), 4.3);
+  t.equal(freeGib({ size: 100 * GIB, unallocated: 90 * GIB, diskFree: 0 }), 5.9);
 });
 
-t.test("growing makes room for what is announced, and never takes the whole disk", async t => {
-  const mib = (min: number) => fc.integer({ min, max: 50_000 }).map(count => count * MIB);
-  const check = (size: number, poolFree: number, diskFree: number): boolean => {
-    fc.pre(poolFree >= 0 || diskFree >= neededFor(-poolFree));
-    const growth = growthOf({ size, poolFree, diskFree });
-    const again = growthOf({ size, poolFree: poolFree + growth, diskFree: diskFree - growth });
-    return poolFree + growth >= 0 && (growth === 0 || diskFree - growth >= 64 * MIB) && again === 0;
-  };
-  t.doesNotThrow(() => fc.assert(fc.property(mib(256), mib(-50_000), mib(0), check)));
+t.test("gaps in the chunks of data are not room for metadata", async t => {
+  const space = { ...NEW, size: 20 * GIB, unallocated: MIB, dataGaps: 10 * GIB };
+  t.ok(growthOf(space, LIVE) >= 256 * MIB);
+  t.same(sparseChunks(space, LIVE), { data: true, metadata: false });
+  t.equal(sparseChunks({ ...space, dataGaps: 4 * GIB }, LIVE).data, false, "they are the reserve");
 });
+
+t.test(
+  "resizing ends, leaves the disk its spare, and makes room for what is announced",
+  async t => {
+    const mib = fc.oneof(fc.nat(600), fc.nat(50_000)).map(count => count * MIB);
+    const facts = fc.record({ used: mib, unallocated: mib, dataGaps: mib, diskFree: mib });
+    const demands = fc.record({ isLive: fc.boolean(), incoming: mib, burst: mib, reserveMax: mib });
+    const property = fc.property(facts, demands, ({ used, ...free }, demand) => {
+      const size = Math.max(SMALLEST_BYTES, used + free.unallocated + free.dataGaps);
+      const before = { ...NEW, ...free, size };
+      const after = settled(before, demand);
+      const fits = demand.incoming <= freeOf(before) + before.diskFree - 80 * MIB;
+      return (
+        after.size >= SMALLEST_BYTES &&
+        after.unallocated >= 0 &&
+        after.diskFree >= Math.min(before.diskFree, 64 * MIB) &&
+        (!fits || freeOf(after) >= demand.incoming)
+      );
+    });
+    t.doesNotThrow(() => fc.assert(property, { numRuns: 2_000 }));
+  },
+);

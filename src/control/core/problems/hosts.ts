@@ -200,6 +200,10 @@ function diskProblem(view: StateView, { id, description }: Node): Problem | null
   const disk = description?.disk;
   if (disk === undefined || !isUnderPressure(disk)) return null;
   const name = nodeHostname(view, id);
+  // `docker system df` does not see it.
+  const pool = description?.pool
+    ? `; the pool of standbys has ${bytes(description.pool.sizeBytes)}`
+    : "";
   const [space, inodes] = [spacePercent(disk), inodePercent(disk)];
   return {
     key: `disk/${id}`,
@@ -209,7 +213,7 @@ function diskProblem(view: StateView, { id, description }: Node): Problem | null
     detail:
       inodes > space
         ? `${Math.ceil(inodes)}% of its inodes are used`
-        : `${Math.ceil(space)}% used, ${bytes(disk.freeBytes)} free`,
+        : `${Math.ceil(space)}% used, ${bytes(disk.freeBytes)} free${pool}`,
     command: `swarmd host ssh ${name} docker system df`,
     link: `#/hosts/${id}`,
     owner: "",

@@ -8,6 +8,7 @@ import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
 import { linkProblems, networkProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
+import { poolProblems } from "./pools.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
@@ -40,6 +41,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   return [
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
     ...linkProblems(view),
+    ...poolProblems(view),
     ...networkProblems(view),
     ...oldCopyProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),

@@ -1,0 +1,54 @@
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+
+/** What a node reports about its pool (docs/design/pool.md). */
+export interface PoolUse {
+  readonly file: string;
+  readonly sizeBytes: number;
+  /** What can still be written into it, with the part of the disk that it may take. */
+  readonly roomBytes: number;
+  /** `low`: it takes no copies. `was-full`: within the last minute. Absent: it has room. */
+  readonly shortage?: Shortage;
+  /** The names of the Engine's volumes whose data it has. */
+  readonly volumes: readonly string[];
+  /** The ids of the standbys whose last round found no room. */
+  readonly stopped: readonly string[];
+  /** What fills it, the largest first. It is measured only while room is short. */
+  readonly largest: readonly PoolItem[];
+}
+
+export interface PoolItem {
+  /** Of a volume, or the id of a standby if these are its snapshots. */
+  readonly name: string;
+  readonly isCopy: boolean;
+  readonly bytes: number;
+}
+
+const SHORTAGES = ["low", "was-full", "full"] as const;
+export type Shortage = (typeof SHORTAGES)[number];
+
+/** Of each list. The description of a node is a row of the state. */
+export const POOL_NAMES_MAX = 200;
+export const POOL_ITEMS_MAX = 6;
+
+export function decodePoolUse(value: unknown): { readonly pool?: PoolUse } {
+  const fields = fieldsOf(value);
+  if (typeof fields["file"] !== "string") return {};
+  const namesOf = (list: unknown): readonly string[] =>
+    itemsOf(list, POOL_NAMES_MAX, one => boundedText(one) || null);
+  const shortage = SHORTAGES.find(known => known === fields["shortage"]);
+  const largest = itemsOf(fields["largest"], POOL_ITEMS_MAX, item => {
+    const { name, isCopy, bytes } = fieldsOf(item);
+    return { name: boundedText(name), isCopy: isCopy === true, bytes: countOf(bytes) };
+  });
+  return {
+    pool: {
+      file: boundedText(fields["file"]),
+      sizeBytes: countOf(fields["sizeBytes"]),
+      roomBytes: countOf(fields["roomBytes"]),
+      ...(shortage && { shortage }),
+      volumes: namesOf(fields["volumes"]),
+      stopped: namesOf(fields["stopped"]),
+      largest,
+    },
+  };
+}

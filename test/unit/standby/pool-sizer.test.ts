@@ -1,0 +1,63 @@
+import t from "tap";
+import { aborted } from "../../../src/base/async.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { GIB, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { PoolSizer } from "../../../src/standby/host/pool-sizer.ts";
+import { Scene } from "../../support/standby-scene.ts";
+
+const { signal } = new AbortController();
+
+/** A pool with a surplus of 40 GiB, whose shrinking has begun and ends only if it is interrupted. */
+async function shrinking(kernel: string) {
+  const { clock } = new Scene();
+  const space = {
+    size: 50 * GIB,
+    unallocated: 45 * GIB,
+    dataGaps: 0,
+    metadataGaps: GIB / 4,
+    diskFree: 30 * GIB,
+    diskTotal: 80 * GIB,
+  };
+  const calls: string[] = [];
+  const done = async (): Promise<void> => undefined;
+  const file = {
+    measure: async () => ({ ...space }),
+    repair: done,
+    commit: done,
+    compact: done,
+    growTo: async () => void calls.push("grow"),
+    shrinkTo: async (_: number, stop: AbortSignal) => {
+      calls.push("shrink");
+      await aborted(stop);
+      calls.push("interrupted");
+      stop.throwIfAborted();
+    },
+  };
+  const sizer = new PoolSizer({ file, clock, logger: silentLogger, kernel });
+  await sizer.check(signal);
+  const early = [...calls];
+  await clock.advance(MS_PER_MINUTE);
+  while (calls.length === 0) await sizer.check(signal);
+  return { sizer, space, calls, early };
+}
+
+t.test("a pool shrinks after a minute, and stops that if writes need the space", async t => {
+  const { sizer, space, calls, early } = await shrinking("6.1.0-18-amd64");
+  t.same(early, []);
+  await sizer.sending(() => sizer.check(signal));
+  t.same(calls, ["shrink"]);
+  space.unallocated = GIB;
+  await sizer.check(signal);
+  t.same(calls, ["shrink", "interrupted", "grow"]);
+});
+
+t.test("on an old kernel, no data is moved during a round", async t => {
+  const { sizer, calls } = await shrinking("5.15.0-91-generic");
+  await sizer.sending(async () => {
+    await sizer.check(signal);
+    t.same(calls, ["shrink", "interrupted"]);
+  });
+  while (calls.length === 2) await sizer.check(signal);
+  t.equal(calls[2], "shrink");
+  await sizer.close();
+});
