@@ -16,9 +16,10 @@ import { missingIn, NumberedWriter, untilStandby } from "../support/standbys.ts"
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { quantile } from "./cluster/samples.ts";
 import { benchComparison } from "./standby-compare.ts";
+import { benchBackups, benchSpace } from "./standby-pool.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-standby-bench");
-const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts,compare] [--cuts N] [--minutes N] [--gb N]
+const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts,compare,space,backups] [--cuts N] [--minutes N] [--gb N]
 
 Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby.
 
@@ -26,11 +27,13 @@ Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby
   rounds        how long rounds take at 100 transactions a second, and the size of the pools
   cuts          the host loses power while a client on another one writes twice a second
   compare       what the comparison of a copy with its source costs, while a client writes
+  space         the size of the pools beside their data, after it has grown and after it was deleted
+  backups       a second backup of 100,000 unchanged files, in turn with restic by hand
 
-  --only LIST   these parts (commits,compare,cuts)
+  --only LIST   these parts (commits,compare,space,backups,cuts)
   --cuts N      power cuts (10)
   --minutes N   length of the part rounds (60)
-  --gb N        size of the data of the parts rounds and compare (1)
+  --gb N        size of the data of the parts rounds, compare and space (1)
   --lab DIR     directory of the lab it makes and removes (${LAB_DIR})
 `;
 const LONG = { timeoutMs: 7_200_000 };
@@ -45,7 +48,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
-      only: { type: "string", default: "commits,compare,cuts" },
+      only: { type: "string", default: "commits,compare,space,backups,cuts" },
       cuts: { type: "string", default: "10" },
       minutes: { type: "string", default: "60" },
       gb: { type: "string", default: "1" },
@@ -57,6 +60,8 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
     commits,
     rounds: lab => rounds(lab, Number(values.gb), Number(values.minutes)),
     compare: lab => benchComparison(lab, Number(values.gb)),
+    space: lab => benchSpace(lab, Number(values.gb)),
+    backups: benchBackups,
     cuts: lab => cuts(lab, Number(values.cuts)),
   };
   const chosen = values.only.split(",").map(name => parts[name]);

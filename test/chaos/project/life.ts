@@ -22,6 +22,7 @@ import type {
   Report,
   Rest,
   Restore,
+  Runaway,
 } from "./core/history.ts";
 import { FOREIGN_RECORD, hasAction } from "./core/history.ts";
 import { type Round, roundText, type Step } from "./core/plan.ts";
@@ -32,6 +33,7 @@ import { leftoversOfProject, leftoversOfWork } from "./leftovers.ts";
 import { checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
 import { startReceiver } from "./receiver.ts";
 import { deploy, RELEASE_ACTIONS } from "./release-actions.ts";
+import { runAway } from "./runaway.ts";
 import { readSite, Visitors } from "./site.ts";
 import { audit } from "./standby-audit.ts";
 import { insist, NEVER, PATIENCE_MS, swarmd, type User } from "./user.ts";
@@ -71,6 +73,7 @@ export class Life {
   readonly #restores: Restore[] = [];
   readonly #readings: Reading[] = [];
   readonly #audits: Audit[] = [];
+  readonly #runaways: Runaway[] = [];
   readonly #statuses: Report[] = [];
   readonly #messages: Report[] = [];
   #rest: Rest = { facts: {}, problems: [], isWorking: false };
@@ -106,6 +109,7 @@ export class Life {
       backups: this.#world.backups,
       containers,
       audits: this.#audits,
+      runaways: this.#runaways,
       statuses: this.#statuses,
       messages: this.#messages,
       ending: this.#ending,
@@ -172,6 +176,13 @@ export class Life {
       startMs,
       endMs: Date.now(),
     });
+    for (let left = REPAIRS; left > 0 && !this.isWorking; left -= 1) await this.#followAdvice();
+  }
+
+  /** Between two rounds. */
+  async runAway(seed: number): Promise<void> {
+    this.#runaways.push(await runAway(this.#world, new Chance(new SeededRng(seed))));
+    await this.#settle();
     for (let left = REPAIRS; left > 0 && !this.isWorking; left -= 1) await this.#followAdvice();
   }
 

@@ -24,6 +24,8 @@ const [labDir, recordsDir = "", ...flags] = process.argv.slice(2);
 const { minutes, seed, rounds, standby } = parseChaosArgs(flags);
 const faults = standby ? [...FAULTS, ...STANDBY_FAULTS] : FAULTS;
 const ADDR = clientAddr(DEFAULT_NETWORK);
+/** A runaway write follows the first of so many rounds. */
+const RUNAWAY_ROUNDS = 5;
 const originMs = Date.now();
 
 function say(text: string): void {
@@ -61,7 +63,10 @@ async function live(life: Life): Promise<void> {
   for (const round of roundsOf(seed, faults)) {
     const isOver = rounds.length > 0 ? round.number > Math.max(...rounds) : Date.now() > untilMs;
     if (isOver || !life.isWorking) break;
-    if (rounds.length === 0 || rounds.includes(round.number)) await life.play(round);
+    if (rounds.length > 0 && !rounds.includes(round.number)) continue;
+    await life.play(round);
+    const hasRunaway = standby && round.number % RUNAWAY_ROUNDS === 1 && life.isWorking;
+    if (hasRunaway) await life.runAway(seed + round.number);
     if (violationsOf(life.history).length > 0) return;
   }
   await life.end();

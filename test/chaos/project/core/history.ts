@@ -70,6 +70,16 @@ export interface Audit {
   readonly copy: string;
 }
 
+/** Another project has written into its standby volume until that failed, and has deleted the file. */
+export interface Runaway extends Span {
+  /** When the write failed. */
+  readonly failedAtMs: number;
+  /** Of the host's disk: before the write, right after its failure, and at the end. */
+  readonly freeMb: { readonly before: number; readonly failed: number; readonly after: number };
+  /** Whether `status` named the host's pool as full, with the volume. */
+  readonly wasNamed: boolean;
+}
+
 export interface PlayedRound extends Round, Span {
   readonly commands: readonly Command[];
   /** When the fault really lasted. */
@@ -130,6 +140,7 @@ export interface ProjectHistory {
   readonly backups: readonly Backup[];
   readonly containers: readonly ContainerRun[];
   readonly audits?: readonly Audit[];
+  readonly runaways?: readonly Runaway[];
   readonly statuses: readonly Report[];
   readonly messages: readonly Report[];
   /** Null while the run goes on. */

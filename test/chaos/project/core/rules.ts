@@ -2,6 +2,7 @@ import type { Violation } from "../../core/history.ts";
 import { checkExitCodes, checkReleases } from "./check-commands.ts";
 import { checkBackups, checkData, checkOneWriter } from "./check-data.ts";
 import { checkPromise } from "./check-promise.ts";
+import { checkSpace } from "./check-space.ts";
 import { checkRest, checkTruth } from "./check-truth.ts";
 import type { ProjectHistory } from "./history.ts";
 
@@ -13,6 +14,7 @@ const RULES = {
   truth: checkTruth,
   releases: checkReleases,
   promise: checkPromise,
+  space: checkSpace,
   rest: checkRest,
 };
 
