@@ -5,6 +5,8 @@ import type { Activity } from "./activity.ts";
 const MAX_BYTES_EACH = 32;
 /** Two measurements of the same state differ by this much, because of work in progress and hash tables. */
 const NOISE_BYTES = 24_000;
+/** These load code, and free what the start has left. */
+const WARM_UP_ROUNDS = 2;
 const MAX_ROUNDS = 9;
 
 export interface Growth {
@@ -29,13 +31,16 @@ export async function growthOf(activities: readonly Activity[]): Promise<Growth>
     sizes.push(await liveBytes());
     const bytesPerRound = (sizes.at(-1) ?? 0) - (sizes.at(-2) ?? 0);
     // A round that frees much could hide a leak.
-    if (Math.abs(bytesPerRound) <= limit) return { rounds: sizes.length, bytesPerRound, limit };
+    if (sizes.length > WARM_UP_ROUNDS && Math.abs(bytesPerRound) <= limit)
+      return { rounds: sizes.length, bytesPerRound, limit };
   }
-  return { rounds: MAX_ROUNDS, bytesPerRound: trendOf(sizes.slice(2)), limit };
+  return { rounds: MAX_ROUNDS, bytesPerRound: trendOf(sizes.slice(WARM_UP_ROUNDS)), limit };
 }
 
 /** The median of the slopes between all pairs (Theil and Sen), which single outliers do not change. */
 function trendOf(sizes: readonly number[]): number {
-  const slopes = sizes.flatMap((from, i) => sizes.slice(i + 1).map((to, k) => (to - from) / (k + 1)));
+  const slopes = sizes.flatMap((from, i) =>
+    sizes.slice(i + 1).map((to, k) => (to - from) / (k + 1)),
+  );
   return Math.round(slopes.sort((a, b) => a - b)[slopes.length >> 1] ?? 0);
 }

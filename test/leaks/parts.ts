@@ -93,9 +93,14 @@ async function assignments(owner: Owner): Promise<Activity> {
     const id = `net/${taskId}`;
     const names = { id, networkId: "net", taskId, serviceId: "job", name: taskId, nodeId: "n2" };
     const item = { ...names, addr: "10.0.0.2", mac: "02:42:0a:00:00:02", serving: true };
-    // The network of another project has ended meanwhile.
+    // Another network comes and goes meanwhile.
+    const other = { ...network, id: taskId, vni: network.vni + 1 };
     overlay.apply({
-      changes: [{ action: "remove", kind: "network", id: taskId }],
+      changes: [{ action: "update", kind: "network", item: other }],
+      isComplete: false,
+    });
+    overlay.apply({
+      changes: [{ action: "remove", kind: "network", id: other.id }],
       isComplete: false,
     });
     for (const change of [
