@@ -2,6 +2,7 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { withLinked } from "../../base/linked-controller.ts";
 import type { Logger } from "../../base/logger.ts";
 import { flush } from "../../files/durable.ts";
 import type {
@@ -229,7 +230,7 @@ export class HostVolumes {
     stream.once("close", () => left.abort(new SwarmError("canceled", "the client has left")));
     try {
       const dir = await this.#stages.openScratch(stageId, name, signal);
-      await this.#deps.bucket.download(part, dir, AbortSignal.any([signal, left.signal]));
+      await withLinked([signal, left.signal], both => this.#deps.bucket.download(part, dir, both));
       await exportFolder({ dir, stream, signal }, null);
     } finally {
       await this.#stages.discard(id => id === stageId, signal);

@@ -1,6 +1,7 @@
 import { newDeferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { BackupResult } from "../../model/node/backup-work.ts";
 import type { JobReport } from "../../model/node/volume-work.ts";
 
@@ -21,7 +22,8 @@ export interface JobOrder {
 }
 
 interface Job {
-  readonly order: JobOrder;
+  /** A finished job is known for an hour, so it then keeps no streams and buffers of its work. */
+  order: Omit<JobOrder, "run">;
   readonly startedAtMs: number;
   readonly controller: AbortController;
   readonly ended: Promise<void>;
@@ -29,6 +31,15 @@ interface Job {
 }
 
 const UNKNOWN: JobReport = { state: "unknown", error: "", startedAtMs: 0, bytes: 0 };
+
+/** One for all jobs, because the stack of a new error would keep the next job's streams. */
+const REPLACED = new SwarmError("canceled", "it was replaced");
+
+function finished(order: Job["order"]): Job["order"] {
+  const { id, stageId, isInterruptible } = order;
+  const [bytes, result] = [order.bytes?.() ?? 0, order.result?.()];
+  return { id, stageId, isInterruptible, bytes: () => bytes, result: () => result };
+}
 
 /** Work that takes longer than a question may. It goes on while the leader changes. */
 export class Jobs {
@@ -44,7 +55,7 @@ export class Jobs {
     if (this.#jobs.has(order.id)) return;
     const earlier = order.stageId === "" ? [] : this.#ofStage(order.stageId);
     for (const { order: other, controller } of earlier) {
-      if (other.isInterruptible) controller.abort(new SwarmError("canceled", "it was replaced"));
+      if (other.isInterruptible) controller.abort(REPLACED);
     }
     const controller = new AbortController();
     const startedAtMs = this.#clock.nowMs();
@@ -52,6 +63,7 @@ export class Jobs {
       .then(() => order.run(controller.signal, startedAtMs))
       .then(() => null, errorMessage)
       .then(error => {
+        job.order = finished(job.order);
         job.end = { error, atMs: this.#clock.monoMs() };
       });
     const job: Job = { order, startedAtMs, controller, ended, end: null };
@@ -64,7 +76,7 @@ export class Jobs {
     if (job === undefined) return UNKNOWN;
     const late = newDeferred<void>();
     const timer = this.#clock.setTimer("job report", REPORT_AFTER_MS, () => late.resolve());
-    await withSignal(Promise.race([job.ended, late.promise]), signal).finally(() => timer.cancel());
+    await withSignal(firstOf([job.ended, late.promise]), signal).finally(() => timer.cancel());
     const { end, startedAtMs, order } = job;
     const state = end === null ? "running" : end.error === null ? "done" : "failed";
     const result = order.result?.();
