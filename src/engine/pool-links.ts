@@ -6,7 +6,7 @@ import type { EngineVolume } from "./volumes.ts";
 
 /**
  * The folder `_data` of a volume with a standby is a link into the node's pool. Without the pool, the
- * Engine refuses its containers instead of starting them empty (docs/design/standby.md).
+ * Engine refuses its containers instead of starting them empty (docs/design/pool.md).
  */
 
 /** Not below the Engine's root: the Engine may mount over that, and unmounts it when it stops. */
