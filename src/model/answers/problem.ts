@@ -25,6 +25,7 @@ export type ProblemKind =
   | "host"
   | "drained-host"
   | "reboot"
+  | "firewall"
   | "disk"
   | "network"
   | "tasks"

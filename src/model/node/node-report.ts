@@ -114,6 +114,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     }),
     ...(fields["isEngineLost"] === true && { isEngineLost: true }),
     ...(fields["needsReboot"] === true && { needsReboot: true }),
+    ...(fields["usesNftables"] === true && { usesNftables: true }),
     ...(typeof fields["standbyLack"] === "string" && {
       standbyLack: boundedText(fields["standbyLack"]),
     }),

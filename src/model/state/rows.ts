@@ -87,6 +87,8 @@ export interface NodeDescription extends Abilities {
   readonly isEngineLost?: true;
   /** An installed update of the host takes effect only after a reboot. */
   readonly needsReboot?: true;
+  /** The Engine's firewall back end is not iptables. */
+  readonly usesNftables?: true;
   /** What the host lacks for standbys, with the remedy. */
   readonly standbyLack?: string;
   /** It is reported again when its use has changed by one percent. Absent: unknown. */

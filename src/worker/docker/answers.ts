@@ -1,6 +1,7 @@
 import { keyValue } from "../../base/text.ts";
 import { BIG_NS_PER_MS, NANO_CPUS_PER_CPU } from "../../base/units.ts";
 import type { GenericResourceSpec, PortConfig } from "../../model/api/service-spec.ts";
+import { isNftables } from "../../model/state/engine-firewall.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
 import {
   CLUSTER_LABEL,
@@ -187,6 +188,7 @@ export interface InfoAnswer {
   readonly DriverStatus?: readonly (readonly string[])[] | null;
   /** Such as "name=seccomp,profile=default". */
   readonly SecurityOptions?: readonly string[] | null;
+  readonly FirewallBackend?: { readonly Driver?: string } | null;
   /** Absent on Engines with default settings. */
   readonly DefaultAddressPools?: readonly { readonly Base: string }[] | null;
 }
@@ -220,6 +222,7 @@ export function nodeDescription(info: InfoAnswer): NodeDescription {
     engineVersion: info.ServerVersion,
     engineLabels: Object.fromEntries((info.Labels ?? []).map(keyValue)),
     plugins: pluginList(info.Plugins),
+    ...(isNftables(info.FirewallBackend?.Driver) && { usesNftables: true }),
   };
 }
 

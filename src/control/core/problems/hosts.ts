@@ -2,6 +2,7 @@ import { listed } from "../../../base/text.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { inodePercent, isUnderPressure, spacePercent } from "../../../model/state/disk.ts";
+import { NFTABLES_EFFECTS, nftablesText } from "../../../model/state/engine-firewall.ts";
 import { isRebooting } from "../../../model/state/reboot.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
@@ -45,6 +46,7 @@ export function hostProblems(
     // A broken link has a problem of its own.
     if (node.status.state === "ready" && (!isAway || node.status.detour !== undefined)) {
       const reboot = openReboot(view, node) ?? neededReboot(view, node);
+      problems.push(firewallNote(view, node));
       problems.push(engineProblem(view, node), diskProblem(view, node), reboot);
       continue;
     }
@@ -170,6 +172,21 @@ function neededReboot(view: StateView, { id, description }: Node): Problem | nul
     text: `Host ${name} needs a reboot`,
     detail: "an installed update, such as a new kernel, is not in use yet",
     command: "swarmd host reboot --all --if-needed",
+    link: `#/hosts/${id}`,
+    owner: "",
+  };
+}
+
+function firewallNote(view: StateView, { id, description }: Node): Problem | null {
+  if (description?.usesNftables !== true) return null;
+  const name = nodeHostname(view, id);
+  return {
+    key: `firewall/${id}`,
+    kind: "firewall",
+    level: "note",
+    text: nftablesText(name),
+    detail: NFTABLES_EFFECTS,
+    command: `swarmd host ssh ${name} docker info`,
     link: `#/hosts/${id}`,
     owner: "",
   };

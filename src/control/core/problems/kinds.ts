@@ -73,6 +73,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   data: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   standby: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   port: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  firewall: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   socket: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // A new site waits for its certificate.
   site: {
