@@ -4,6 +4,7 @@ import { addNodeCommands } from "../../../cli/commands/node.ts";
 import { addReleaseCommand, addVolumeCommands } from "../../../cli/commands/volume.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import { taskDto } from "../../../src/api/dto/task.ts";
+import { SwarmError } from "../../../src/base/errors.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import { feedTask } from "../../../src/feed/core/objects.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
@@ -101,6 +102,28 @@ t.test("a volume can be removed by its name, unless a replica uses it", async t 
     "the container is removed before its volume",
   );
   t.same(await rig.client.call("volume.list", {}, never), []);
+});
+
+t.test("a leader that cannot commit has no volume removed", async t => {
+  const asked: NodeQuestion[] = [];
+  const rig = await world(asked);
+  rig.store.put(
+    { op: "delete", table: "tasks", id: "t1" },
+    { op: "patch", table: "volumes", id: "w1/data-1", fields: { releasedTask: "" } },
+  );
+  asked.length = 0;
+  rig.store.failWith = new SwarmError("failed_precondition", "another manager leads");
+  t.match(await refusal(rig, "volume.remove", { node: "w1", name: "data-1" }), /another manager/);
+  t.same(asked, []);
+});
+
+t.test("a replica is not released while its volume moves", async t => {
+  const rig = await world();
+  taskEnds(rig, "shutdown");
+  const move = { id: "m", kind: "move", names: ["data-1"], fromId: "w1", toId: "w2" } as const;
+  const progress = { phase: "stopped", bytes: 0, copiedBytes: 0, message: "" } as const;
+  rig.store.put({ op: "create", table: "moves", row: { ...move, ...progress } });
+  t.match(await refusal(rig, "slot.release", { ref: "db.1", force: true }), /is being moved/);
 });
 
 t.test("a plan of a drain names the volumes for which replicas would wait", async t => {

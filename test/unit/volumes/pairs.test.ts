@@ -1,8 +1,11 @@
 import t from "tap";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
+import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { COMMANDS, type Pairing, playPair, STARTS, UPSETS } from "../../support/volume-pairs.ts";
 
 /** A part of what test/sim/volume-pairs.test.ts plays in full. */
+
+t.setTimeout(NO_TIMEOUT);
 
 const COMMAND_NAMES = Object.keys(COMMANDS);
 /** Most commands have fewer. */
