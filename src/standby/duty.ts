@@ -6,7 +6,7 @@ import { shortened } from "../base/text.ts";
 import { isStale, patchOf } from "../model/state/change.ts";
 import { ROUND_MS } from "../model/volumes/standbys.ts";
 import { onChanges } from "../state/on-changes.ts";
-import type { MoverDeps } from "../volumes/move-run.ts";
+import type { MoverDeps } from "../volumes/open-move.ts";
 import { Comparisons } from "./comparisons.ts";
 import { whyNotIntended } from "./core/arming.ts";
 import { Lapses } from "./core/lapses.ts";

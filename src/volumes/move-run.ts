@@ -9,8 +9,6 @@ import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./mo
 import { besidePresentData, install, overOlderState } from "./move-install.ts";
 import { type MoverDeps, OpenMove, type Step } from "./open-move.ts";
 
-export type { MoverDeps };
-
 const RETRY_MS = 1_000;
 
 interface Steps {
