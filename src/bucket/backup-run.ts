@@ -16,8 +16,8 @@ import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
 import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
-import { writerOf } from "./core/marks.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
+import { writerOf } from "./core/receipts.ts";
 import { failure } from "./restic.ts";
 
 export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
@@ -27,7 +27,7 @@ export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
 
 const RETRY_MS = 1_000;
 
-type Marked = BackupResult & { readonly order?: number };
+type Confirmed = BackupResult & { readonly order?: number };
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
 
 /** Makes one backup or check, and records how it has ended. */
@@ -97,7 +97,7 @@ export class BackupRun {
     }
   }
 
-  async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Marked> {
+  async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Confirmed> {
     const { store, cluster, catalog } = this.#deps;
     const { nodeId, obstacle } = this.#item;
     const names = this.#rows.map(row => row.id);

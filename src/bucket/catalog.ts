@@ -12,15 +12,15 @@ import { plural } from "../model/text/amounts.ts";
 import { resticRepository } from "../recovery/repositories.ts";
 import {
   isForeign,
-  MARKS_DIR,
-  type Mark,
-  markName,
-  marksIn,
+  RECEIPTS_DIR,
+  type Receipt,
+  receiptName,
+  receiptsIn,
   WRITER_DIR,
   writerOf,
-} from "./core/marks.ts";
+} from "./core/receipts.ts";
 import { expired } from "./core/retention.ts";
-import { isPartial, markKey, tagValues } from "./core/snapshots.ts";
+import { isPartial, receiptKey, tagValues } from "./core/snapshots.ts";
 import type { BucketFiles } from "./files/files.ts";
 import { openFiles } from "./files/open.ts";
 import { quickly } from "./quickly.ts";
@@ -47,7 +47,7 @@ interface LastUser {
 
 /**
  * Knows which backups a bucket has, and who may write to it. Only the leader creates repositories, and
- * marks and removes backups. So nothing counts that a node uploads after it was cut off.
+ * receipts and removes backups. So nothing counts that a node uploads after it was cut off.
  */
 export class Catalog {
   readonly #cacheDir: string;
@@ -82,7 +82,7 @@ export class Catalog {
       const probe = [`${WRITER_DIR}/probe`];
       await files.put(probe);
       await files.remove(probe);
-      return marksIn(await files.list(WRITER_DIR));
+      return receiptsIn(await files.list(WRITER_DIR));
     });
     return { clusterId: newest && tagValues(newest, "cluster")[0], writer: last?.writer };
   }
@@ -90,16 +90,18 @@ export class Catalog {
   /** The complete backups, the newest first. */
   list(bucket: Claim, name: string, outer: AbortSignal): Promise<readonly ListedBackup[]> {
     return this.#quickly(bucket, outer, async signal => {
-      const { complete, marks } = await this.#repository(bucket, name, signal).contents();
+      const { complete, receipts } = await this.#repository(bucket, name, signal).contents();
       const [writer, lastOrder] = [writerOf(bucket), this.#lastOrder()];
       // Until a restored cluster takes the bucket over, the backups of its original are those that count.
-      const others = bucket.isPaused ? [] : marks.filter(one => isForeign(one, writer, lastOrder));
-      const keys = new Set(others.map(markKey));
-      return complete.map(({ tags, ...one }) => ({ ...one, isForeign: keys.has(markKey(one)) }));
+      const others = bucket.isPaused
+        ? []
+        : receipts.filter(one => isForeign(one, writer, lastOrder));
+      const keys = new Set(others.map(receiptKey));
+      return complete.map(({ tags, ...one }) => ({ ...one, isForeign: keys.has(receiptKey(one)) }));
     });
   }
 
-  /** COMPAT(0.3): whether a backup without a mark provably lacks files. */
+  /** COMPAT(0.3): whether a backup without a receipt provably lacks files. */
   isPartial(
     access: BucketAccess,
     name: string,
@@ -113,37 +115,38 @@ export class Catalog {
 
   /**
    * Makes this cluster the bucket's writer. Without `force`, only if no other one has written since.
-   * Returns the order of the bucket's last mark.
+   * Returns the order of the bucket's last receipt.
    */
   takeOver(bucket: Claim, force: boolean, outer: AbortSignal): Promise<number> {
     return this.#quickly(bucket, outer, async signal => {
       const files = openFiles(bucket, this.#clock, signal);
-      if (!force && !bucket.isPaused) return (await this.#ownMarks(files, bucket))[0]?.order ?? 0;
-      const marks = marksIn(await files.list(WRITER_DIR));
-      const [[last], writer] = [marks, writerOf(bucket)];
+      if (!force && !bucket.isPaused)
+        return (await this.#ownReceipts(files, bucket))[0]?.order ?? 0;
+      const receipts = receiptsIn(await files.list(WRITER_DIR));
+      const [[last], writer] = [receipts, writerOf(bucket)];
       if (!force && last?.writer !== writer) {
         if (last && isForeign(last, writer, this.#lastOrder())) throw otherWriter(last.atMs);
-        // COMPAT(0.3): it leaves no marks, but backs up its state every hour.
+        // COMPAT(0.3): it leaves no receipts, but backs up its state every hour.
         const [state] = (await this.#repository(bucket, CLUSTER_BACKUP, signal).contents())
           .complete;
         if (state && state.atMs > writer) throw otherWriter(state.atMs);
       }
       const order = Math.max(last?.order ?? 0, this.#lastOrder()) + 1;
-      await write(files, { order, writer, atMs: this.#clock.nowMs() }, [], marks);
+      await write(files, { order, writer, atMs: this.#clock.nowMs() }, [], receipts);
       return order;
     });
   }
 
   /** Before a backup. Throws if this cluster must not write, or if backups have disappeared. */
   async prepare(bucket: Bucket, all: readonly Expected[], signal: AbortSignal): Promise<void> {
-    await this.#ownMarks(openFiles(bucket, this.#clock, signal), bucket);
+    await this.#ownReceipts(openFiles(bucket, this.#clock, signal), bucket);
     for (const expected of all) await this.#create(bucket, expected, signal);
   }
 
   /**
-   * After all volumes of a backup are uploaded. From now on it counts. Returns the order of its mark.
+   * After all volumes of a backup are uploaded. From now on it counts. Returns the order of its receipt.
    *
-   * @param record - puts the order of its mark into the state.
+   * @param record - puts the order of its receipt into the state.
    */
   async complete(
     bucket: Bucket,
@@ -152,11 +155,11 @@ export class Catalog {
     signal: AbortSignal,
   ): Promise<number> {
     const files = openFiles(bucket, this.#clock, signal);
-    const dirs = names.map(name => `${resticRepository(bucket, name).path}/${MARKS_DIR}`);
-    const earlier = await this.#ownMarks(files, bucket);
+    const dirs = names.map(name => `${resticRepository(bucket, name).path}/${RECEIPTS_DIR}`);
+    const earlier = await this.#ownReceipts(files, bucket);
     let last = Math.max(earlier[0]?.order ?? 0, this.#lastOrder());
-    // A copy of a bucket may lack its own mark.
-    for (const dir of dirs) last = Math.max(last, marksIn(await files.list(dir))[0]?.order ?? 0);
+    // A copy of a bucket may lack its own receipt.
+    for (const dir of dirs) last = Math.max(last, receiptsIn(await files.list(dir))[0]?.order ?? 0);
     await record(last + 1);
     await write(files, { order: last + 1, writer: writerOf(bucket), atMs }, dirs, earlier);
     return last + 1;
@@ -168,7 +171,7 @@ export class Catalog {
     volumes: readonly { readonly name: string; readonly keep: Retention }[],
     signal: AbortSignal,
   ): Promise<void> {
-    await this.#ownMarks(openFiles(bucket, this.#clock, signal), bucket);
+    await this.#ownReceipts(openFiles(bucket, this.#clock, signal), bucket);
     const all: (Contents & { readonly keep: Retention; readonly repository: BackupRepository })[] =
       [];
     for (const { name, keep } of volumes) {
@@ -178,7 +181,7 @@ export class Catalog {
     const olds = expired(all);
     for (const [i, contents] of all.entries()) {
       const old = new Set(olds[i]);
-      const kept = [...contents.complete, ...contents.unmarked].filter(one => !old.has(one));
+      const kept = [...contents.complete, ...contents.unconfirmed].filter(one => !old.has(one));
       const needed = new Set(kept.flatMap(one => tagValues(one, "needs")));
       const unused = contents.all.filter(one =>
         tagValues(one, "image").some(name => !needed.has(name)),
@@ -200,13 +203,13 @@ export class Catalog {
   ): Promise<void> {
     const repository = this.#repository(bucket, name, signal);
     const contents = await repository.contents();
-    const orphans = await repository.orphanedMarks(contents);
+    const orphans = await repository.orphanedReceipts(contents);
     const lost = orphans.filter(({ order }) => order > (bucket.acceptedOrder ?? 0));
     if (lost[0] !== undefined) {
       throw deleted(`${plural(lost.length, "backup")}, the last one of ${timeText(lost[0].atMs)}`);
     }
     const hasLast = (order = 0): boolean =>
-      contents.complete.length > 0 && (contents.marks[0]?.order ?? 0) >= order;
+      contents.complete.length > 0 && (contents.receipts[0]?.order ?? 0) >= order;
     if (last !== null && !hasLast(last.order)) throw deleted("the last backup");
     await repository.restic.check(bytes);
   }
@@ -225,13 +228,13 @@ export class Catalog {
     );
   }
 
-  async #ownMarks(files: BucketFiles, bucket: Claim): Promise<readonly Mark[]> {
-    const marks = marksIn(await files.list(WRITER_DIR));
-    const [last] = marks;
-    if (last === undefined) return marks;
+  async #ownReceipts(files: BucketFiles, bucket: Claim): Promise<readonly Receipt[]> {
+    const receipts = receiptsIn(await files.list(WRITER_DIR));
+    const [last] = receipts;
+    if (last === undefined) return receipts;
     if (last.writer !== writerOf(bucket)) throw otherWriter(last.atMs);
     if (isForeign(last, last.writer, this.#lastOrder())) throw unknownBackup(last.atMs);
-    return marks;
+    return receipts;
   }
 
   #repository(
@@ -252,15 +255,15 @@ export class Catalog {
   }
 }
 
-/** Writes the mark into the directories, and makes it the bucket's own in place of the earlier ones. */
+/** Writes the receipt into the directories, and makes it the bucket's own in place of the earlier ones. */
 async function write(
   files: BucketFiles,
-  mark: Mark,
+  receipt: Receipt,
   dirs: readonly string[],
-  earlier: readonly Mark[],
+  earlier: readonly Receipt[],
 ): Promise<void> {
-  await files.put([WRITER_DIR, ...dirs].map(dir => `${dir}/${markName(mark)}`));
-  await files.remove(earlier.map(one => `${WRITER_DIR}/${markName(one)}`));
+  await files.put([WRITER_DIR, ...dirs].map(dir => `${dir}/${receiptName(receipt)}`));
+  await files.remove(earlier.map(one => `${WRITER_DIR}/${receiptName(one)}`));
 }
 
 function timeText(atMs: number): string {

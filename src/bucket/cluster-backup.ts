@@ -16,7 +16,7 @@ import type { StateView } from "../model/state/view.ts";
 import { loadBackup } from "../recovery/backup.ts";
 import { resticRepository } from "../recovery/repositories.ts";
 import { checkAccess } from "./core/address.ts";
-import { writerOf } from "./core/marks.ts";
+import { writerOf } from "./core/receipts.ts";
 import { type Tagged, tagsOf, tagValues } from "./core/snapshots.ts";
 import { BackupRepository } from "./repository.ts";
 import { checkRestic, type Restic } from "./restic.ts";

@@ -2,8 +2,8 @@ import type { Clock } from "../base/clock.ts";
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Repository, Snapshot } from "../model/node/backup-work.ts";
 import { CLUSTER_PATH } from "../recovery/repositories.ts";
-import { MARKS_DIR, type Mark, markName, marksIn } from "./core/marks.ts";
-import { completeIn, markKey, snapshotsIn, type Tagged } from "./core/snapshots.ts";
+import { RECEIPTS_DIR, type Receipt, receiptName, receiptsIn } from "./core/receipts.ts";
+import { completeIn, receiptKey, snapshotsIn, type Tagged } from "./core/snapshots.ts";
 import type { BucketFiles } from "./files/files.ts";
 import { openFiles } from "./files/open.ts";
 import { Restic } from "./restic.ts";
@@ -13,16 +13,16 @@ export interface Contents {
   readonly all: readonly Tagged[];
   /** The newest first. */
   readonly complete: readonly (Tagged & Snapshot)[];
-  readonly unmarked: readonly (Tagged & Snapshot)[];
-  readonly marks: readonly Mark[];
+  readonly unconfirmed: readonly (Tagged & Snapshot)[];
+  readonly receipts: readonly Receipt[];
 }
 
 const CONFIG = "config";
 const KEYS_DIR = "keys";
 /** Without a file in one of these, a repository has nothing that could be restored. */
-const CONTENT_DIRS = ["snapshots", "index", MARKS_DIR];
+const CONTENT_DIRS = ["snapshots", "index", RECEIPTS_DIR];
 
-/** One repository of restic, with the marks of its complete backups. */
+/** One repository of restic, with the receipts of its complete backups. */
 export class BackupRepository {
   readonly restic: Restic;
   readonly #path: string;
@@ -68,29 +68,29 @@ export class BackupRepository {
 
   /** Nothing if the repository does not exist. */
   async contents(): Promise<Contents> {
-    const marks = marksIn(await this.#list(MARKS_DIR));
-    const all = marks.length > 0 || (await this.exists()) ? await this.restic.snapshots() : [];
+    const receipts = receiptsIn(await this.#list(RECEIPTS_DIR));
+    const all = receipts.length > 0 || (await this.exists()) ? await this.restic.snapshots() : [];
     const snapshots = snapshotsIn(all);
-    const complete = completeIn(snapshots, marks, this.#clock.nowMs());
+    const complete = completeIn(snapshots, receipts, this.#clock.nowMs());
     const counted = new Set(complete);
-    return { all, complete, unmarked: snapshots.filter(one => !counted.has(one)), marks };
+    return { all, complete, unconfirmed: snapshots.filter(one => !counted.has(one)), receipts };
   }
 
-  /** The marks whose snapshots were deleted by somebody else, the last one first. */
-  async orphanedMarks({ complete, marks }: Contents): Promise<readonly Mark[]> {
-    const keys = new Set(complete.map(markKey));
-    const orphans = marks.filter(mark => !keys.has(markKey(mark)));
+  /** The receipts whose snapshots were deleted by somebody else, the last one first. */
+  async orphanedReceipts({ complete, receipts }: Contents): Promise<readonly Receipt[]> {
+    const keys = new Set(complete.map(receiptKey));
+    const orphans = receipts.filter(receipt => !keys.has(receiptKey(receipt)));
     if (orphans.length === 0) return [];
     // A drill may check while its original removes expired backups.
-    const names = new Set(await this.#list(MARKS_DIR));
-    return orphans.filter(mark => names.has(markName(mark)));
+    const names = new Set(await this.#list(RECEIPTS_DIR));
+    return orphans.filter(receipt => names.has(receiptName(receipt)));
   }
 
-  /** The marks go first, so that a backup that is listed is always whole. */
-  async forget({ marks }: Contents, snapshots: readonly Tagged[]): Promise<void> {
-    const keys = new Set(snapshotsIn(snapshots).map(markKey));
-    const old = marks.filter(mark => keys.has(markKey(mark)));
-    await this.#files.remove(old.map(mark => this.#pathOf(MARKS_DIR, markName(mark))));
+  /** The receipts go first, so that a backup that is listed is always whole. */
+  async forget({ receipts }: Contents, snapshots: readonly Tagged[]): Promise<void> {
+    const keys = new Set(snapshotsIn(snapshots).map(receiptKey));
+    const old = receipts.filter(receipt => keys.has(receiptKey(receipt)));
+    await this.#files.remove(old.map(receipt => this.#pathOf(RECEIPTS_DIR, receiptName(receipt))));
     await this.restic.forget(snapshots.map(({ id }) => id));
   }
 

@@ -6,7 +6,7 @@ import t, { type Test } from "tap";
 import { errorMessage } from "../../src/base/errors.ts";
 import { MS_PER_HOUR } from "../../src/base/units.ts";
 import { Catalog } from "../../src/bucket/catalog.ts";
-import { markName, marksIn, writerOf } from "../../src/bucket/core/marks.ts";
+import { receiptName, receiptsIn, writerOf } from "../../src/bucket/core/receipts.ts";
 import { tagsOf } from "../../src/bucket/core/snapshots.ts";
 import { openFiles } from "../../src/bucket/files/open.ts";
 import { Restic } from "../../src/bucket/restic.ts";
@@ -279,17 +279,17 @@ t.test("a check notices backups that were deleted", { skip }, async t => {
   const check = (fields: Partial<Bucket>, order: number): Promise<void> =>
     catalog.check({ ...bucket, ...fields }, { name: "data", last: { order } }, 1, never);
   const [newest] = await catalog.list(bucket, "data", never);
-  const [mark] = marksIn(await files.list("volumes/data/complete"));
-  if (newest === undefined || mark === undefined) throw new Error("the model has no backup");
+  const [receipt] = receiptsIn(await files.list("volumes/data/complete"));
+  if (newest === undefined || receipt === undefined) throw new Error("the model has no backup");
   await files.remove([`volumes/data/snapshots/${newest.id}`]);
   await t.rejects(
-    check({}, mark.order),
+    check({}, receipt.order),
     /lost 1 backup, the last one of 1970-01-01 20:00.* --force/,
   );
-  await t.resolves(check({ acceptedOrder: mark.order + 1 }, mark.order));
-  await files.remove([`volumes/data/complete/${markName(mark)}`]);
-  await t.rejects(check({}, mark.order), /lost the last backup/);
-  await t.resolves(check({}, mark.order - 1), "the state of a drill knows only an earlier one");
+  await t.resolves(check({ acceptedOrder: receipt.order + 1 }, receipt.order));
+  await files.remove([`volumes/data/complete/${receiptName(receipt)}`]);
+  await t.rejects(check({}, receipt.order), /lost the last backup/);
+  await t.resolves(check({}, receipt.order - 1), "the state of a drill knows only an earlier one");
 });
 
 t.test("no fault harms a backup, with the installed restic", { skip }, everyFault);

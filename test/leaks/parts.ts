@@ -2,7 +2,7 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE } from "../../src/base/units.ts";
 import { Backups } from "../../src/bucket/backups.ts";
-import { lastOrderOf } from "../../src/bucket/core/marks.ts";
+import { lastOrderOf } from "../../src/bucket/core/receipts.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { BUCKET_ID } from "../../src/model/state/bucket-rows.ts";
 import { backupOf } from "../../src/model/volumes/backups.ts";

@@ -71,13 +71,13 @@ function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
 export interface Retained<T extends Snapshot> {
   readonly keep: Retention;
   readonly complete: readonly T[];
-  /** Those whose upload has failed, or that have lost their mark. */
-  readonly unmarked: readonly T[];
+  /** Those whose upload has failed, or that have lost their receipt. */
+  readonly unconfirmed: readonly T[];
 }
 
 /**
  * The snapshots to remove, for each of the volumes that are copied together. A moment that one of them
- * keeps stays for all. An unmarked one may be whole, so it stays until a complete one of its age would go.
+ * keeps stays for all. An unconfirmed one may be whole, so it stays until a complete one of its age would go.
  */
 export function expired<T extends Snapshot>(
   volumes: readonly Retained<T>[],
@@ -86,7 +86,7 @@ export function expired<T extends Snapshot>(
     return [...keptByTime(complete, keep), ...beforeBreaks(complete)];
   });
   const moments = new Set(kept.map(({ atMs }) => atMs));
-  return volumes.map(({ complete, unmarked, keep }) => {
+  return volumes.map(({ complete, unconfirmed, keep }) => {
     const longestMs = Math.max(keep.hours / 24, keep.days, keep.weeks * 7) * MS_PER_DAY;
     const limitMs = complete.reduce(
       (min, { atMs }) => (moments.has(atMs) ? Math.min(min, atMs) : min),
@@ -94,7 +94,7 @@ export function expired<T extends Snapshot>(
     );
     return [
       ...complete.filter(({ atMs }) => !moments.has(atMs)),
-      ...unmarked.filter(({ atMs }) => atMs < limitMs),
+      ...unconfirmed.filter(({ atMs }) => atMs < limitMs),
     ];
   });
 }

@@ -1,6 +1,6 @@
 import { KIB, MIB, MS_PER_MINUTE } from "../../base/units.ts";
 import type { Snapshot } from "../../model/node/backup-work.ts";
-import type { Mark } from "./marks.ts";
+import type { Receipt } from "./receipts.ts";
 
 /** What swarmd notes in the tags of restic's snapshots, and which of them are complete backups. */
 
@@ -47,29 +47,29 @@ export function snapshotsIn(all: readonly Tagged[]): readonly (Tagged & Snapshot
   });
 }
 
-/** What a mark and its snapshot have in common. */
-export function markKey({ writer, atMs }: Pick<Snapshot, "writer" | "atMs">): string {
+/** What a receipt and its snapshot have in common. */
+export function receiptKey({ writer, atMs }: Pick<Snapshot, "writer" | "atMs">): string {
   return `${writer}-${atMs}`;
 }
 
 /** The backups that count, the newest first. */
 export function completeIn<T extends Snapshot>(
   snapshots: readonly T[],
-  marks: readonly Mark[],
+  receipts: readonly Receipt[],
   nowMs: number,
 ): readonly T[] {
-  const byKey = new Map(snapshots.map(one => [markKey(one), one]));
-  const marked = [...new Set(marks.flatMap(mark => byKey.get(markKey(mark)) ?? []))];
-  // COMPAT(0.3): its backups have no writer and no mark. It may still write some during an upgrade.
+  const byKey = new Map(snapshots.map(one => [receiptKey(one), one]));
+  const confirmed = [...new Set(receipts.flatMap(receipt => byKey.get(receiptKey(receipt)) ?? []))];
+  // COMPAT(0.3): its backups have no writer and no receipt. It may still write some during an upgrade.
   const timeOf = ({ atMs }: T): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
   const older = snapshots
     .filter(({ writer }) => writer === undefined)
     .sort((a, b) => b.generation - a.generation || timeOf(b) - timeOf(a));
-  const [last] = marked;
+  const [last] = confirmed;
   if (last === undefined) return older;
-  const latestMs = marked.reduce((max, one) => Math.max(max, timeOf(one)), 0) || last.atMs;
+  const latestMs = confirmed.reduce((max, one) => Math.max(max, timeOf(one)), 0) || last.atMs;
   const isLater = (one: T): boolean => one.generation >= last.generation && timeOf(one) > latestMs;
-  return [...older.filter(isLater), ...marked, ...older.filter(one => !isLater(one))];
+  return [...older.filter(isLater), ...confirmed, ...older.filter(one => !isLater(one))];
 }
 
 export function hasShrunk(before: Snapshot, after: Snapshot): boolean {

@@ -8,7 +8,7 @@ import type { Rng } from "../../base/rng.ts";
 import { PRODUCT_VERSION } from "../../base/version.ts";
 import { Catalog } from "../../bucket/catalog.ts";
 import { ClusterBackup } from "../../bucket/cluster-backup.ts";
-import { lastOrderOf } from "../../bucket/core/marks.ts";
+import { lastOrderOf } from "../../bucket/core/receipts.ts";
 import { ForwardingClient } from "../../control/client.ts";
 import { newLeaderPlanners } from "../../control/core/planning/leader-planners.ts";
 import type { LogSource, NodeAsker } from "../../control/ports.ts";

@@ -27,7 +27,7 @@ export interface BackupJob {
   }[];
   /** 0: no pause. */
   readonly pauseLimitMs: number;
-  /** For the tags, as in `Snapshot`. COMPAT(0.3): such a leader sends none, and writes no mark. */
+  /** For the tags, as in `Snapshot`. COMPAT(0.3): such a leader sends none, and writes no receipt. */
   readonly writer?: number;
 }
 
@@ -61,7 +61,7 @@ export interface BackupResult {
   readonly pauseMs: number;
   /** In the order of the job's volumes. */
   readonly bytes: readonly number[];
-  /** The moment of the data. COMPAT(0.3): such a node does not tell, and its backups get no mark. */
+  /** The moment of the data. COMPAT(0.3): such a node does not tell, and its backups get no receipt. */
   readonly atMs?: number;
 }
 

@@ -19,7 +19,7 @@ export interface Bucket extends RowMeta, BucketAccess {
    * of its original. COMPAT(0.3): without it, the time of the row's creation.
    */
   readonly writer?: number;
-  /** A user has accepted that backups with marks before this order may be gone. */
+  /** A user has accepted that backups with receipts before this order may be gone. */
   readonly acceptedOrder?: number;
 }
 
@@ -48,7 +48,7 @@ export interface Backup extends RowMeta {
     readonly bytes: number;
     readonly pauseMs: number;
     readonly generation: number;
-    /** That of its mark. COMPAT(0.3): its backups have none. */
+    /** That of its receipt. COMPAT(0.3): its backups have none. */
     readonly order?: number;
   } | null;
   /** The last attempt, if it has failed. `count` is the number of failures in a row. */
@@ -57,7 +57,7 @@ export interface Backup extends RowMeta {
     readonly message: string;
     readonly count: number;
   } | null;
-  /** That of the last mark for this volume. It is stored before the mark is written. */
+  /** That of the last receipt for this volume. It is stored before the receipt is written. */
   readonly order?: number;
   /** The job that is running, so that another leader can wait for it. */
   readonly run: { readonly id: string; readonly nodeId: string; readonly atMs: number } | null;

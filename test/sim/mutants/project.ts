@@ -85,7 +85,7 @@ export const PROJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/bucket/repository.ts",
-        from: "completeIn(snapshots, marks, this.#clock.nowMs())",
+        from: "completeIn(snapshots, receipts, this.#clock.nowMs())",
         to: "snapshots.toReversed()",
       },
       { file: "src/bucket/core/moments.ts", from: "members.some(belongs)", to: "false" },

@@ -2,7 +2,7 @@ import { sleep } from "../../../src/base/clock.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../../src/base/errors.ts";
 import { Catalog } from "../../../src/bucket/catalog.ts";
 import { ClusterBackup, type ClusterBackupDeps } from "../../../src/bucket/cluster-backup.ts";
-import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
+import { lastOrderOf } from "../../../src/bucket/core/receipts.ts";
 import { BucketWork } from "../../../src/bucket/host/bucket-work.ts";
 import type { Answerers, Question, ReachReport } from "../../../src/model/node/questions.ts";
 import type { TunnelTarget } from "../../../src/model/node/tunnel.ts";

@@ -6,8 +6,8 @@ import type { BackupRunDeps } from "../../../src/bucket/backup-run.ts";
 import { Backups } from "../../../src/bucket/backups.ts";
 import { dueWorkItems } from "../../../src/bucket/core/agenda.ts";
 import { bucketView, newBackup } from "../../../src/bucket/core/bucket-view.ts";
-import { lastOrderOf } from "../../../src/bucket/core/marks.ts";
 import { sampleBytes } from "../../../src/bucket/core/policy.ts";
+import { lastOrderOf } from "../../../src/bucket/core/receipts.ts";
 import { backupProblems } from "../../../src/control/core/problems/backups.ts";
 import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
@@ -80,7 +80,8 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
     },
     check: async (_, { name, last }, bytes) => {
       if (name === "data") bucket.check.push(bytes);
-      if (last?.order !== backupOf(store.view, name)?.order) throw new Error("not the last mark");
+      if (last?.order !== backupOf(store.view, name)?.order)
+        throw new Error("not the last receipt");
       fail("check");
     },
   };
@@ -268,10 +269,10 @@ t.test(
     lead();
     await pass(1);
     t.same([done("backup").length, status()?.problem], [0, errors.prepare], "nothing was paused");
-    Object.assign(errors, { prepare: "", complete: "cannot write the mark" });
+    Object.assign(errors, { prepare: "", complete: "cannot write the receipt" });
     await pass(2);
     t.match(status(), { last: null, problem: errors.complete });
-    t.ok(lastOrderOf(sim.store.view), "the mark may be there, and must not look like another's");
+    t.ok(lastOrderOf(sim.store.view), "the receipt may be there, and must not look like another's");
     errors.complete = "";
     node.error = "restic: exit code 3";
     await pass(60);

@@ -8,9 +8,9 @@ import {
 import { dateText, parseAt } from "../../../cli/volume/backup-times.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../../src/base/units.ts";
 import { checkAccess, s3PlaceOf, sftpPlaceOf } from "../../../src/bucket/core/address.ts";
-import { isForeign, markName, marksIn } from "../../../src/bucket/core/marks.ts";
 import { preferred } from "../../../src/bucket/core/moments.ts";
 import { DEFAULT_POLICY } from "../../../src/bucket/core/policy.ts";
+import { isForeign, receiptName, receiptsIn } from "../../../src/bucket/core/receipts.ts";
 import { expired } from "../../../src/bucket/core/retention.ts";
 import { endpointOf, pageOf, regionIn } from "../../../src/bucket/core/s3.ts";
 import { completeIn, isPartial, snapshotsIn, tagsOf } from "../../../src/bucket/core/snapshots.ts";
@@ -26,15 +26,17 @@ function at(hour: number, fields: Partial<Snapshot> = {}): Snapshot {
 
 const NOW_MS = at(1_000).atMs;
 
-/** The ids of the backups that count. `marked` is in the order in which the marks were written. */
-function listed(all: readonly Snapshot[], marked: readonly Snapshot[] = []): string[] {
-  const names = marked.map(({ atMs, writer = 0 }, i) => markName({ order: i + 1, writer, atMs }));
+/** The ids of the backups that count. `confirmed` is in the order in which the receipts were written. */
+function listed(all: readonly Snapshot[], confirmed: readonly Snapshot[] = []): string[] {
+  const names = confirmed.map(({ atMs, writer = 0 }, i) =>
+    receiptName({ order: i + 1, writer, atMs }),
+  );
   const snapshots = snapshotsIn(all.map(one => ({ id: one.id, tags: tagsOf(one) })));
-  return completeIn(snapshots, marksIn([...names, "stray"]), NOW_MS).map(({ id }) => id);
+  return completeIn(snapshots, receiptsIn([...names, "stray"]), NOW_MS).map(({ id }) => id);
 }
 
 function expiredOf(complete: readonly Snapshot[], keep = DEFAULT_POLICY.keep): readonly Snapshot[] {
-  return expired([{ complete, unmarked: [], keep }]).flat();
+  return expired([{ complete, unconfirmed: [], keep }]).flat();
 }
 
 /** What is left after hourly backups, with a clean-up each day. */
@@ -112,7 +114,7 @@ t.test("volumes that are copied together keep the same moments", async t => {
   const data = hours.map(hour => at(hour, { bytes: hour > 10 ? 1 : 1_000 }));
   const volumes = [data, hours.map(hour => at(hour))].map(complete => ({
     complete,
-    unmarked: [],
+    unconfirmed: [],
     keep,
   }));
   t.same(
@@ -124,31 +126,35 @@ t.test("volumes that are copied together keep the same moments", async t => {
   );
 });
 
-t.test("a snapshot without its mark stays as long as a backup could", async t => {
+t.test("a snapshot without its receipt stays as long as a backup could", async t => {
   const { keep } = DEFAULT_POLICY;
-  const unmarked = [at(24 * 100), at(24 * 50), at(0)];
-  t.same(expired([{ complete: [], unmarked, keep }]), [[]]);
-  t.same(expired([{ complete: [at(24 * 101)], unmarked, keep }]), [[at(0)]]);
+  const unconfirmed = [at(24 * 100), at(24 * 50), at(0)];
+  t.same(expired([{ complete: [], unconfirmed, keep }]), [[]]);
+  t.same(expired([{ complete: [at(24 * 101)], unconfirmed, keep }]), [[at(0)]]);
 });
 
-t.test("only marked backups count, in the order of their marks", async t => {
+t.test("only confirmed backups count, in the order of their receipts", async t => {
   const [first, ahead, failed, last] = [at(1), at(900), at(3), at(2)].map(one => ({
     ...one,
     writer: 7,
   }));
   if (!first || !ahead || !failed || !last) throw new Error("four were made");
   t.same(listed([first, ahead, failed, last], [first, ahead, last]), ["h2", "h900", "h1"]);
-  t.same(listed([{ ...first, writer: 8 }], [first]), [], "the mark is of another cluster");
+  t.same(listed([{ ...first, writer: 8 }], [first]), [], "the receipt is of another cluster");
   t.same(snapshotsIn([{ id: "by hand", tags: ["at=1"] }]), []);
 });
 
-t.test("backups of 0.3 count without a mark", async t => {
+t.test("backups of 0.3 count without a receipt", async t => {
   const old = [at(1), at(2, { generation: 2 }), at(3)];
   t.same(listed(old), ["h2", "h3", "h1"], "the lost host has uploaded h3 after the restore");
   t.same(listed([at(1), at(2_000), at(2)]), ["h2", "h1", "h2000"], "a clock was wrong");
-  const marked = at(5, { writer: 7 });
-  t.same(listed([at(4, { generation: 9 }), marked], [marked]), ["h5", "h4"]);
-  t.same(listed([marked, at(6)], [marked]), ["h6", "h5"], "a leader of 0.3 has made the last one");
+  const confirmed = at(5, { writer: 7 });
+  t.same(listed([at(4, { generation: 9 }), confirmed], [confirmed]), ["h5", "h4"]);
+  t.same(
+    listed([confirmed, at(6)], [confirmed]),
+    ["h6", "h5"],
+    "a leader of 0.3 has made the last one",
+  );
   const forty = at(1, { bytes: 40 * 2 ** 20 });
   t.ok(isPartial(forty, { bytes: 9 * 2 ** 20, files: 10 }));
   t.notOk(isPartial(forty, { bytes: 10_000, files: 10_000 }), "small files take whole blocks");
@@ -166,11 +172,11 @@ t.test("--at reaches every backup, and that of another cluster only by its exact
     "h4",
     "h3",
   ]);
-  const mark = { order: 3, writer: 1, atMs: 5 };
-  t.notOk(isForeign(mark, 7, 2), "the original wrote it before the restore");
-  t.ok(isForeign({ ...mark, writer: 9 }, 7, 2));
-  t.ok(isForeign(mark, 1, 2), "a copy of this cluster's disks wrote it");
-  t.same([isForeign(mark, 1, 3), isForeign(mark, 1, 0)], [false, false]);
+  const receipt = { order: 3, writer: 1, atMs: 5 };
+  t.notOk(isForeign(receipt, 7, 2), "the original wrote it before the restore");
+  t.ok(isForeign({ ...receipt, writer: 9 }, 7, 2));
+  t.ok(isForeign(receipt, 1, 2), "a copy of this cluster's disks wrote it");
+  t.same([isForeign(receipt, 1, 3), isForeign(receipt, 1, 0)], [false, false]);
 });
 
 t.test("addresses are read as restic reads them", async t => {

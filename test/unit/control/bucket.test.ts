@@ -1,7 +1,7 @@
 import t from "tap";
 import { GIB } from "../../../src/base/units.ts";
 import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
-import { lastOrderOf, writerOf } from "../../../src/bucket/core/marks.ts";
+import { lastOrderOf, writerOf } from "../../../src/bucket/core/receipts.ts";
 import type { BucketCatalog, NodeAsker } from "../../../src/control/ports.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
@@ -24,7 +24,7 @@ function aSnapshot(digit: number, bytes = 100): Snapshot {
 async function world(form: DataForm = { data: "keep" }) {
   const bucket = {
     clusterId: undefined as string | undefined,
-    /** That of its last mark. */
+    /** That of its last receipt. */
     writer: undefined as number | undefined,
     snapshots: [aSnapshot(2), aSnapshot(1)],
     /** Those of `wal`, if they differ. */
@@ -277,7 +277,7 @@ t.test("a bucket that another cluster writes to is resumed only by force", async
 });
 
 t.test(
-  "a bucket that is set again is written to only if the last mark is this cluster's",
+  "a bucket that is set again is written to only if the last receipt is this cluster's",
   async t => {
     const rig = await world();
     const isPausedAfterSet = async (): Promise<boolean> => {

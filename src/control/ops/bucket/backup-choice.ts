@@ -63,7 +63,7 @@ function lackOf({ view }: OperationContext, { name, all }: History): string {
   return `volume ${name} never had a backup in this bucket${why}`;
 }
 
-/** COMPAT(0.3): a backup without a mark counts unless it provably lacks files. */
+/** COMPAT(0.3): a backup without a receipt counts unless it provably lacks files. */
 async function isWhole(ctx: OperationContext, backup: Chosen): Promise<boolean> {
   if (backup.writer !== undefined) return true;
   const what = `backup ${backup.id.slice(0, 8)} of ${backup.name}`;

@@ -1,8 +1,8 @@
 import { errorMessage } from "../../../base/errors.ts";
 import { checkAccess } from "../../../bucket/core/address.ts";
 import { bucketView, newBackup } from "../../../bucket/core/bucket-view.ts";
-import { writerOf } from "../../../bucket/core/marks.ts";
 import { OFF } from "../../../bucket/core/policy.ts";
+import { writerOf } from "../../../bucket/core/receipts.ts";
 import type { BackupView, BucketView } from "../../../model/answers/bucket-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
 import { BACKUP_LABEL, BUCKET_FEATURE } from "../../../model/service/options/backup.ts";

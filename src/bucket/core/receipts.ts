@@ -1,9 +1,9 @@
 import type { Bucket } from "../../model/state/bucket-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 
-/** A mark is a file whose name says that a backup is complete, and who wrote it (docs/design/bucket.md). */
+/** A receipt is a file whose name says that a backup is complete, and who wrote it (docs/design/bucket.md). */
 
-export interface Mark {
+export interface Receipt {
   /** Counts the backups of the bucket, so that their order depends on no clock. */
   readonly order: number;
   /** When its cluster was created or restored. This tells a restored cluster from its original. */
@@ -12,30 +12,30 @@ export interface Mark {
   readonly atMs: number;
 }
 
-/** In each repository: the marks of its backups. */
-export const MARKS_DIR = "complete";
-/** Beside the repositories: the last mark of the whole bucket. */
+/** In each repository: the receipts of its backups. */
+export const RECEIPTS_DIR = "complete";
+/** Beside the repositories: the last receipt of the whole bucket. */
 export const WRITER_DIR = "writer";
 
-export function markName({ order, writer, atMs }: Mark): string {
+export function receiptName({ order, writer, atMs }: Receipt): string {
   return `${order}-${writer}-${atMs}`;
 }
 
 /** The last one first. Other files are left out. */
-export function marksIn(names: readonly string[]): readonly Mark[] {
-  const marks = names.flatMap(name => {
+export function receiptsIn(names: readonly string[]): readonly Receipt[] {
+  const receipts = names.flatMap(name => {
     const [, order, writer, atMs] = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/.exec(name) ?? [];
     if (order === undefined) return [];
     return { order: Number(order), writer: Number(writer), atMs: Number(atMs) };
   });
-  return marks.sort((a, b) => b.order - a.order || b.writer - a.writer);
+  return receipts.sort((a, b) => b.order - a.order || b.writer - a.writer);
 }
 
 export function writerOf({ writer, createdAtMs }: Pick<Bucket, "writer" | "createdAtMs">): number {
   return Math.floor(writer ?? createdAtMs);
 }
 
-/** The order of the last mark that this cluster has written. 0 if its state does not tell. */
+/** The order of the last receipt that this cluster has written. 0 if its state does not tell. */
 export function lastOrderOf(view: StateView): number {
   const rows = view.table("backups").unordered();
   return rows.reduce((max, { order = 0 }) => Math.max(max, order), 0);
@@ -43,9 +43,9 @@ export function lastOrderOf(view: StateView): number {
 
 /**
  * Whether another cluster wrote it since this one began. Earlier ones are its own past. A copy of
- * the cluster's disks is the same writer, but its marks are not in this state.
+ * the cluster's disks is the same writer, but its receipts are not in this state.
  */
-export function isForeign(mark: Mark, writer: number, lastOrder: number): boolean {
-  if (mark.writer === writer) return lastOrder > 0 && mark.order > lastOrder;
-  return Math.max(mark.atMs, mark.writer) > writer;
+export function isForeign(receipt: Receipt, writer: number, lastOrder: number): boolean {
+  if (receipt.writer === writer) return lastOrder > 0 && receipt.order > lastOrder;
+  return Math.max(receipt.atMs, receipt.writer) > writer;
 }
