@@ -149,7 +149,7 @@ t.test("a standby proves that it can take over", { skip }, async t => {
   });
 
   await t.test("without the image nothing is promised, and one of the cluster returns", async t => {
-    if ((await untilStandby(lab, m1, "data")).home === w1)
+    if ((await untilStandby(lab, m1, "data")).home.name === "w1")
       await must(m1, "volume", "move", "--yes", "data");
     await w1.docker(["container", "prune", "--force"]);
     await w1.docker(["rmi", IMAGE]);
@@ -179,6 +179,6 @@ t.test("a standby proves that it can take over", { skip }, async t => {
     await lab.unpartition(leader.name, "w1");
     await until("the link works", async () => !(await status()).includes("The link between"));
     t.equal((await tasksOf(m1, "db")).length, before);
-    t.equal((await untilStandby(lab, m1, "data")).home, w1);
+    t.equal((await untilStandby(lab, m1, "data")).home.name, "w1");
   });
 });

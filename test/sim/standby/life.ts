@@ -202,7 +202,15 @@ export class Life implements Surroundings {
       standby.reachesRegistry = true;
     } else {
       await this.#inject("power-cut", "standby", async () => standby.disk.tear());
-      await cluster.world.sleep(NOTICE_MS);
+      const { rounds } = standby.disk;
+      const earlier = new Set(rounds.keys());
+      const isArmedOnDamage = (): boolean => {
+        const { nodeId, round = "" } = this.#row?.copy ?? {};
+        const isNew = nodeId === standby.host.nodeId && !earlier.has(round);
+        return this.#row?.isArmed === true && isNew && rounds.get(round)?.isTorn === true;
+      };
+      if (await this.#within(NOTICE_MS, isArmedOnDamage, 100))
+        cluster.witness.fail("whole-copy", "a round that builds on a damaged one is armed");
     }
     await this.#untilArmed();
     await this.#fatal();
