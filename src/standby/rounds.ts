@@ -8,6 +8,7 @@ import type { JobOnNode } from "../model/node/volume-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
+import { whyIrreplaceable } from "../model/volumes/lost-writes.ts";
 import { hostOf } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isReplaceable } from "../volumes/core/guard.ts";
@@ -115,7 +116,10 @@ export class Rounds {
       one => !isReplaceable(store.view, this.#row.homeId, node.id, one),
     );
     if (rival === undefined) return "";
-    return `node ${host} has another volume ${rival.name} (swarmd volume rm ${host}/${rival.name})`;
+    return (
+      whyIrreplaceable(store.view, node.id, rival.name) ||
+      `node ${host} has another volume ${rival.name} (swarmd volume rm ${host}/${rival.name})`
+    );
   }
 
   async #send(

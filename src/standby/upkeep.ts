@@ -1,9 +1,10 @@
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
 import type { PoolReport } from "../model/node/standby-work.ts";
-import { type Change, patchOf } from "../model/state/change.ts";
+import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
 import { isHome, recordOn, tasksMounting } from "../model/volumes/homes.ts";
+import { adoptLostWrites, lostWritesOf } from "../model/volumes/lost-writes.ts";
 import { isHolding, MOVED_AT_ONCE_MAX, moveOf } from "../model/volumes/moves.ts";
 import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
@@ -210,33 +211,42 @@ export class Upkeep {
     await store.submit([fence, { op: "create", table: "moves", row }], signal);
   }
 
-  /** The old home of a failover has the later writes. They get a name of their own, and stay. */
+  /** The old homes of failovers have the later writes. These get a name of their own, and stay. */
   async #setAside(signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     const { view } = store;
-    const { failover } = this.#row;
-    if (failover === undefined || failover.keptAs !== undefined) return;
-    const { fromId, names, atMs } = failover;
-    const isInUse = names.some(name => {
-      const record = recordOn(view, fromId, name);
-      return (record !== undefined && isHome(record)) || moveOf(view, name) !== undefined;
-    });
-    const runs = tasksMounting(view, fromId, names).some(occupiesNode);
-    if (nodeOf(view, fromId)?.status.state !== "ready" || isInUse || runs) return;
-    const present = names.filter(name => recordOn(view, fromId, name) !== undefined);
-    for (const name of present) {
-      const volume = { name, keptAs: asideName(name, atMs) };
-      await store.submit([recordAside(view, fromId, volume)], signal);
-      await this.#jobs.run(fromId, { action: "set-aside", ...volume }, signal);
+    const { failover, names } = this.#row;
+    const adopted = failover === undefined ? [] : adoptLostWrites(view, failover);
+    if (adopted.length > 0) await store.submit(adopted, signal);
+    for (const record of names.flatMap(name => view.volumesNamed(name))) {
+      const { nodeId, name } = record;
+      const lost = lostWritesOf(recordOn(view, nodeId, name));
+      const isBusy =
+        names.some(one => moveOf(view, one)) ||
+        tasksMounting(view, nodeId, names).some(occupiesNode);
+      if (lost === undefined || nodeOf(view, nodeId)?.status.state !== "ready" || isBusy) continue;
+      const volume = { name, keptAs: asideName(name, lost.atMs) };
+      await store.submit([recordAside(view, nodeId, volume)], signal);
+      await this.#jobs.run(nodeId, { action: "set-aside", ...volume }, signal);
+      const left = recordOn(view, nodeId, name);
+      if (left === undefined || isHome(left)) continue;
+      const removal = {
+        op: "delete",
+        table: "volumes",
+        id: left.id,
+        ifVersion: left.version,
+      } as const;
+      await store.submit([removal], signal);
     }
-    const gone = present.flatMap((name): readonly Change[] => {
-      const record = recordOn(view, fromId, name);
-      return record && !isHome(record) ? [{ op: "delete", table: "volumes", id: record.id }] : [];
-    });
-    const keptAs = present.map(name => asideName(name, atMs));
-    if (this.#row.failover?.atMs !== atMs) return;
+    if (failover === undefined || failover.keptAs !== undefined) return;
+    // COMPAT(0.4): its leader would set aside whatever has these names later.
+    const isDone = failover.names.every(
+      name => !lostWritesOf(recordOn(view, failover.fromId, name)),
+    );
+    if (!isDone || this.#row.failover?.atMs !== failover.atMs) return;
+    const keptAs = failover.names.map(name => asideName(name, failover.atMs));
     await store.submit(
-      [...gone, patchOf("standbys", this.#row, { failover: { ...failover, keptAs } })],
+      [patchOf("standbys", this.#row, { failover: { ...failover, keptAs } })],
       signal,
     );
   }

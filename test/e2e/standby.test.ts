@@ -64,6 +64,14 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
   const logOn = (host: LabHost, name = "shop_data") =>
     host.exec(["cat", `${folderOf(host, name)}/log`]);
   const status = async (via: LabHost): Promise<string> => (await swarmd(via, ["status"])).stdout;
+  /** Follows the advice after a failover. Returns the names of the saved files. */
+  const exportAndRemove = async (via: LabHost): Promise<string> => {
+    const [, advice = ""] = /Next: (swarmd volume export .*)/.exec(await status(via)) ?? [];
+    const script = `cd "$0" && ${advice} && cat *.tar | tar -it`;
+    const files = await via.exec(["sh", "-c", script, lab.dir]);
+    await must(via, "volume", "rm", ...(advice.match(/\w+\/\S+/g) ?? []));
+    return files;
+  };
   const hasPool = async (host: LabHost): Promise<boolean> =>
     (await host.tryExec(["test", "-e", `${host.paths.docker}/swarmd-pool.img`])).code === 0;
 
@@ -135,8 +143,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
       stdout: `failed over to ${standby.name} with the data of`,
     });
     await untilStandby(lab, other, "shop_data", ({ hostname }) => hostname === home.name);
-    const [advice = ""] = /volume rm .*/.exec(await status(other)) ?? [];
-    await must(other, ...advice.split(" "));
+    t.match(await exportAndRemove(other), "./log");
     t.notMatch(await status(other), "failed over to");
   });
 
@@ -172,8 +179,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
   await t.test("without the label, the volumes leave the pool", async t => {
     const sinceMs = Date.now();
     t.match(await deploy("keep"), "its standby is removed, for which it restarts once");
-    const [advice = ""] = /volume rm .*/.exec(await status(other)) ?? [];
-    await must(other, ...advice.split(" "));
+    await exportAndRemove(other);
     const isGone = async () => !(await Promise.all(lab.hosts().map(hasPool))).includes(true);
     await until("no host has a pool", isGone, PATIENCE_MS);
     await outside.next();

@@ -1,3 +1,4 @@
+import { failoverProblems } from "../../src/control/core/problems/failovers.ts";
 import { standbyProblems } from "../../src/control/core/problems/standbys.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
 import type { Standby, StandbyFields } from "../../src/model/state/standby-rows.ts";
@@ -48,7 +49,8 @@ export class Scene extends DataCluster {
   }
 
   get problems(): string {
-    const all = standbyProblems(this.store.view, this.clock.nowMs(), true);
+    const [{ view }, nowMs] = [this.store, this.clock.nowMs()];
+    const all = [...standbyProblems(view, nowMs, true), ...failoverProblems(view, nowMs)];
     return all
       .map(({ level, text, detail, command }) => `${level}: ${text}: ${detail}: ${command}`)
       .join("\n");
@@ -76,9 +78,9 @@ export class Scene extends DataCluster {
   }
 
   /** Returns whether the leader promotes. */
-  promote(): boolean {
+  promote(moveId = "m"): boolean {
     const changes = promotion(this.store.view, this.row, {
-      moveId: "m",
+      moveId,
       nowMs: this.clock.nowMs(),
     });
     if (changes.length > 0) this.store.put(...changes);

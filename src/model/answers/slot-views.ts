@@ -18,6 +18,8 @@ export interface VolumeView {
    */
   readonly state: "in use" | "left" | "left behind";
   readonly standby?: StandbyView;
+  /** It has the last writes before a failover, so no clean-up may remove it. */
+  readonly hasLostWrites?: boolean;
 }
 
 /** The copy of a volume on another node. */

@@ -32,6 +32,18 @@ export interface SlotVolume extends RowMeta {
   readonly trust?: "unverified" | "verified" | "outdated";
   /** Of an outdated home: the id of the node with the newer copy, if that is known. */
   readonly newerOn?: string;
+  /** Of a copy that a failover has left. Read it with `lostWritesOf`. */
+  readonly lostWrites?: LostWrites;
+}
+
+/** The failover whose new home lacks the last writes of a copy. */
+export interface LostWrites {
+  /** Of the volume. The copy gets another one when it is set aside. */
+  readonly name: string;
+  readonly toId: string;
+  readonly atMs: number;
+  /** The time of the data with which the new home has continued. */
+  readonly dataAtMs: number;
 }
 
 /** What a copy says about itself on its disk. Unlike the record, it survives the loss of the state. */

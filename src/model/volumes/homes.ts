@@ -95,7 +95,7 @@ export function forgetRuns(
 export function leaveChanges(
   view: StateView,
   volume: SlotVolume,
-  fields: Pick<Partial<SlotVolume>, "releasedTask" | "lineage"> = {},
+  fields: Pick<Partial<SlotVolume>, "releasedTask" | "lineage" | "lostWrites"> = {},
 ): readonly Change[] {
   const { id, version: ifVersion } = volume;
   const left = { ...AS_LEFT, ...(readVolume(volume).lineage && { lineage: "" }), ...fields };

@@ -18,3 +18,8 @@ export function standbyView(view: StateView, { copy, isArmed, failover }: Standb
 export function currentStandbys(view: StateView): readonly Standby[] {
   return [...view.table("standbys").all()].filter(row => isCurrent(view, row));
 }
+
+/** One name stands for all. */
+export function titleOf({ names: [first = "", ...others] }: Pick<Standby, "names">): string {
+  return others.length === 0 ? first : `${first} (and ${others.length} more)`;
+}

@@ -17,6 +17,7 @@ import {
   recordOn,
   tasksMounting,
 } from "../../model/volumes/homes.ts";
+import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { AS_HOME, type OwnerKind, ownedBy, readVolume } from "../../model/volumes/read-volume.ts";
 import {
   mayHaveLocalVolumes,
@@ -160,7 +161,7 @@ function forget(view: StateView, service: Service): readonly Change[] {
   return [...mountedNames(service).keys()]
     .flatMap(name => view.volumesNamed(name))
     .filter(row => row.serviceName === service.spec.Name && readVolume(row).state !== "remote")
-    .filter(({ name }) => !isKept(view, name))
+    .filter(row => !isKept(view, row.name) && lostWritesOf(row) === undefined)
     .map(({ id, version }) => ({ op: "delete", table: "volumes", id, ifVersion: version }));
 }
 

@@ -11,6 +11,7 @@ import {
   recordOn,
   tasksMounting,
 } from "../../model/volumes/homes.ts";
+import { whyIrreplaceable } from "../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../model/volumes/moves.ts";
 import { fenceStandbys, hostOf } from "../../model/volumes/standbys.ts";
 import { doubtAbout, isInDoubt } from "../../model/volumes/trust.ts";
@@ -127,8 +128,9 @@ function hasDataOfItsOwn(view: StateView, request: Request): string {
   if (isReplaceable(view, request.fromId, nodeId, found)) return "";
   const host = hostOf(view, nodeId);
   return (
+    whyIrreplaceable(view, nodeId, name) ||
     `node ${host} has another volume ${name} with data: go back to that one ` +
-    `(swarmd volume use ${host}/${name}), or remove it (swarmd volume rm ${host}/${name})`
+      `(swarmd volume use ${host}/${name}), or remove it (swarmd volume rm ${host}/${name})`
   );
 }
 

@@ -6,6 +6,7 @@ import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { VolumeFields } from "../../model/state/volume-rows.ts";
 import { hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { AS_HOME, AS_LEFT, readVolume } from "../../model/volumes/read-volume.ts";
 import { isTie, slotVolumeId, tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
 import { standbyView } from "../../model/volumes/standby-view.ts";
@@ -43,7 +44,17 @@ function viewOf(view: StateView, volume: VolumeFields): VolumeView {
     ? standbysOf(view, [name]).find(one => one.homeId === nodeId)
     : undefined;
   const standby = row && { standby: standbyView(view, row) };
-  return { name, nodeId, hostname: hostOfVolume(view, volume), service, slot, state, ...standby };
+  const lost = lostWritesOf(volume) && { hasLostWrites: true };
+  return {
+    name,
+    nodeId,
+    hostname: hostOfVolume(view, volume),
+    service,
+    slot,
+    state,
+    ...standby,
+    ...lost,
+  };
 }
 
 /** The volumes of stateful services and the kept ones. Scripts remove those that are left. */

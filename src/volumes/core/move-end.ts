@@ -10,6 +10,7 @@ import {
   putVolume,
   recordOn,
 } from "../../model/volumes/homes.ts";
+import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { isHeldBy, MOVE_KINDS } from "../../model/volumes/moves.ts";
 import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
@@ -66,7 +67,9 @@ export function recordAside(
 ): Change {
   const { serviceName, slot } = targetRecord(view, { fromId: "", toId: nodeId }, name);
   const place = { id: slotVolumeId(nodeId, keptAs), name: keptAs, nodeId };
-  return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...AS_LEFT });
+  const lostWrites = lostWritesOf(recordOn(view, nodeId, name));
+  const left = { ...AS_LEFT, ...(lostWrites && { lostWrites }) };
+  return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...left });
 }
 
 /** Whether the move gives up the copy on this node. Replicas on other nodes keep their own. */
@@ -107,7 +110,11 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
   const left = former.flatMap((home): readonly Change[] => {
     const isRemoved = view.table("nodes").get(home.nodeId) === undefined;
     if (isRemoved) return [{ op: "delete", table: "volumes", id: home.id }];
-    return leaveChanges(view, home, isCopy ? { lineage: lineageOf(view, move, home.name) } : {});
+    if (isCopy) return leaveChanges(view, home, { lineage: lineageOf(view, move, home.name) });
+    const { atMs: dataAtMs } = view.table("standbys").get(move.standbyId ?? "")?.copy ?? {};
+    if (dataAtMs === undefined) return leaveChanges(view, home);
+    const lostWrites = { name: home.name, toId: move.toId, atMs: move.updatedAtMs, dataAtMs };
+    return leaveChanges(view, home, { lostWrites });
   });
   const homes = move.names.map(name => {
     const lineage = isCopy ? { lineage: lineageOf(view, move, name) } : {};

@@ -3,6 +3,7 @@ import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { forgetRuns, isHome, recordOn } from "../../model/volumes/homes.ts";
+import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { isKept } from "../../model/volumes/users.ts";
@@ -19,8 +20,11 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
   return volumes.map((row): Change => {
     const { id, name } = row;
     const { state, owner } = readVolume(row);
+    // Under the volume's own name, it could not be told from a later copy on a host of that name.
+    const isSetAside = (lostWritesOf(row)?.name ?? name) !== name;
     const stays =
-      state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name));
+      isSetAside ||
+      (state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name)));
     if (!stays || node === undefined) return { op: "delete", table: "volumes", id };
     return {
       op: "patch",

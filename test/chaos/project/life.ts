@@ -257,6 +257,9 @@ export class Life {
     for (const { command } of problems) {
       if (/^swarmd volume (use|rm) /.test(command))
         await swarmd(owner, command.split(" ").slice(1));
+      // The rule `data` has counted these writes as lost.
+      if (command.startsWith("swarmd volume export "))
+        await swarmd(owner, ["volume", "rm", ...(command.match(/\w+\/\S+/g) ?? [])]);
     }
     if (problems.some(({ kind }) => kind === "release" || kind === "update")) await deploy(owner);
     if (problems.some(({ kind }) => kind === "backup")) await swarmd(owner, ["bucket", "backup"]);

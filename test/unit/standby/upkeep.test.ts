@@ -2,7 +2,9 @@ import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import { whyIrreplaceable } from "../../../src/model/volumes/lost-writes.ts";
 import { withoutStandby } from "../../../src/model/volumes/standbys.ts";
 import { Lease } from "../../../src/standby/lease.ts";
 import { Rounds } from "../../../src/standby/rounds.ts";
@@ -71,7 +73,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
-  return { scene, home, image, errors, dying, jobs, parents, lease, step, kept };
+  return { scene, home, image, errors, dying, jobs, parents, lease, upkeep, step, kept };
 }
 
 t.test("a home whose lease ends soon is disarmed, so that its services go on", async t => {
@@ -260,4 +262,34 @@ t.test("after an outage of the managers, a person decides about a home that is l
   t.notOk(await isArmedAfter({ leaderlessMs: 40_000, copyAgeMs: 45_000 }));
   t.ok(await isArmedAfter({ leaderlessMs: 2_000, copyAgeMs: 3_600_000 }), "only a wrong clock");
   t.ok(await isArmedAfter({ leaderlessMs: Infinity, copyAgeMs: 5_000 }), "only a restart");
+});
+
+t.test("writes that failovers have left stay named, whatever happens next", async t => {
+  const { scene, upkeep } = rig();
+  const tidy = () => drive(scene.clock, upkeep.tidy(new AbortController().signal));
+  const failOver = (from: string, to: string): void => {
+    const copy = { nodeId: to, hostname: to, round: "r", atMs: scene.clock.nowMs() };
+    t.ok(scene.patch({ isArmed: true, copy }).down(from).promote(`m-${to}`));
+    t.ok(scene.rest().finish(`m-${to}`));
+    scene.volumes.set(to, new Map(scene.row.names.map(name => [name, 1])));
+    scene.rest().clock.advance(2 * 3_600_000);
+  };
+  failOver("n1", "n2");
+  failOver("n2", "n3");
+  t.match(scene.problems, /stays on node n1.*stays on node n2/s);
+  t.match(
+    whyIrreplaceable(scene.store.view, "n1", "data"),
+    "swarmd volume export n1/data > data.tar",
+  );
+  scene.setNode("n1", "ready", "active");
+  await tidy();
+  const named = /kept in n1\/data.before-.*: swarmd volume export n1\/data.before-/;
+  t.match(scene.problems, named, "also those of the earlier failover are set aside");
+  scene.remove("web").rest().remove("db").rest();
+  scene.store.put(
+    { op: "delete", table: "standbys", id: "s" },
+    ...nodeRemoval(scene.store.view, "n1", 0),
+  );
+  t.match(scene.problems, named, "without the services, the standby and the node");
+  t.notMatch(scene.problems, "volume rm");
 });

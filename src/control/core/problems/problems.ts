@@ -5,6 +5,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { backupProblems, withRestore } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
+import { failoverProblems } from "./failovers.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
 import { linkProblems, networkProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
@@ -45,6 +46,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...networkProblems(view),
     ...oldCopyProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
+    ...failoverProblems(view, nowMs),
     ...ofServices,
     ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),

@@ -1,16 +1,14 @@
 import { MS_PER_MINUTE, MS_PER_S, NS_PER_S } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
-import type { Failover, Standby } from "../../../model/state/standby-rows.ts";
+import type { Standby } from "../../../model/state/standby-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
 import { formatDuration } from "../../../model/text/quantities.ts";
-import { isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { moveOf } from "../../../model/volumes/moves.ts";
-import { currentStandbys } from "../../../model/volumes/standby-view.ts";
+import { currentStandbys, titleOf } from "../../../model/volumes/standby-view.ts";
 import { hostOf, LEASE_MS } from "../../../model/volumes/standbys.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
-import { REST_AFTER_FAILOVER_MS } from "../../../standby/core/arming.ts";
 import { doubtAboutCopy, RETRY_AFTER_MS } from "../../../standby/core/evidence.ts";
 import { LAPSE_WINDOW_MS } from "../../../standby/core/lapses.ts";
 import { Places } from "../../../standby/core/places.ts";
@@ -32,14 +30,10 @@ export function standbyProblems(
     const isLost = isGone(nodeOf(view, row.homeId)) || (row.isHomeEmpty && row.copy !== null);
     const usual = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
     const state = row.isArmed && !hasLeader ? ofClosingGate(view, row) : usual;
-    const failover = row.failover && ofFailover(view, row.failover, nowMs);
     const comparison = ofComparison(row, nowMs);
     return [
       ...(comparison ? [{ ...common, key: `comparison/${row.id}`, ...comparison }] : []),
       ...(state ? [{ ...common, key: `standby/${row.id}`, ...state }] : []),
-      ...(failover
-        ? [{ ...common, key: `failover/${row.id}/${row.failover?.atMs}`, ...failover }]
-        : []),
     ];
   });
 }
@@ -50,11 +44,6 @@ export function withLiveStandby(view: StateView): ReadonlySet<string> {
     ({ copy }) => !isGone(nodeOf(view, copy?.nodeId ?? "")),
   );
   return new Set(rows.flatMap(({ names }) => names));
-}
-
-/** One name stands for all. */
-function titleOf({ names: [first = "", ...others] }: Pick<Standby, "names">): string {
-  return others.length === 0 ? first : `${first} (and ${others.length} more)`;
 }
 
 function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
@@ -143,29 +132,5 @@ function ofLostHome(view: StateView, row: Standby): Finding | null {
     text: `${name} waits for node ${home}, and does not fail over by itself`,
     detail: `${why}; ${data}. Make sure first that ${home} is off`,
     command,
-  };
-}
-
-/** It lasts until the user has removed the old home's data. */
-function ofFailover(view: StateView, failover: Failover, nowMs: number): Finding | null {
-  const { fromId, keptAs, atMs, dataAtMs } = failover;
-  const [from, to] = [hostOf(view, fromId), hostOf(view, failover.toId)];
-  const kept = (keptAs ?? failover.names).filter(name => {
-    const record = recordOn(view, fromId, name);
-    return record !== undefined && !isHome(record);
-  });
-  // Whoever has removed the old home knows that it is lost.
-  const isRecent =
-    elapsedMs(nowMs, atMs) < REST_AFTER_FAILOVER_MS && nodeOf(view, fromId) !== undefined;
-  if (kept.length === 0 && !(isRecent && keptAs === undefined)) return null;
-  const refs = kept.map(name => `${from}/${name}`);
-  return {
-    level: isRecent ? "warning" : "note",
-    text: `${titleOf(failover)} failed over to ${to} with the data of ${timeOfDay(dataAtMs)}`,
-    detail:
-      keptAs === undefined
-        ? `newer data stays on node ${from}`
-        : `newer data is kept in ${refs.join(", ")}: export what you need, then remove it`,
-    command: keptAs === undefined ? "swarmd volume ls --all" : `swarmd volume rm ${refs.join(" ")}`,
   };
 }

@@ -18,6 +18,7 @@ import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
+import { doubtAboutCopy } from "../../../standby/core/evidence.ts";
 import { fenced, type Permit } from "../../../volumes/core/guard.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
@@ -150,6 +151,8 @@ function promote(
   checkSwitch(view, node, names, force);
   const time = timeOfDay(copy?.atMs ?? 0);
   ctx.warn(`${names.join(", ")} will have the data of ${time}: later writes stay on node ${home}`);
+  const doubt = copy === null ? "" : doubtAboutCopy(copy);
+  if (doubt !== "") ctx.warn(`check the data afterwards: ${doubt}`);
   return startSwitch(ctx, node, { id, kind: "failover", standbyId, names });
 }
 
