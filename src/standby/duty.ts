@@ -1,6 +1,7 @@
-import { aborted, TaskGroup } from "../base/async.ts";
+import { TaskGroup } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, toSwarmError } from "../base/errors.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import { remembered } from "../base/lookups.ts";
 import { shortened } from "../base/text.ts";
 import { isStale, patchOf } from "../model/state/change.ts";
@@ -75,7 +76,7 @@ export class Standbys {
     const duty = { tables, failure: "cannot create a standby", step };
     group.start("standbys", inner => onChanges(duty, this.#deps, inner));
     group.start("leftovers", inner => new Leftovers(this.#deps).run(inner));
-    await Promise.race([group.done, aborted(signal)]).finally(() => group.close());
+    await group.ended().finally(() => group.close());
   }
 
   #runOf(id: string): Run {
@@ -92,7 +93,7 @@ export class Standbys {
     if (run.isStarted) return;
     run.isStarted = true;
     const upkeep = new Upkeep(id, { ...this.#deps, ...run });
-    const signal = AbortSignal.any([group.signal, run.ended.signal]);
+    const { signal } = new LinkedController(group.signal, run.ended.signal);
     const step = (): Promise<void> =>
       upkeep.step(signal).catch(async (error: unknown) => {
         if (!isPassing(error)) await this.#recordReason(id, errorMessage(error), signal);
