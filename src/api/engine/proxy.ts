@@ -121,6 +121,8 @@ export class EngineProxy {
     const upstream: net.Socket = connectInto(this.#socketPath, () => client);
     // Sent once the connection exists, before anything else from the client.
     upstream.write(start);
+    // A paused socket still reads into its buffer, for example while the container is looked up.
+    while (accepted.readableLength > 0) upstream.write(accepted.read());
     const client = acceptInto(accepted, () => upstream);
     const close = (): void => {
       client.destroy();
