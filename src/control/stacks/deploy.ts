@@ -13,6 +13,7 @@ import {
   withRegistryAuth,
   withTargets,
 } from "../../model/service/edit-spec.ts";
+import { imagesOf } from "../../model/service/images.ts";
 import { COMPOSE_FEATURE } from "../../model/service/options/compose.ts";
 import { EXPOSE_FEATURE, EXPOSE_LABEL } from "../../model/service/options/exposed-ports.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -21,6 +22,7 @@ import { withSharedFiles } from "../../model/service/shared-files.ts";
 import { withFullNamesOf } from "../../model/service/short-names.ts";
 import { usersWarnings } from "../../model/service/site-users.ts";
 import { sameService, sameTasks } from "../../model/service/spec-equality.ts";
+import { isStopped, sameVersion } from "../../model/service/stopping.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Provenance } from "../../model/state/release-rows.ts";
@@ -173,7 +175,8 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     return { outcome: { release: 0, changes: [] }, steps, writes: [] };
   const writes = await checkedChanges(ctx, steps, { ids });
   const changes = changeLines(stack, steps);
-  if (isRun) return { outcome: { release: 0, changes }, steps, writes };
+  if (isRun || (!wasRolledBack && steps.every(isStart)))
+    return { outcome: { release: 0, changes }, steps, writes };
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const history = appendRelease(live, stack, {
     origin: "compose up",
@@ -184,6 +187,12 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   });
   const outcome = { release: history.number, changes };
   return { outcome, steps, writes: [...writes, ...history.changes] };
+}
+
+/** A stopped service starts as it is, which is no new release. */
+function isStart({ before, after }: Step): boolean {
+  if (before === undefined || after === undefined) return false;
+  return isStopped(before.spec) && sameVersion(before.spec, after);
 }
 
 /** Builds and the wait for a job take minutes, in which another user may have renamed a service. */
@@ -265,7 +274,7 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];
     const after = read(checkOperation(dryRun, access, { ...args, id: "" }));
-    return { before, after: withRegistryAuth(after, registryAuth) };
+    return { before, after: withRegistryAuth(after, registryAuth || authForRun(deployment, after)) };
   }
   const { id: ref, version } = before;
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
@@ -277,6 +286,15 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;
   const isSame = sameService(before.spec, compared) && authOf(after) === authOf(before.spec);
   return isSame ? null : { before, after };
+}
+
+/** A colleague without a login for the registry can run an image that the project has. */
+function authForRun({ isRun, live, stack }: Deployment, job: NamedSpec): string {
+  const specs = isRun ? servicesOfStack(live.view, stack).map(({ spec }) => spec) : [];
+  const images = imagesOf(readService(job));
+  const hasThem = (spec: NamedSpec): boolean =>
+    images.every(image => imagesOf(readService(spec)).includes(image));
+  return specs.filter(hasThem).map(authOf).find(Boolean) ?? "";
 }
 
 /** Only start-first updates need the ports. */

@@ -4,6 +4,7 @@ import { givenName } from "./options/cluster-image.ts";
 import { FILES_TAG } from "./options/project-files.ts";
 import { type SpecChange, specChanges } from "./spec-changes.ts";
 import { serviceSpecDto } from "./spec-json.ts";
+import { asReleased, isStopped } from "./stopping.ts";
 
 const WORDS_MAX = 8;
 
@@ -41,8 +42,9 @@ export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceS
   const name = unscoped(stack, (after ?? before)?.Name ?? "");
   if (before === undefined) return `${name}: new`;
   if (after === undefined) return `${name}: removed`;
-  const changes = specChanges(withDigest(before), withDigest(after));
-  const words = [...new Set(changes.map(wordOf))].filter(word => word !== "");
+  const changes = specChanges(withDigest(asReleased(before)), withDigest(asReleased(after)));
+  const start = isStopped(before) && !isStopped(after) ? ["start"] : [];
+  const words = [...new Set([...start, ...changes.map(wordOf)])].filter(word => word !== "");
   const more = words.length > WORDS_MAX ? [`${words.length - WORDS_MAX} more`] : [];
   return `${name}: ${[...words.slice(0, WORDS_MAX), ...more].join(", ") || "runs again"}`;
 }

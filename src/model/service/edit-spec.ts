@@ -9,6 +9,7 @@ import type {
 import { registryOf } from "../text/reference.ts";
 import { imagesOf } from "./images.ts";
 import { givenName, isClusterImage } from "./options/cluster-image.ts";
+import { STOPPED_LABEL } from "./options/compose.ts";
 import { ALLOW_LABEL, USERS_LABEL } from "./options/host-guard.ts";
 import { HOST_LABEL, REDIRECT_LABEL } from "./options/host-names.ts";
 import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
@@ -77,6 +78,13 @@ export function withConstraint<S extends ServiceSpec>(spec: S, constraint: strin
   return withTask(spec, { Placement: { ...Placement, Constraints } });
 }
 
+export function withoutConstraint<S extends ServiceSpec>(spec: S, constraint: string): S {
+  const { Placement = {} } = spec.TaskTemplate ?? {};
+  if (!Placement.Constraints?.includes(constraint)) return spec;
+  const Constraints = Placement.Constraints.filter(one => one !== constraint);
+  return withTask(spec, { Placement: { ...Placement, Constraints } });
+}
+
 /** Takes over the count of restarts, so that a spec from a file restarts nothing. */
 export function withForceUpdateOf<S extends ServiceSpec>(spec: S, present: ServiceSpec = {}): S {
   return withTask(spec, { ForceUpdate: present.TaskTemplate?.ForceUpdate ?? 0 });
@@ -107,7 +115,7 @@ export function withObjectIds<S extends ServiceSpec>(
 
 /** `docker stack deploy` notes the image of the stack's file here. */
 const IMAGE_NOTE = "com.docker.stack.image";
-const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL];
+const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED_LABEL];
 
 /**
  * Takes over what is changed to run a service, but not what it is: the version of its image, the number of

@@ -4,6 +4,7 @@ import type { StateView } from "../state/view.ts";
 import type { Schedule } from "./options/schedule.ts";
 import { readService } from "./read-service.ts";
 import { type DueTimes, scheduleIn } from "./schedule.ts";
+import { isStopped } from "./stopping.ts";
 
 /** Changes the state of a schedule: which due times were handled, and which runs were started. */
 
@@ -31,7 +32,8 @@ export function nextScheduleState(
   }
   const { expression, timezone } = readService(service.spec).schedule ?? schedule;
   const isSame = expression === schedule.expression && timezone === schedule.timezone;
-  return isSame ? before : { ...before, ...from(nowMs) };
+  const next = isSame ? before : { ...before, ...from(nowMs) };
+  return isStopped(spec) === isStopped(service.spec) ? next : suspend(next, isStopped(spec), nowMs);
 }
 
 function presentRun(view: StateView, service: Service): readonly ScheduledRun[] {

@@ -5,6 +5,7 @@ import type { StateView } from "../state/view.ts";
 import { dependenciesOf, type StartCondition } from "./options/start-order.ts";
 import { readService, type ServiceSettings } from "./read-service.ts";
 import { sameTasks } from "./spec-equality.ts";
+import { isStopped } from "./stopping.ts";
 
 /** The full names that the name in a label can stand for. The first one has priority. */
 export function fullNames({ Labels: labels }: ServiceSpec, name: string): readonly string[] {
@@ -131,9 +132,9 @@ export function nextStartWait(
   spec: ServiceSpec,
   { nowMs, runsAsJob }: { readonly nowMs: number; readonly runsAsJob: boolean },
 ): StartWait | null {
-  if (readService(spec).startsAfter.length === 0) return null;
+  if (readService(spec).startsAfter.length === 0 || isStopped(spec)) return null;
   const since = { sinceMs: nowMs, reason: "" };
-  if (service === null) return { ...since, runs: 0 };
+  if (service === null || isStopped(service.spec)) return { ...since, runs: 0 };
   const before = service.startWait ?? null;
   if (before !== null) return { ...since, runs: before.runs };
   if (sameTasks(service.spec, spec)) return null;

@@ -2,6 +2,7 @@ import type { Dependency } from "../../model/service/options/start-order.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import { findDependency, fullNames, neverMeets } from "../../model/service/start-order.ts";
+import { isStopped } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -67,7 +68,9 @@ function reasonToWait(
 
 /** Whether the service needs no task now. */
 function isIdle(service: Service): boolean {
-  return readService(service.spec).replicas === 0 || isScheduled(service);
+  return (
+    readService(service.spec).replicas === 0 || isScheduled(service) || isStopped(service.spec)
+  );
 }
 
 function meets(

@@ -2,7 +2,13 @@ import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
 import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import {
+  asReleased,
+  isStopped,
+  sameVersion,
+  withStateOf,
+} from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { Release, ReleaseFields } from "../../../model/state/release-rows.ts";
@@ -65,7 +71,9 @@ export function changesBetween(
   const [old, now] = [byName(before), byName(after)];
   return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap(name => {
     const [a, b] = [old.get(name), now.get(name)];
-    return a !== undefined && b !== undefined && sameService(a, b) ? [] : changeLine(stack, a, b);
+    return a !== undefined && b !== undefined && sameVersion(a, b)
+      ? []
+      : changeLine(stack, a && b ? withStateOf(a, b) : a, b);
   });
 }
 
@@ -104,7 +112,10 @@ type NewRelease = Omit<ReleaseFields, "id" | "stack" | "number">;
 function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
   return specs.flatMap(spec => {
     const service = view.serviceByName(spec.Name);
-    const isSame = service !== undefined && sameTasks(service.spec, spec);
+    const isSame =
+      service !== undefined &&
+      !isStopped(service.spec) &&
+      sameTasks(service.spec, withStateOf(spec, service.spec));
     const progress = isSame ? releaseProgressOf(view, service, nowMs) : null;
     return progress?.state === "ready" ? [] : { name: spec.Name, progress };
   });
@@ -116,12 +127,12 @@ function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
  */
 function foundRelease(moment: Moment, stack: string, doubted: readonly string[]) {
   const outside = outsideChanges(moment.view, stack);
-  const services = servicesOfStack(moment.view, stack).map(({ spec }) => spec);
+  const services = servicesOfStack(moment.view, stack).map(({ spec }) => asReleased(spec));
   if (outside === null || services.length === 0) return null;
   const releases = releasesOf(moment.view, stack);
   const before = currentOf(releases)?.services ?? [];
   const judged = services.filter(
-    spec => doubted.includes(spec.Name) || !before.some(old => sameService(old, spec)),
+    spec => doubted.includes(spec.Name) || !before.some(old => sameVersion(old, spec)),
   );
   // A completed update has seen its tasks work, even if one restarts just now.
   const unproven = unprovenOf(moment, judged).filter(
@@ -177,10 +188,11 @@ export function appendRelease(
     .map(({ name }) => name);
   // `stack deploy` has made its changes already, so they cannot be told from those of others.
   const found = added.origin === "stack deploy" ? null : foundRelease(moment, stack, inherited);
-  const watched = [...new Set([...added.watched, ...inherited])];
+  const idle = byName(added.services.filter(isStopped));
+  const watched = [...new Set([...added.watched, ...inherited])].filter(name => !idle.has(name));
   // A change from outside that does not work is not part of a release that leaves its service alone.
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);
-  const services = added.services.map(spec => unadopted.get(spec.Name) ?? spec);
+  const services = added.services.map(spec => unadopted.get(spec.Name) ?? asReleased(spec));
   const release: NewRelease = { ...added, services, watched, state: "deploying" };
   const rows = (found ? [found.release, release] : [release]).map((fields, i): ReleaseFields => {
     const number = (last?.number ?? 0) + i + 1;

@@ -1,6 +1,7 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { Change, RowEvent } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import {
@@ -113,7 +114,7 @@ function resultsOf(
   const { services, watched } = release;
   return services.flatMap(spec => {
     const service = watched.includes(spec.Name) ? view.serviceByName(spec.Name) : undefined;
-    if (service === undefined) return [];
+    if (service === undefined || isStopped(service.spec)) return [];
     const isSame = (one: NamedSpec): boolean => sameTasks(service.spec, one);
     if (isSame(spec) || specsToRestore(view, { ...release, services: [spec] }).some(isSame))
       return { ...releaseProgressOf(view, service, nowMs), service };

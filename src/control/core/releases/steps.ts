@@ -5,6 +5,7 @@ import { withNewestAuth, withObjectIds } from "../../../model/service/edit-spec.
 import { readService } from "../../../model/service/read-service.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
+import { withStateOf } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
@@ -82,7 +83,7 @@ export function specsToRestore(
       return row === undefined || stackOf(row.spec.Labels) === stack ? id : row.id;
     });
     const own = present.filter(one => one.Name === spec.Name);
-    return withNewestAuth(newest, own.length > 0 ? own : present);
+    return withNewestAuth(own.reduce(withStateOf, newest), own.length > 0 ? own : present);
   });
 }
 

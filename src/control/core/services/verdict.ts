@@ -5,6 +5,7 @@ import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { replicasOf } from "../../../model/service/replicas.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isServing, isSilent } from "../../../model/state/serving.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
@@ -145,6 +146,7 @@ function shortSinceMs({ view, service }: ServiceDraft, lacking: readonly Task[])
 /** `replicas`: the tasks of the present spec in each slot. */
 function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Outcome {
   const { view, service, nowMs } = draft;
+  if (isStopped(service.spec)) return { state: "ready", reason: "stopped" };
   if (isScheduled(service)) return { state: "ready", reason: "runs on a schedule" };
   const tasks = replicas.flat();
   const present = new Set(tasks);

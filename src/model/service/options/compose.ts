@@ -17,6 +17,12 @@ export const COMPOSE_LABEL = "swarmd.compose";
 /** Remembers the VOLUME paths of the image, so that an unchanged image need not be read again. */
 export const IMAGE_VOLUMES_LABEL = "swarmd.compose.volumes";
 
+/** Marks a service that `swarmd compose stop` has stopped, and remembers its replicas. */
+export const STOPPED_LABEL = "swarmd.compose.stopped";
+
+/** The image that `swarmd compose pull` has found for the next deployment. */
+export const PULLED_LABEL = "swarmd.compose.pulled";
+
 /** An earlier release would stop unhealthy containers, and forget the files of projects. */
 export const COMPOSE_FEATURE = "compose projects";
 
@@ -55,6 +61,18 @@ export const COMPOSE: ServiceOption<boolean> = {
       effect: "The volumes that the image declares. Set by swarmd compose.",
       accepts: () => true,
     },
+    {
+      key: STOPPED_LABEL,
+      allowed: "a number",
+      effect: "The replicas that a stopped service gets back. Set by swarmd compose stop.",
+      accepts: value => /^\d{1,9}$/.test(value),
+    },
+    {
+      key: PULLED_LABEL,
+      allowed: "an image with its digest",
+      effect: "The image that the next swarmd compose up deploys. Set by swarmd compose pull.",
+      accepts: value => value.includes("@"),
+    },
   ],
   read: labels => labels[COMPOSE_LABEL] === "true",
   refuse: checkProjectFiles,
@@ -64,6 +82,14 @@ export const COMPOSE: ServiceOption<boolean> = {
     {
       name: COMPOSE_FEATURE,
       isIn: change => fieldsFor("services", change)?.spec?.Labels?.[COMPOSE_LABEL] !== undefined,
+    },
+    {
+      // An earlier release would refuse each update of such a service, and start it in a rollback.
+      name: "compose stop and pull",
+      isIn: change => {
+        const labels = fieldsFor("services", change)?.spec?.Labels ?? {};
+        return STOPPED_LABEL in labels || PULLED_LABEL in labels;
+      },
     },
   ],
 };

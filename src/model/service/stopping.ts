@@ -1,0 +1,62 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import {
+  withConstraint,
+  withForceUpdateOf,
+  withLabel,
+  withoutConstraint,
+  withReplicas,
+} from "./edit-spec.ts";
+import { PULLED_LABEL, STOPPED_LABEL } from "./options/compose.ts";
+import { readService } from "./read-service.ts";
+import { sameService } from "./spec-equality.ts";
+
+/**
+ * What `swarmd compose stop`, `restart` and `pull` leave in a spec. It is the state of a service and not
+ * a version of it, so releases neither record nor undo it.
+ */
+
+/** A global service has no number of replicas to take away. No node has this id. */
+const NOWHERE = "node.id==stopped";
+
+/** A service that somebody has scaled up since then runs, whatever its label says. */
+export function isStopped(spec: ServiceSpec): boolean {
+  if (spec.Labels?.[STOPPED_LABEL] === undefined) return false;
+  const { mode, replicas } = readService(spec);
+  return mode !== "replicated" || replicas === 0;
+}
+
+/** Not for a job without a schedule, which ends by itself. */
+export function stopped<S extends ServiceSpec>(spec: S): S {
+  if (isStopped(spec)) return spec;
+  const { mode, replicas } = readService(spec);
+  const marked = withLabel(spec, STOPPED_LABEL, String(mode === "replicated" ? replicas : 0));
+  if (mode === "replicated") return withReplicas(marked, 0);
+  return mode === "global" ? withConstraint(marked, NOWHERE) : marked;
+}
+
+export function started<S extends ServiceSpec>(spec: S): S {
+  const replicas = spec.Labels?.[STOPPED_LABEL];
+  if (replicas === undefined) return spec;
+  const unmarked = withoutConstraint(withLabel(spec, STOPPED_LABEL, undefined), NOWHERE);
+  const isEmpty = isStopped(spec) && readService(spec).mode === "replicated";
+  return isEmpty ? withReplicas(unmarked, Number(replicas)) : unmarked;
+}
+
+/** The spec as a release keeps it. */
+export function asReleased<S extends ServiceSpec>(spec: S): S {
+  const isPulled = spec.Labels?.[PULLED_LABEL] !== undefined;
+  return started(isPulled ? withLabel(spec, PULLED_LABEL, undefined) : spec);
+}
+
+export function sameVersion(a: ServiceSpec, b: ServiceSpec): boolean {
+  return sameService(withForceUpdateOf(asReleased(a), b), asReleased(b));
+}
+
+/** The spec of a release in the state of the present service, so that it neither starts nor restarts it. */
+export function withStateOf<S extends ServiceSpec>(spec: S, present: ServiceSpec): S {
+  const restartsOf = (one: ServiceSpec): number => one.TaskTemplate?.ForceUpdate ?? 0;
+  const pulled = present.Labels?.[PULLED_LABEL];
+  const counted = restartsOf(present) > restartsOf(spec) ? withForceUpdateOf(spec, present) : spec;
+  const marked = pulled === undefined ? counted : withLabel(counted, PULLED_LABEL, pulled);
+  return isStopped(present) ? stopped(marked) : marked;
+}

@@ -1,0 +1,127 @@
+import t from "tap";
+import { serviceProblems } from "../../../src/control/core/problems/services.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
+import {
+  authOf,
+  restarted,
+  withLabel,
+  withReplicas,
+} from "../../../src/model/service/edit-spec.ts";
+import { PULLED_LABEL } from "../../../src/model/service/options/compose.ts";
+import { RUN_LABEL } from "../../../src/model/service/options/one-off.ts";
+import { sameService } from "../../../src/model/service/spec-equality.ts";
+import { isStopped, started, stopped } from "../../../src/model/service/stopping.ts";
+import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
+
+const shop = (version: string) => ({
+  db: { image: "db:1" },
+  web: { image: `web:${version}`, after: "db" },
+  worker: { image: `worker:${version}` },
+});
+
+async function deployed(...versions: string[]): Promise<ProjectCluster> {
+  const cluster = new ProjectCluster();
+  for (const version of versions) {
+    await cluster.up(shop(version));
+    cluster.pass();
+  }
+  return cluster;
+}
+
+function serviceOf(cluster: ProjectCluster, name: string) {
+  const service = cluster.store.view.serviceByName(`shop_${name}`);
+  if (service === undefined) throw new Error(`no service ${name}`);
+  return service;
+}
+
+async function edit(cluster: ProjectCluster, name: string, change: (spec: NamedSpec) => NamedSpec) {
+  const { id: ref, version, spec } = serviceOf(cluster, name);
+  const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
+  await cluster.call("service.update", { ref, version, spec: change(spec), ...rest });
+}
+
+t.test("a service starts as it was before it stopped", async t => {
+  const three = withReplicas(projectSpec("web"), 3);
+  for (const spec of [three, { ...three, Mode: { Global: {} } }]) {
+    t.ok(isStopped(stopped(spec)));
+    t.ok(sameService(started(stopped(stopped(spec))), spec));
+  }
+  const scaled = withReplicas(stopped(three), 2);
+  t.notOk(isStopped(scaled), "unless somebody has scaled it");
+  t.ok(sameService(started(scaled), withReplicas(three, 2)));
+});
+
+t.test("restart, stop and pull use up no release, and a rollback does not undo them", async t => {
+  const cluster = await deployed("1", "2");
+  await edit(cluster, "db", restarted);
+  await edit(cluster, "worker", stopped);
+  await edit(cluster, "web", spec => withLabel(spec, PULLED_LABEL, "web:2@sha256:1"));
+  t.equal((await cluster.pass().history()).length, 2);
+  const before = cluster.started.length;
+  t.match(await cluster.rollBack(), { release: 3, returnsTo: 1 });
+  t.same(cluster.pass().started.slice(before), ["web:1"]);
+  t.match((await cluster.history()).slice(2), { length: 1, 0: /^3 rollback, deployed/ });
+  await edit(cluster, "worker", started);
+  t.same(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:1"]);
+  t.equal((await cluster.history()).length, 3);
+});
+
+t.test("a stopped project is no problem, and up starts it in order", async t => {
+  const cluster = await deployed("1");
+  for (const name of ["web", "worker", "db"]) await edit(cluster, name, stopped);
+  cluster.pass(200).changeLeader();
+  t.same(cluster.pass().runs(), []);
+  t.same(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
+  t.same((await cluster.up(shop("1"))).changes, ["db: start", "web: start", "worker: start"]);
+  t.equal(cluster.pass().started.at(-1), "web:1");
+  t.equal(cluster.runs().length, 3);
+  t.equal((await cluster.history()).length, 1);
+});
+
+t.test(
+  "a failed release returns the services that it has started, and starts no other",
+  async t => {
+    const cluster = await deployed("1");
+    for (const name of ["web", "worker"]) await edit(cluster, name, stopped);
+    await cluster.pass().up({ web: shop("bad").web });
+    t.same(cluster.pass(60).runs(), ["db db:1", "web web:1"]);
+  },
+);
+
+t.test("a run without credentials gets those of the service with its image", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ web: { image: "web:1" } }, { RegistryAuth: { shop_web: "secret" } });
+  const labels = { [RUN_LABEL]: "started" };
+  await cluster.up({ same: { image: "web:1", isJob: true, labels } });
+  await cluster.up({ other: { image: "other:1", isJob: true, labels } });
+  t.same(
+    ["same", "other"].map(name => authOf(serviceOf(cluster, name).spec)),
+    ["secret", ""],
+  );
+});
+
+t.test("a stop does not prove a release", async t => {
+  const cluster = await deployed("1");
+  await cluster.up({ worker: shop("bad").worker });
+  await edit(cluster, "worker", stopped);
+  t.match((await cluster.pass().history()).at(-1), /^2 compose up, replaced/);
+});
+
+t.test("global services and schedules stop too", async t => {
+  const cluster = new ProjectCluster();
+  const Services = [
+    { ...projectSpec("agent"), Mode: { Global: {} } },
+    projectSpec("dump", { isJob: true, labels: { "swarmd.cron": "0 3 * * *" } }),
+  ];
+  await cluster.up({}, { Services });
+  const state = () => [
+    cluster.pass().runs().length,
+    serviceOf(cluster, "dump").schedule?.suspended,
+  ];
+  t.same(state(), [3, false]);
+  for (const name of ["agent", "dump"]) await edit(cluster, name, stopped);
+  t.same(state(), [0, true]);
+  t.same(serviceProblems(cluster.pass(200).store.view, cluster.clock.nowMs()), []);
+  await cluster.up({}, { Services });
+  t.same(state(), [3, false]);
+});
