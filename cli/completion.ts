@@ -2,6 +2,8 @@ import type { Argument, Command, Option } from "commander";
 import { STACK_LABEL } from "../src/model/state/stack-names.ts";
 import { isNamed } from "./argv.ts";
 import { type ApiClient, filtersQuery } from "./client.ts";
+import type { ProjectFlags } from "./compose/open.ts";
+import type { CliContext } from "./context.ts";
 import { taskName } from "./tasks.ts";
 import type { ApiNode, ApiService, ApiTask } from "./types.ts";
 
@@ -84,15 +86,62 @@ const NAMES: Readonly<Record<string, Names>> = {
   config: namesAt("/configs"),
 };
 
-type Expected = Argument | Option | null;
+/** The compose file's names come only for volumes that exist. */
+async function volumes(context: CliContext, withNode: boolean): Promise<readonly string[]> {
+  const { fileNamesOfVolumes } = await import("./compose/completion.ts");
+  const input = { query: { all: true, quick: true }, ...inTime() };
+  const all = await context.client().own("GET /swarmd/v1/volumes", input);
+  const ofFile = await fileNamesOfVolumes(context);
+  return all.flatMap(({ name, hostname }) =>
+    [name, ...ofFile.filter(([, full]) => full === name).map(([own]) => own)].map(one =>
+      withNode ? `${hostname}/${one}` : one,
+    ),
+  );
+}
+
+/** Null if the word stands for no names. */
+async function namesFor(
+  context: CliContext,
+  { command, project }: Position,
+  word: string,
+): Promise<readonly string[] | null> {
+  if (word === "volume" || word === "node/volume") return volumes(context, word !== "volume");
+  if (command.parent?.name() !== "compose" || !word.startsWith("service"))
+    return NAMES[word]?.(context.client()) ?? null;
+  const { serviceNames } = await import("./compose/completion.ts");
+  const names = await serviceNames(context, project, command.name(), inTime().signal);
+  return word === "service" ? names : names.map(name => `${name}=`);
+}
+
+interface Position {
+  readonly expected: Argument | Option | null;
+  readonly command: Command;
+  /** What the words say about a compose project. */
+  readonly project: ProjectFlags;
+}
+
+function projectOf(values: readonly (readonly [flag: string, value: string])[]): ProjectFlags {
+  const all = (flag: string): readonly string[] =>
+    values.filter(([one]) => one === flag).map(([, value]) => value);
+  const [name, directory] = [all("--project-name").at(-1), all("--project-directory").at(-1)];
+  return {
+    file: all("--file"),
+    envFile: all("--env-file"),
+    profile: all("--profile"),
+    ...(name !== undefined && { projectName: name }),
+    ...(directory !== undefined && { projectDirectory: directory }),
+  };
+}
 
 /** Finds out what the last of these words is: an argument, the value of a flag, or neither. */
-function expectedAt(program: Command, words: readonly string[]): Expected {
+function positionAt(program: Command, words: readonly string[]): Position {
   let command = program;
   let place = 0;
   let flag: Option | undefined;
+  const values: [flag: string, value: string][] = [];
   for (const word of words.slice(0, -1)) {
     if (flag !== undefined) {
+      if (command.name() === "compose") values.push([flag.long ?? "", word]);
       flag = undefined;
     } else if (word.startsWith("-")) {
       flag = command.options.find(({ long, short, required }) => {
@@ -104,10 +153,10 @@ function expectedAt(program: Command, words: readonly string[]): Expected {
       else command = next;
     }
   }
-  if (flag !== undefined) return flag;
   const { registeredArguments: all } = command;
   const last = all.at(-1);
-  return all[place] ?? (last?.variadic === true ? last : null);
+  const expected = flag ?? all[place] ?? (last?.variadic === true ? last : null);
+  return { expected, command, project: projectOf(values) };
 }
 
 /**
@@ -116,16 +165,17 @@ function expectedAt(program: Command, words: readonly string[]): Expected {
  */
 export async function candidates(
   program: Command,
-  client: ApiClient,
+  context: CliContext,
   words: readonly string[],
 ): Promise<readonly string[] | null> {
-  const expected = expectedAt(program, words);
+  const position = positionAt(program, words);
+  const { expected } = position;
   if (expected === null) return [];
   if (expected.argChoices !== undefined) return expected.argChoices;
   const isFlag = "long" in expected;
   const values = isFlag ? VALUES[expected.long ?? ""] : undefined;
   if (values !== undefined) return values;
   const word = isFlag ? (/<(.+)>/.exec(expected.flags)?.[1] ?? "") : expected.name();
-  const names = NAMES[word];
-  return names === undefined ? null : [...new Set(await names(client))].sort();
+  const names = await namesFor(context, position, word);
+  return names && [...new Set(names)].sort();
 }

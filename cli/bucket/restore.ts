@@ -96,7 +96,7 @@ export async function confirmAndRestoreAll(
       .client()
       .own("POST /swarmd/v1/bucket/recover", { query: { plan: true } });
     if (plan.removed.length > 0) {
-      context.out(`The entries of these lost nodes are removed: ${plan.removed.join(", ")}\n`);
+      context.out(`The entries of these lost nodes will be removed: ${plan.removed.join(", ")}\n`);
       await confirm(context, "Continue?");
     }
   }

@@ -28,7 +28,7 @@ export function addCompletionCommand(program: Command, context: CliContext): voi
       }
       const host = words.findIndex(word => word === "-H" || word === "--host");
       if (host >= 0) program.setOptionValue("host", words[host + 1]);
-      const names = await candidates(program, context.client(), words);
+      const names = await candidates(program, context, words);
       if (names === null) throw new ExitCode(1);
       for (const name of names) context.out(`${name}\n`);
     });

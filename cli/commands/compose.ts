@@ -1,35 +1,26 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { collect, passOn } from "../argv.ts";
 import type { ConfigFlags } from "../compose/config.ts";
+import type { ProjectExecFlags } from "../compose/containers.ts";
 import type { DownFlags } from "../compose/down.ts";
+import type { ProjectLogFlags } from "../compose/logs.ts";
 import type { ProjectFlags } from "../compose/open.ts";
 import type { RunFlags } from "../compose/run.ts";
-import type { ProjectExecFlags, ProjectLogFlags, PsFlags } from "../compose/services.ts";
+import type { PsFlags } from "../compose/services.ts";
 import type { UpFlags } from "../compose/up.ts";
 import type { CliContext } from "../context.ts";
-import { timeoutFlag } from "../follow.ts";
 import type { ListFlags } from "../format/list.ts";
 import { addRollbackFlags } from "../releases/flags.ts";
 import { interruptJobsFlag } from "../releases/job-wait.ts";
 import type { RollbackFlags } from "../releases/releases.ts";
+import { addDailyCommands } from "./compose-daily.ts";
+import { accepted, limitFlag, waitTimeoutFlag, withWaitTimeout } from "./compose-flags.ts";
 import { addFormatFlags } from "./shared.ts";
 
 /** Other commands need not wait until the reader of compose files is loaded. */
 const load = (): Promise<typeof import("../compose/commands.ts")> =>
   import("../compose/commands.ts");
-
-/** Scripts for docker compose have these flags, which ask for what swarmd does anyway. */
-function accepted(command: Command, ...flags: readonly string[]): Command {
-  for (const flag of flags) command.addOption(new Option(flag).hideHelp());
-  return command;
-}
-
-/** docker compose counts seconds, and 0 sets no limit. */
-function asDuration(seconds: string): string {
-  if (!/^\d{1,9}$/.test(seconds)) throw new InvalidArgumentError("Use a number of seconds.");
-  return Number(seconds) === 0 ? "" : `${seconds}s`;
-}
 
 /** The flags that `exec` and `run` share. */
 function inContainer(command: Command): Command {
@@ -58,6 +49,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .argument("[service...]")
     .option("-d, --detach", "do not wait until the services are ready")
     .option("--dry-run", "build, check and show the plan, but change nothing")
+    .option("--force-recreate", "also replace the containers of services that have not changed")
     .addOption(interruptJobsFlag())
     .option("--no-build", "keep the images that the services have")
     .option("--no-deps", "do not deploy the services on which the named ones depend")
@@ -70,22 +62,27 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     )
     .option("-q, --quiet", "suppress the output of builds and the progress")
     .option("--remove-orphans", "remove services that are not in the file")
+    .option(
+      "--scale <service=replicas>",
+      "use this number instead of the file's, repeatable",
+      collect,
+      [],
+    )
     .option("--take-over", "do not ask if another command has made the stack")
-    .addOption(timeoutFlag())
+    .addOption(limitFlag())
     .option("--wait", "wait until the services are ready, also with -d")
-    .option("--wait-timeout <seconds>", "like --timeout; 0 sets no limit", asDuration)
+    .addOption(waitTimeoutFlag())
     .option("-y, --yes", "do not ask before a port of a database becomes public")
-    .action(async (services: string[], flags: UpFlags & { readonly waitTimeout?: string }) => {
-      const timeout = flags.timeout ?? (flags.waitTimeout || undefined);
-      await (await load()).up(context, project(), services, { ...flags, timeout });
-    });
+    .action(async (services: string[], flags: UpFlags) =>
+      (await load()).up(context, project(), services, withWaitTimeout(flags)),
+    );
   // Hosts remove the images that nothing needs.
   accepted(group.command("down"), "--remove-orphans", "--rmi <type>")
     .description("Remove the services, networks, secrets and configs of the project")
     .argument("[service...]", "remove only these services")
     .option("-v, --volumes", "also remove its named and anonymous volumes, with all their data")
     .addOption(interruptJobsFlag())
-    .addOption(timeoutFlag())
+    .addOption(limitFlag())
     .action(async (services: string[], flags: DownFlags) =>
       (await load()).down(context, project(), services, flags),
     );
@@ -107,6 +104,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--since <time>", "show logs since timestamp or relative (e.g. 42m)")
     .option("-n, --tail <n>", "number of lines to show from the end of the logs", "all")
     .option("-t, --timestamps", "show timestamps")
+    .option("--until <time>", "show logs before timestamp or relative (e.g. 42m)")
     .action(async (services: string[], flags: ProjectLogFlags) =>
       (await load()).logs(context, project(), services, flags),
     );
@@ -131,6 +129,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .action(async (service: string, command: string[], flags: RunFlags) =>
       (await load()).run(context, project(), { service, command }, flags),
     );
+  addDailyCommands(group, context);
   addFormatFlags(group.command("history"))
     .description("List the last releases of the project: who deployed which commit")
     .action(async (flags: ListFlags) => {

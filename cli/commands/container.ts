@@ -58,6 +58,6 @@ export function addContainerCommands(program: Command, context: CliContext): voi
     .option("--format <template>", "'table', 'json' or a Go template")
     .option("--json", "one JSON object per line")
     .action((service: string | undefined, flags: StatsFlags) =>
-      printStats(context, service, flags),
+      printStats(context, service === undefined ? [] : [service], flags),
     );
 }

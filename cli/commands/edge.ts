@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { Argument, type Command } from "commander";
 import { errorMessage } from "../../src/base/errors.ts";
-import type { EdgeView, SiteView } from "../../src/model/answers/edge-view.ts";
+import { type EdgeView, type SiteView, siteUrl } from "../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
 import { errorShare, TRAFFIC_MINUTES } from "../../src/model/node/edge-traffic.ts";
 import { NO_FRONT } from "../../src/model/state/edge.ts";
@@ -30,9 +30,9 @@ function problemText({ isInMaintenance, problem }: SiteView): string {
   return [isInMaintenance ? "in maintenance" : "", problem].filter(text => text !== "").join("; ");
 }
 
-function columns(nowMs: number): readonly Column<SiteView>[] {
+function columns(nowMs: number, { front }: EdgeView): readonly Column<SiteView>[] {
   return [
-    { name: "Host", title: "HOST", of: site => `https://${site.host}${site.path}` },
+    { name: "Host", title: "HOST", of: site => siteUrl(site, front) },
     { name: "Service", title: "SERVICE", of: destinationText },
     { name: "Tasks", title: "TASKS", of: site => `${site.running}/${site.wanted}` },
     { name: "Certificate", title: "CERTIFICATE", of: site => certificateText(nowMs, site) },
@@ -56,7 +56,7 @@ async function list(context: CliContext, flags: FilterFlags): Promise<void> {
     host: site => site.host,
     service: site => site.service,
   });
-  printList(context, shown, columns(context.nowMs()), flags, site => site.host);
+  printList(context, shown, columns(context.nowMs(), view), flags, site => site.host);
   if (!view.isOn && view.sites.length === 0) context.warn("The edge is off: run swarmd edge on");
   for (const { host, path, warning } of shown) {
     if (warning !== undefined) context.warn(`${host}${path}: ${warning}`);
@@ -116,6 +116,8 @@ async function start(context: CliContext, flags: StartFlags): Promise<void> {
   }
   if (view.warning) context.warn(`No certificates can be ordered yet: ${view.warning}`);
   printProblems(context, view);
+  if (hosts.length === 0 && view.nodes.length > 0)
+    throw new CliError("no host serves the names yet. The edge stays on, and starts when one can");
 }
 
 /** The key comes from a file, because other users of the machine can read arguments. */

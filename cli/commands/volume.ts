@@ -14,6 +14,7 @@ import { exportVolume, importVolume } from "../volume/archives.ts";
 import { liftGates } from "../volume/gates.ts";
 import { matches, noSuchVolume, onlyOne, placeIn, refOf, type Volume } from "../volume/lookup.ts";
 import { type MoveFlags, moveVolume, progressText, useVolume } from "../volume/moves.ts";
+import { acceptFileNames } from "./volume-names.ts";
 
 const AT_HELP = "the last backup until then, such as 14:00, '2026-03-01 14:00' or 2h";
 
@@ -161,6 +162,7 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
   const volume = program
     .command("volume")
     .description("Find, move, back up and restore the volumes of services");
+  acceptFileNames(volume, context);
   volume
     .command("ls")
     .alias("list")

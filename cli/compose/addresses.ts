@@ -1,4 +1,4 @@
-import type { SiteView } from "../../src/model/answers/edge-view.ts";
+import { type EdgeView, siteUrl } from "../../src/model/answers/edge-view.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
@@ -20,12 +20,13 @@ export async function printAddresses(
   const filters = ofStack(stack);
   const services = await context.client().get<ApiService[]>("/services", { filters });
   const hasSites = services.some(({ Spec }) => readService(Spec).hostRoutes.length > 0);
-  const sites = hasSites ? await listeningSites(context, services, timeout) : [];
+  const edge = hasSites ? await listeningSites(context, services, timeout) : null;
   const lines = services.flatMap(({ ID, Spec, Endpoint }) => {
-    const own = sites.filter(({ serviceId }) => serviceId === ID);
-    const urls = own.map(({ host, path, problem, isInMaintenance }) => {
+    const own = (edge?.sites ?? []).filter(({ serviceId }) => serviceId === ID);
+    const urls = own.map(site => {
+      const { problem, isInMaintenance } = site;
       const note = problem || (isInMaintenance ? "in maintenance" : "");
-      return `https://${host}${path}${note && ` (${note})`}`;
+      return `${siteUrl(site, edge?.front)}${note && ` (${note})`}`;
     });
     const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
     return places.map(place => `  ${unscoped(stack, Spec.Name)}: ${place}\n`);
@@ -37,18 +38,18 @@ function listeningSites(
   context: CliContext,
   services: readonly ApiService[],
   timeout: string,
-): Promise<readonly SiteView[]> {
+): Promise<EdgeView> {
   const ids = new Set(services.map(({ ID }) => ID));
   const afterwards =
     "The release is deployed. If the port is wrong, correct swarmd.host, or run: swarmd compose rollback";
   return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
-    const { sites } = await context.client().own("GET /swarmd/v1/edge");
-    for (const { host, path, service, serviceId, target, otherPorts } of sites) {
+    const edge = await context.client().own("GET /swarmd/v1/edge");
+    for (const { host, path, service, serviceId, target, otherPorts } of edge.sites) {
       if (otherPorts === undefined || !ids.has(serviceId)) continue;
       return new Pending(
         `${host}${path} goes to port ${target}, but ${service} listens on ${otherPorts.join(", ")}`,
       );
     }
-    return sites;
+    return edge;
   });
 }

@@ -16,6 +16,8 @@ import type { Build } from "./core/sources.ts";
 const BUILDS_AT_ONCE = 2;
 /** The part of a quiet build's output that is shown after a failure. */
 const LAST_LINES = 30;
+/** BuildKit or the classic builder runs a command or downloads a layer, which may take long. */
+const AT_WORK = /^#\d+ (?:\d+\.\d+ |sha256:\w+ .* \/ )|^ ---> Running in |: Pulling from /;
 const TAG_BYTES = 6;
 const ON_THE_MANAGER =
   "No Docker Engine of this machine answers, so the manager builds. That needs the role admin.";
@@ -35,6 +37,7 @@ export interface BuildOrder {
 export interface BuildsOptions {
   readonly directory: string;
   readonly quiet: boolean;
+  readonly showsCachedBuilds?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -109,7 +112,7 @@ export class Builds {
   }
 
   async #run(order: BuildOrder, args: readonly string[], builder: DockerEngine): Promise<void> {
-    const { directory: cwd, quiet, signal } = this.#options;
+    const { directory: cwd, quiet, showsCachedBuilds = false, signal } = this.#options;
     signal.throwIfAborted();
     const env = {
       // Attestations take time, and make each build a new image in containerd's store.
@@ -122,12 +125,16 @@ export class Builds {
     };
     const docker = spawn("docker", args, { cwd, env, signal });
     const last: string[] = [];
+    let isShown = !quiet && showsCachedBuilds;
+    if (!quiet) this.#context.warn(`Building ${order.title}`);
     for (const input of [docker.stdout, docker.stderr]) {
       createInterface({ input }).on("line", (text: string) => {
         const line = stripVTControlCharacters(text);
         if (line.trim() === "") return;
-        if (!quiet) this.#context.warn(`${order.title} | ${line}`);
-        else if (last.push(line) > LAST_LINES) last.shift();
+        if (last.push(line) > LAST_LINES) last.shift();
+        isShown ||= !quiet && AT_WORK.test(line);
+        if (isShown)
+          for (const one of last.splice(0)) this.#context.warn(`${order.title} | ${one}`);
       });
     }
     // The exit code tells why docker has not read its input.

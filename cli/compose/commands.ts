@@ -1,7 +1,11 @@
 export { printHistory, rollBack } from "../releases/releases.ts";
 export { config } from "./config.ts";
+export { cp, exec, stats, top } from "./containers.ts";
 export { down } from "./down.ts";
+export { build, pull } from "./images.ts";
+export { restart, scale, start, stop } from "./lifecycle.ts";
+export { logs } from "./logs.ts";
 export { projectName } from "./open.ts";
 export { run } from "./run.ts";
-export { exec, logs, ps } from "./services.ts";
+export { ps } from "./services.ts";
 export { up } from "./up.ts";

@@ -11,7 +11,7 @@ import { removeAll, untilGone } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
 import { isAnonymousVolume } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
-import { deployedSpecs, openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
+import { openDeployed, openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
 
 export interface DownFlags extends JobWaitFlags {
   readonly volumes?: boolean;
@@ -86,10 +86,10 @@ async function removeServices(
     throw new CliError(`--volumes is for the whole project. ${remedy}`, EXIT_USAGE);
   }
   const client = context.client();
-  const stack = await projectName(context, flags);
+  const { stack, chosen } = await openDeployed(context, flags, names);
   await waitForJobs(context, stack, options);
   const ids: string[] = [];
-  for (const { Name } of new Set(await deployedSpecs(context, stack, names))) {
+  for (const { Name } of chosen) {
     const { ID } = await client.get<ApiService>(`/services/${Name}`);
     context.out(`Removing service ${Name}\n`);
     await client.call("DELETE", `/services/${ID}`);

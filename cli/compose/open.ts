@@ -1,5 +1,5 @@
 import type { StackStatus } from "../../src/model/answers/stack-views.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { scoped, unscoped } from "../../src/model/state/stack-names.ts";
 import { ApiError } from "../client.ts";
@@ -45,30 +45,41 @@ export async function statusOf(context: CliContext, name: string): Promise<Stack
 }
 
 /** A name that services cannot have, such as `wazuh.manager`, is one of their aliases. */
-export function specNamed(
+export function specNamed<S extends ServiceSpec>(
   stack: string,
-  specs: readonly ServiceSpec[],
+  specs: readonly S[],
   name: string,
-): ServiceSpec | undefined {
+): S | undefined {
   return (
     specs.find(({ Name }) => Name === scoped(stack, name)) ??
     specs.find(spec => readService(spec).networks.some(({ Aliases }) => Aliases.includes(name)))
   );
 }
 
-/** The deployed services with these names in the file. Without names, all of them. */
-export async function deployedSpecs(
+/** The deployed services of a project. */
+export interface Deployed {
+  readonly stack: string;
+  readonly all: readonly NamedSpec[];
+  /** Those that the user has named, in that order. Without names, all of them. */
+  readonly chosen: readonly NamedSpec[];
+  readonly isNamed: boolean;
+}
+
+/** `names` are those of the file. */
+export async function openDeployed(
   context: CliContext,
-  stack: string,
+  flags: ProjectFlags,
   names: readonly string[],
-): Promise<readonly ServiceSpec[]> {
-  const { specs } = await statusOf(context, stack);
-  if (specs.length === 0) throw new CliError(`project ${stack} is not deployed: swarmd compose up`);
-  if (names.length === 0) return specs;
-  return names.map(name => {
-    const spec = specNamed(stack, specs, name);
+): Promise<Deployed> {
+  const stack = await projectName(context, flags);
+  const { specs: all } = await statusOf(context, stack);
+  if (all.length === 0) throw new CliError(`project ${stack} is not deployed: swarmd compose up`);
+  const named = names.map(name => {
+    const spec = specNamed(stack, all, name);
     if (spec !== undefined) return spec;
-    const known = specs.map(({ Name = "" }) => unscoped(stack, Name)).join(", ");
+    const known = all.map(({ Name }) => unscoped(stack, Name)).join(", ");
     throw new CliError(`no such service: ${name}. ${stack} has ${known}`);
   });
+  const isNamed = names.length > 0;
+  return { stack, all, chosen: isNamed ? [...new Set(named)] : all, isNamed };
 }

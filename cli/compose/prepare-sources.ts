@@ -20,6 +20,7 @@ import type { ApiNode } from "../types.ts";
 import { Builds } from "./builds.ts";
 import { architectureOf, byFrequency } from "./core/architectures.ts";
 import { repositoryName, uniqueName } from "./core/names.ts";
+import { KEEPS_IMAGE } from "./core/plan-text.ts";
 import type {
   Build,
   FileSource,
@@ -33,12 +34,16 @@ import { type FilesImage, packFiles } from "./files-image.ts";
 import { sendImage, type UsedImage } from "./send-image.ts";
 
 const SENDS_AT_ONCE = 3;
+const WITHOUT_PULL = "To continue without a newer image: swarmd compose up --pull missing";
+const ONE_BY_ONE = "They run different images of this name: deploy each alone, with --no-deps";
 
 /** The image that a service runs now. */
 export interface HeldImage {
   /** The name of the source from which it was deployed. */
   readonly name: string;
   readonly ready: ReadyImage;
+  /** What `swarmd compose pull` has found since, with its digest. */
+  readonly pulled?: string | undefined;
 }
 
 export interface PrepareOptions {
@@ -53,7 +58,10 @@ export interface PrepareOptions {
   readonly authOf: (image: string) => Promise<string | null> | string | null;
   /** Shows the output of a build only if it fails. */
   readonly quiet: boolean;
+  /** Also shows the output of a build that has only taken steps from the cache. */
+  readonly showsCachedBuilds?: boolean;
   readonly noBuild: boolean;
+  readonly keepsImages?: boolean;
   /** What the files change in their volume, for the plan. */
   readonly changesOf?: (fills: VolumeFill, files: FilesImage) => Promise<readonly string[]>;
 }
@@ -117,6 +125,8 @@ interface Resolution {
   /** Why no registry gives the image. */
   readonly reason: string;
   readonly inUse: UsedImage | undefined;
+  /** When the manager's image was built. NaN if that is not known. */
+  readonly createdMs: number;
 }
 
 class Preparation {
@@ -210,20 +220,60 @@ class Preparation {
   }
 
   async #lookUp(source: ImageSource): Promise<Prepared> {
-    const { name, pull } = source;
-    if (pull === "never")
+    const { name } = source;
+    if (source.pull === "never")
       return { source: name, ready: { image: name, platforms: [], volumes: [] }, lines: [] };
-    const held = pull === "missing" ? this.#heldOf(source) : null;
-    if (held?.image.includes("@") && !isClusterImage(held.image))
-      return { source: name, ready: held, lines: [] };
-    const { ready, reason } = await this.#resolve(name, await this.#options.authOf(name));
+    const held = this.#heldOf(source);
+    const isSent = held !== null && isClusterImage(held.image);
+    const isPinned = held !== null && !isSent && held.image.includes("@");
+    const { keepsImages = false, authOf } = this.#options;
+    // After a deployment of some of the services, only the registry knows which image is the newer one.
+    const isSplit = isPinned && this.#imagesOf(source).size > 1;
+    const pull = isSplit ? "always" : source.pull;
+    const pulled = pull === "missing" ? this.#pulledOf(source) : undefined;
+    const staysAsItIs = keepsImages || (isPinned && pull === "missing" && pulled === undefined);
+    if ((isPinned || isSent) && staysAsItIs) return { source: name, ready: held, lines: [] };
+    const { ready, reason } = await this.#resolve(pulled ?? name, await authOf(name));
     if (ready !== null && !isClusterImage(ready.image)) return this.#fromRegistry(source, ready);
+    // A copy on this machine or on the manager may be of any age.
+    if (isPinned && pull === "missing")
+      return this.#described(
+        source,
+        held,
+        `${KEEPS_IMAGE}, as ${name} cannot be pulled: ${reason}`,
+      );
+    if (pull === "always" && !isSent) {
+      throw new CliError(
+        `cannot pull ${name} for ${this.#shown(source)}: ${reason}\n` +
+          `No service was changed. ${isSplit ? ONE_BY_ONE : WITHOUT_PULL}`,
+      );
+    }
+    return this.#withoutRegistry(source, { ready, reason }, isSent ? held : null);
+  }
+
+  /** `sent` is the image that the services have got from somebody's Docker. */
+  async #withoutRegistry(
+    source: ImageSource,
+    { ready, reason }: Pick<Resolution, "ready" | "reason">,
+    sent: ReadyImage | null,
+  ): Promise<Prepared> {
+    const { name } = source;
     const local = await this.#docker.image(name);
     const isUsable = typeof local !== "string" && this.#runsOnHosts(local.found);
-    if (isUsable)
-      return this.#fromDocker(source, local, `${name} of this machine, as no registry gives it`);
-    if (ready !== null)
-      return this.#described(source, ready, `${name} of the manager, as no registry gives it`);
+    const running = sent && (await this.#resolve(sent.image));
+    const origin = (place: string): string =>
+      `${name} of ${place}, as no registry gives it (${reason})`;
+    if (running?.ready) {
+      const isOlder = (ms: number): boolean => ms < running.createdMs;
+      if (isUsable && isOlder(Date.parse(local.found.Created ?? ""))) {
+        const text = `${KEEPS_IMAGE}, as ${name} of this machine is older`;
+        return this.#described(source, running.ready, text);
+      }
+      if (!isUsable && (ready === null || isOlder((await this.#resolve(ready.image)).createdMs)))
+        return this.#described(source, running.ready, `${name} of the cluster, unchanged`);
+    }
+    if (isUsable) return this.#fromDocker(source, local, origin("this machine"));
+    if (ready !== null) return this.#described(source, ready, origin("the manager"));
     const here =
       typeof local === "string"
         ? "does not have it"
@@ -313,6 +363,19 @@ class Preparation {
     return all.find(held => held?.name === name)?.ready ?? null;
   }
 
+  /** The images that the services have or are to get. */
+  #imagesOf({ name, services }: ImageSource): ReadonlySet<string> {
+    const all = services.map(service => this.#options.held.get(service));
+    return new Set(
+      all.flatMap(held => (held?.name === name ? (held.pulled ?? held.ready.image) : [])),
+    );
+  }
+
+  #pulledOf({ name, services }: ImageSource): string | undefined {
+    const all = services.map(service => this.#options.held.get(service));
+    return all.find(held => held?.name === name && held.pulled !== undefined)?.pulled;
+  }
+
   async #resolve(Image: string, auth: string | null = null): Promise<Resolution> {
     const input = { body: { Image }, headers: authHeader(auth), signal: this.#signal };
     const { Found, Reason, InUse } = await this.#context
@@ -323,7 +386,7 @@ class Preparation {
       platforms: Found.Platforms,
       volumes: Found.Volumes,
     };
-    return { ready, reason: Reason, inUse: InUse };
+    return { ready, reason: Reason, inUse: InUse, createdMs: Date.parse(Found?.Created ?? "") };
   }
 }
 

@@ -2,7 +2,7 @@ import { remembered } from "../../src/base/lookups.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
-import { IMAGE_VOLUMES_LABEL } from "../../src/model/service/options/compose.ts";
+import { IMAGE_VOLUMES_LABEL, PULLED_LABEL } from "../../src/model/service/options/compose.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { repositoryOf } from "../../src/model/text/reference.ts";
 import { SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
@@ -26,6 +26,8 @@ export interface PrepareFlags {
   readonly quiet?: boolean | undefined;
   /** The volumes of deployed services keep the files that they have. */
   readonly keepsFiles?: boolean;
+  /** Deployed services keep their images, whatever registries and this machine have. */
+  readonly keepsImages?: boolean;
 }
 
 export interface PreparedProject {
@@ -63,6 +65,7 @@ export async function prepare(
     authOf: image => authOf(context, image),
     quiet: flags.quiet === true,
     noBuild: flags.build === false,
+    keepsImages: flags.keepsImages === true,
     changesOf: async ({ volume, data, deployed: images }, { image, tree }) => {
       if (images.includes(image)) return [];
       const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
@@ -92,7 +95,7 @@ function heldImage(spec: ServiceSpec): readonly (readonly [string, HeldImage])[]
   const isSame = isClusterImage(image) || withoutDigest(image) === withoutDigest(name);
   const volumes = paths.split("\n").filter(path => path !== "");
   const ready = { image, platforms: placement.platforms, volumes };
-  return isCompose && isSame ? [[service, { name, ready }]] : [];
+  return isCompose && isSame ? [[service, { name, ready, pulled: labels[PULLED_LABEL] }]] : [];
 }
 
 function withImageVolumes(
@@ -116,7 +119,7 @@ const ANONYMOUS = "e30=";
 const credentials = new Map<string, Promise<string | null>>();
 
 /** A credential helper may ask the user, so it runs once for each repository. */
-function authOf({ warn }: CliContext, image: string): Promise<string | null> {
+export function authOf({ warn }: CliContext, image: string): Promise<string | null> {
   const key = repositoryOf(image);
   const found =
     credentials.get(key) ??

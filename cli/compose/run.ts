@@ -4,18 +4,21 @@ import { splitShell } from "../../src/base/shell-words.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
+import { isStopped } from "../../src/model/service/stopping.ts";
 import { dictOf } from "../compose-file/core/dict.ts";
 import { serviceOf } from "../compose-file/core/model.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { variable } from "../variables.ts";
+import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./containers.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
+import { tasksWithWarnings } from "./hosts.ts";
+import { start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
 import { prepare, withAuth } from "./prepare.ts";
-import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./services.ts";
 import { up } from "./up.ts";
 import { importLines } from "./up-checks.ts";
 
@@ -87,6 +90,11 @@ async function modelOf(
 ): Promise<Model> {
   const { specs } = await statusOf(context, stack);
   const deployed = specNamed(stack, specs, service);
+  await tasksWithWarnings(
+    context,
+    stack,
+    specs.map(({ Name }) => Name),
+  );
   let project: Project;
   try {
     project = await openProject(context, flags, [service]);
@@ -100,7 +108,11 @@ async function modelOf(
     .filter(name => name in project.file.services && !specNamed(stack, specs, name));
   if (deps && missing.length > 0)
     await up(context, flags, missing, { build: true, keepsFiles: true });
-  const options = { build: build || deployed === undefined };
+  const halted = needed
+    .map(({ name }) => name)
+    .filter(name => isStopped(specNamed(stack, specs, name) ?? {}));
+  if (deps && halted.length > 0) await start(context, flags, halted, {});
+  const options = { build: build || deployed === undefined, keepsImages: !build };
   const prepared = await prepare(context, project, specs, options);
   await refuseEmptyStart(context, project, prepared.planned);
   const { request, serviceNames } = await prepared.send();
@@ -121,6 +133,6 @@ async function refuseEmptyStart(
     query: { plan: true },
     body: await withAuth(context, planned.request),
   });
-  const imports = importLines(project, planned, outcome);
+  const imports = await importLines(context, project, planned, outcome);
   if (imports.length > 0) throw new CliError(imports.join("\n"));
 }

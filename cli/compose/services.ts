@@ -1,22 +1,16 @@
-import { allOf } from "../../src/base/async.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { isProjectImage, listedImage } from "../../src/model/service/options/project-files.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
-import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
-import { filtersQuery } from "../client.ts";
+import { isTerminal } from "../../src/model/state/task-state.ts";
 import { IMAGE_LABEL } from "../compose-file/core/names.ts";
-import { type ExecFlags, execInTask } from "../container/exec.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
 import { formatPorts, imageOf } from "../format/columns.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
-import { type LogFlags, printLogs } from "../service/logs.ts";
 import { ofStack } from "../stack/removal.ts";
-import { nameTasks, printTasks } from "../tasks.ts";
-import type { ApiService, ApiTask } from "../types.ts";
-import { deployedSpecs, type ProjectFlags, projectName, statusOf } from "./open.ts";
-
-/** The commands that look at the deployed services of a project. */
+import { printTasks } from "../tasks.ts";
+import type { ApiService } from "../types.ts";
+import { type PlacedTask, tasksWithWarnings } from "./hosts.ts";
+import { openDeployed, type ProjectFlags, statusOf } from "./open.ts";
 
 interface Row {
   readonly service: ApiService;
@@ -50,12 +44,12 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 /** Null while its tasks are on their way. */
-function statusWord({ ID }: ApiService, tasks: readonly ApiTask[]): PsFlags["status"] | null {
+function statusWord({ ID }: ApiService, tasks: readonly PlacedTask[]): PsFlags["status"] | null {
   const states = tasks
-    .filter(({ ServiceID }) => ServiceID === ID)
+    .filter(({ ServiceID, isLost }) => ServiceID === ID && !isLost)
     .map(({ Status }) => Status.State);
   if (states.includes("running")) return "running";
-  return states.every(state => isTerminal(state as TaskState)) ? "exited" : null;
+  return states.every(state => isTerminal(state)) ? "exited" : null;
 }
 
 export interface PsFlags extends ListFlags {
@@ -71,16 +65,17 @@ export async function ps(
   names: readonly string[],
   flags: PsFlags,
 ): Promise<void> {
-  const client = context.client();
-  const stack = await projectName(context, project);
-  const query = { filters: ofStack(stack) };
-  const [specs, status, all, tasks] = await Promise.all([
-    deployedSpecs(context, stack, names),
+  const { stack, chosen } = await openDeployed(context, project, names);
+  const [status, all, tasks] = await Promise.all([
     statusOf(context, stack),
-    client.get<ApiService[]>("/services", query),
-    client.get<ApiTask[]>("/tasks", query),
+    context.client().get<ApiService[]>("/services", { filters: ofStack(stack) }),
+    tasksWithWarnings(
+      context,
+      stack,
+      chosen.map(({ Name }) => Name),
+    ),
   ]);
-  const services = specs
+  const services = chosen
     .flatMap(({ Name }) => all.filter(({ Spec }) => Spec.Name === Name))
     .filter(service => flags.status === undefined || flags.status === statusWord(service, tasks));
   const own = tasks.filter(({ ServiceID }) => services.some(({ ID }) => ID === ServiceID));
@@ -88,17 +83,13 @@ export async function ps(
     return context.out(services.map(({ Spec }) => `${unscoped(stack, Spec.Name)}\n`).join(""));
   }
   if (flags.all === true) return printTasks(context, own, { ...flags, resolve: true, trunc: true });
-  const running = await nameTasks(
-    client,
-    own.filter(({ Status }) => Status.State === "running"),
-    false,
-  );
+  const running = own.filter(({ Status, isLost }) => Status.State === "running" && !isLost);
   const rows = services.map((service): Row => {
     const { Name = "" } = service.Spec;
     const { state = "", text = "" } = status.services.find(({ name }) => name === Name) ?? {};
     const hosts = running
-      .filter(({ task }) => task.ServiceID === service.ID)
-      .map(one => one.nodeName);
+      .filter(({ ServiceID }) => ServiceID === service.ID)
+      .map(({ host }) => host);
     const shown = state === "failed" ? `failed: ${text}` : text;
     return {
       service,
@@ -108,64 +99,4 @@ export async function ps(
     };
   });
   printList(context, rows, COLUMNS, flags, ({ service }) => service.ID);
-}
-
-export interface ProjectLogFlags
-  extends Pick<LogFlags, "follow" | "since" | "tail" | "timestamps"> {
-  readonly logPrefix: boolean;
-}
-
-/** `swarmd compose logs`. */
-export async function logs(
-  context: CliContext,
-  project: ProjectFlags,
-  names: readonly string[],
-  flags: ProjectLogFlags,
-): Promise<void> {
-  const specs = await deployedSpecs(context, await projectName(context, project), names);
-  const options = { ...flags, raw: !flags.logPrefix, resolve: true, taskIds: false, trunc: true };
-  const print = (name = ""): Promise<void> => printLogs(context, name, options);
-  if (flags.follow === true) await allOf(specs.map(({ Name }) => print(Name)));
-  else for (const { Name } of specs) await print(Name);
-}
-
-/** A command and where it runs. */
-export interface ServiceCommand {
-  readonly service: string;
-  readonly command: readonly string[];
-}
-
-export interface TerminalFlags {
-  /** False with `-T`. */
-  readonly TTY: boolean;
-}
-
-/** As with docker compose, there is a terminal unless input or output is redirected. */
-export function wantsTerminal(context: CliContext, { TTY }: TerminalFlags): boolean {
-  return TTY && context.streams.stdin.isTTY === true && context.stdoutIsTty;
-}
-
-export interface ProjectExecFlags extends ExecFlags, TerminalFlags {
-  readonly index?: string;
-}
-
-/** `swarmd compose exec`. */
-export async function exec(
-  context: CliContext,
-  project: ProjectFlags,
-  { service, command }: ServiceCommand,
-  flags: ProjectExecFlags,
-): Promise<void> {
-  const [spec] = await deployedSpecs(context, await projectName(context, project), [service]);
-  const filters = filtersQuery([`service=${spec?.Name}`, "desired-state=running"]);
-  const [task] = (await context.client().get<ApiTask[]>("/tasks", { filters }))
-    .filter(({ Status }) => ["running", "starting"].includes(Status.State))
-    .filter(({ Slot }) => flags.index === undefined || String(Slot) === flags.index)
-    .sort((a, b) => a.Status.State.localeCompare(b.Status.State) || (a.Slot ?? 0) - (b.Slot ?? 0));
-  if (task === undefined) {
-    const what = flags.index === undefined ? "service" : `replica ${flags.index} of service`;
-    throw new CliError(`${what} ${service} is not running: swarmd compose ps`);
-  }
-  const tty = wantsTerminal(context, flags);
-  await execInTask(context, task.ID, command, { ...flags, interactive: true, tty });
 }

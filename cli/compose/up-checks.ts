@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { resolve } from "node:path";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
@@ -7,6 +8,7 @@ import { shellWord } from "../../src/system/shells.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import type { ApiNode } from "../types.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
 
@@ -27,23 +29,35 @@ export async function checkNetworks(context: CliContext, names: readonly string[
 }
 
 /** This machine may be the server on which docker compose has run the project so far. */
-export function importLines(
+export async function importLines(
+  context: CliContext,
   { directory }: Project,
   { localData }: Translation,
-  { volumes }: DeployOutcome,
-): readonly string[] {
+  { volumes, host: tied }: DeployOutcome,
+): Promise<readonly string[]> {
   const fresh = localData.filter(({ volume }) => volumes[volume] === "");
   if (fresh.length === 0) return [];
+  const host = tied || (await hostForData(context));
   const lines = fresh.flatMap(({ shown, volume, why }) => {
     const path = directory === process.cwd() ? shown : resolve(directory, shown);
     return [
       `${shown} is not sent, because ${why}. To bring this data, stop what uses it, and run:`,
-      `  swarmd volume import HOST/${volume} ${/^[\w./-]+$/.test(path) ? path : shellWord(path)}`,
+      `  swarmd volume import ${host}/${volume} ${/^[\w./-]+$/.test(path) ? path : shellWord(path)}`,
     ];
   });
   const paths = fresh.map(({ shown }) => JSON.stringify(shown)).join(", ");
   const without = `To start without it, add to the file: x-swarmd: {data: [${paths}]}`;
   return [...lines, without];
+}
+
+/** This machine if it is a host, because then the data need not travel. */
+async function hostForData(context: CliContext): Promise<string> {
+  const names = (await context.client().get<ApiNode[]>("/nodes"))
+    .filter(({ Status, Spec }) => Status.State === "ready" && Spec.Availability === "active")
+    .map(({ ID, Description }) => Description?.Hostname ?? ID);
+  const [first] = names.sort();
+  if (first === undefined) throw new CliError("no host is ready for the data: swarmd node ls");
+  return names.includes(hostname()) ? hostname() : first;
 }
 
 export function refuseSecondWriter(
@@ -80,6 +94,6 @@ export async function checkDatabasePorts(
   );
   if (lines.length === 0) return;
   for (const line of lines) context.warn(line);
-  context.warn("Other services need no published port. Remove it, or write 127.0.0.1:PORT:PORT");
+  context.warn("Other services need no published port. Remove it, or put 127.0.0.1: before it");
   if (mayAsk && context.streams.stdin.isTTY === true) await confirm(context, "Publish it anyway?");
 }

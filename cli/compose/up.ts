@@ -5,9 +5,14 @@ import { CliError } from "../errors.ts";
 import { afterJobs, type JobWaitFlags } from "../releases/job-wait.ts";
 import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
+import { parseScale } from "../service/write.ts";
 import { printAddresses } from "./addresses.ts";
-import { projectPlanText } from "./core/plan-text.ts";
-import type { Translation } from "./core/translate.ts";
+import { projectPlanText, unchangedText } from "./core/plan-text.ts";
+import type { Project } from "./core/project.ts";
+import { isGlobal, servicesOf, withServices } from "./core/services.ts";
+import { fullName, type Translation } from "./core/translate.ts";
+import { tasksWithWarnings } from "./hosts.ts";
+import { recreate } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
 import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import {
@@ -30,6 +35,9 @@ export interface UpFlags extends PrepareFlags, JobWaitFlags {
   readonly dryRun?: boolean;
   readonly removeOrphans?: boolean;
   readonly takeOver?: boolean;
+  readonly forceRecreate?: boolean;
+  /** Such as `web=3`. */
+  readonly scale?: readonly string[];
 }
 
 /** `swarmd compose up`. */
@@ -39,7 +47,7 @@ export async function up(
   services: readonly string[],
   flags: UpFlags,
 ): Promise<void> {
-  const opened = await openProject(context, projectFlags, services);
+  const opened = withScales(await openProject(context, projectFlags, services), flags.scale ?? []);
   const isAlone = flags.deps === false && services.length > 0;
   const project = isAlone ? { ...opened, selected: new Set(services) } : opened;
   const { name } = project;
@@ -55,6 +63,12 @@ export async function up(
       `${services.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
     );
   }
+  if (specs.length > 0)
+    await tasksWithWarnings(
+      context,
+      name,
+      specs.map(({ Name }) => Name),
+    );
   // Before the builds, during which the user may go on working.
   const provenance = provenanceOf(project.directory);
   const { planned, lines, send } = await prepare(context, project, specs, flags);
@@ -70,10 +84,11 @@ export async function up(
   await checkNetworks(context, planned.externalNetworks);
   const outcome = await deploy(planned, { plan: true });
   const staying = orphans.filter(one => !Remove.includes(one));
-  context.out(
-    projectPlanText({ project, translation: planned, sources: lines, outcome, orphans: staying }),
-  );
-  const imports = importLines(project, planned, outcome);
+  const plan = { project, translation: planned, sources: lines, outcome, orphans: staying };
+  const isSame =
+    outcome.objects.length + outcome.changes.length + (outcome.obstacles?.length ?? 0) === 0;
+  context.out(isSame && flags.dryRun !== true ? unchangedText(plan) : projectPlanText(plan));
+  const imports = await importLines(context, project, planned, outcome);
   if (flags.start === false && flags.dryRun !== true) {
     await send();
     const done = "The cluster has the images and files. To start the services: swarmd compose up";
@@ -102,9 +117,36 @@ export async function up(
   };
   const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
   if (release > 0) context.out(`Deploying release ${release}\n`);
+  if (flags.forceRecreate === true) {
+    const isNamed = services.length > 0;
+    const names = (isNamed ? services : [...project.selected]).map(one => fullName(project, one));
+    const chosen = specs.filter(({ Name }) => names.includes(Name));
+    await recreate(context, { stack: name, chosen, isNamed }, flags);
+  }
   if (flags.detach === true && flags.wait !== true) return;
   await waitForRelease(context, name, release, flags);
   await printAddresses(context, name, flags);
+}
+
+/** As if the file had these numbers, so that the same checks apply. */
+function withScales(project: Project, words: readonly string[]): Project {
+  const counts = new Map(words.map(parseScale));
+  const known = new Map(servicesOf(project.file));
+  for (const name of counts.keys()) {
+    const service = known.get(name);
+    if (service === undefined)
+      throw new CliError(
+        `no such service: ${name}. ${project.name} has ${[...known.keys()].join(", ")}`,
+      );
+    if (isGlobal(service)) throw new CliError(`${name} is global, and cannot be scaled`);
+  }
+  const file = withServices(project.file, (service, name) => {
+    const replicas = counts.get(name);
+    return replicas === undefined
+      ? service
+      : { ...service, deploy: { ...service.deploy, replicas } };
+  });
+  return counts.size === 0 ? project : { ...project, file };
 }
 
 interface DeployQuery extends Provenance {

@@ -150,7 +150,7 @@ async function locate(
 async function statOf(client: ApiClient, place: Place): Promise<PathStat | null> {
   try {
     const query = { path: place.path };
-    const { headers } = await client.open("HEAD", archivePath(place), { query });
+    const { headers } = (await client.open("HEAD", archivePath(place), { query })).resume();
     const said = String(headers["x-docker-container-path-stat"] ?? "");
     return JSON.parse(Buffer.from(said, "base64").toString("utf8")) as PathStat;
   } catch (error) {

@@ -49,16 +49,16 @@ const COLUMNS: readonly Column<Row>[] = [
   { name: "PIDs", title: "PIDS", of: row => shown(row, pids) },
 ];
 
-/** `swarmd stats`: running tasks of the cluster, or of one service. */
+/** `swarmd stats`: running tasks of the cluster, or of these services. */
 export async function printStats(
   context: CliContext,
-  service: string | undefined,
+  services: readonly string[],
   flags: StatsFlags,
 ): Promise<void> {
   const client = context.client();
   const isLive = flags.stream && context.stdoutIsTty;
   for (;;) {
-    const rows = await readRows(client, service);
+    const rows = await readRows(client, services);
     if (isLive) context.raw(CLEAR_SCREEN);
     printList(context, rows, COLUMNS, flags, row => row.name);
     if (!flags.stream || context.signal.aborted) return;
@@ -66,11 +66,8 @@ export async function printStats(
   }
 }
 
-async function readRows(client: ApiClient, service: string | undefined): Promise<Row[]> {
-  const wanted = [
-    "desired-state=running",
-    ...(service === undefined ? [] : [`service=${service}`]),
-  ];
+async function readRows(client: ApiClient, services: readonly string[]): Promise<Row[]> {
+  const wanted = ["desired-state=running", ...services.map(service => `service=${service}`)];
   const tasks = await client.get<ApiTask[]>("/tasks", { filters: filtersQuery(wanted) });
   const running = tasks.filter(({ Status }) => Status.State === "running");
   const named = await nameTasks(client, running, false);

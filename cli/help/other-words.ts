@@ -11,7 +11,7 @@ const STOP = "`swarmd scale NAME=0`, or `swarmd service rm NAME`";
 const RESTART = "`swarmd service update --force NAME`";
 const GRACE = "`stop_grace_period` in the file";
 const EXIT_CODE = "`swarmd compose run SERVICE`, which returns its exit code";
-const FRESH = "`swarmd compose down SERVICE`, and then `swarmd volume rm VOLUME`";
+const FRESH = "`swarmd compose down SERVICE`, and then remove its volume: `swarmd volume ls`";
 const RUN_PORTS = "`swarmd compose run -d SERVICE`, and then `swarmd forward JOB PORT:PORT`";
 const SCHEDULE = "`swarmd service create --label swarmd.cron='0 3 * * *' IMAGE`";
 
@@ -21,16 +21,21 @@ const SCHEDULE = "`swarmd service create --label swarmd.cron='0 3 * * *' IMAGE`"
  */
 export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["create", CREATE],
-  ["compose build", "`swarmd compose up --dry-run`, which builds and changes nothing"],
-  ["compose pull", "`swarmd compose up --pull always`"],
-  ["compose start", "`swarmd compose up`"],
-  ["compose stop", "`swarmd scale PROJECT_SERVICE=0`, or `swarmd compose down`"],
-  ["compose restart", "`swarmd service update --force PROJECT_SERVICE`"],
-  ["compose up --force-recreate", "`swarmd service update --force PROJECT_SERVICE`"],
-  ["compose up --scale", "`deploy.replicas` in the file, or `swarmd scale PROJECT_SERVICE=N`"],
   ["compose run -v", "`volumes` in a second file: `swarmd compose -f compose.yaml -f FILE run`"],
   ["compose up -t", GRACE],
   ["compose down -t", GRACE],
+  ["compose stop -t", GRACE],
+  ["compose restart -t", GRACE],
+  ["compose build --build-arg", "`build.args` in the file, because `up` builds with those"],
+  ["compose build --push", "`swarmd compose up --no-start`"],
+  ["compose pull --policy", "`pull_policy` in the file"],
+  ["compose ps --filter", "`--status running` or `--status exited`"],
+  ["compose stats -a", "`swarmd compose ps -a` for tasks that have ended"],
+  ["compose events", "`swarmd events`"],
+  ["compose volumes", "`swarmd volume ls`"],
+  ["compose pause", "`swarmd compose stop SERVICE`"],
+  ["compose unpause", "`swarmd compose start SERVICE`"],
+  ["volume restore --list", "`swarmd volume backup --list VOLUME`"],
   ["compose up -V", FRESH],
   ["compose up --renew-anon-volumes", FRESH],
   ["compose up --no-recreate", "`swarmd compose up --no-deps SERVICE` for the new services"],
@@ -42,13 +47,11 @@ export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["compose run --name", "`swarmd compose run -d SERVICE`, which prints the name of the job"],
   ["compose create", "`swarmd compose up --no-start`"],
   ["compose push", "`swarmd compose up --no-start`"],
-  ["compose kill", "`swarmd scale PROJECT_SERVICE=0`, or `swarmd compose down SERVICE`"],
+  ["compose kill", "`swarmd compose stop SERVICE`"],
   ["compose rm", "`swarmd compose down SERVICE`"],
-  ["compose top", "`swarmd compose exec SERVICE ps`, or `swarmd top`"],
   ["compose images", "`swarmd compose ps`"],
   ["compose port", "`swarmd compose ps`"],
   ["compose ls", "`swarmd stack ls`"],
-  ["compose cp", "`swarmd cp PROJECT_SERVICE.1:PATH .`"],
   ["deploy", DEPLOY],
   ["apply", DEPLOY],
   ["up -d", `${DEPLOY}. \`swarmd up\` creates a cluster of servers`],
@@ -131,6 +134,25 @@ function hintFor(command: Command, word: string): string | undefined {
   return hint ?? (isOfServices ? RUN_FLAGS.get(flag) : undefined);
 }
 
+/** The flags of docker compose that swarmd lacks, and whose value is not a service. */
+const WITH_VALUE: readonly string[] = ["--name", "--publish", "-s", "--signal"];
+
+/** Replaces the placeholder for what the command is about with the first name that the user has typed. */
+function withTypedName(hint: string, command: Command, words: readonly string[]): string {
+  const isValue = (before = ""): boolean =>
+    takesNext(command, before) || WITH_VALUE.includes(before);
+  const name = words.find((word, i) => /^[\w.][\w./-]*$/.test(word) && !isValue(words[i - 1]));
+  return name === undefined ? hint : hint.replaceAll(placeholderOf(command), () => name);
+}
+
+function placeholderOf(command: Command): RegExp {
+  const [group] = pathOf(command).split(" ");
+  if (group === "compose") return /\bSERVICE\b/g;
+  return group === "volume"
+    ? /(?<=--list )VOLUME/g
+    : /(?<=(?:scale|service rm|--force|--pretty) )NAME\b/g;
+}
+
 /** Returns what to use instead of a command or flag that only other programs have. */
 export function otherWord(program: Command, argv: readonly string[]): string | null {
   let command = program;
@@ -143,7 +165,10 @@ export function otherWord(program: Command, argv: readonly string[]): string | n
     }
     const hint = hintFor(command, word);
     const typed = `${pathOf(command)} ${word}`.trim();
-    if (hint !== undefined) return `swarmd has no \`${typed}\`. Use ${hint}`;
+    if (hint !== undefined) {
+      const operands = argv.slice(word.startsWith("-") ? i : i + 1);
+      return `swarmd has no \`${typed}\`. Use ${withTypedName(hint, command, operands)}`;
+    }
     if (!word.startsWith("-")) return null;
     if (takesNext(command, word)) i += 1;
   }

@@ -7,8 +7,10 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import type { ApiTask } from "../types.ts";
+import { logExcerpt } from "./log-excerpt.ts";
 
-const LOG_LINES = 10;
+/** Enough for a long stack trace and its message. */
+const LOG_LINES = 300;
 const LOG_TIMEOUT_MS = 3_000;
 
 /**
@@ -101,7 +103,7 @@ export function taskToBlame<T extends Pick<ApiTask, "CreatedAt" | "Status">>(
   return (own.length > 0 ? own : all).findLast(isFaulty) ?? own[0];
 }
 
-/** The end of that task's log. None if the rollback has removed its service. */
+/** The errors and the end of that task's log. None if the rollback has removed its service. */
 async function lastLines(
   context: CliContext,
   service: string,
@@ -118,7 +120,7 @@ async function lastLines(
     let log = task.Spec.ContainerSpec?.TTY === true ? await text(answer) : "";
     if (log === "")
       for await (const { data } of frames(answer)) log += Buffer.from(data).toString();
-    return log.split(/\r?\n/).filter(line => line !== "");
+    return logExcerpt(log.split(/\r?\n/).filter(line => line !== ""));
   } catch (error) {
     // The failure of the release matters more, and the command for the logs follows.
     if (error instanceof ApiError || signal.aborted) return [];

@@ -21,6 +21,8 @@ export interface LogFlags {
   readonly until?: string;
   readonly tail: string;
   readonly timestamps?: boolean;
+  /** The ids of tasks whose lines are left out. */
+  readonly withoutTasks?: ReadonlySet<string>;
 }
 
 const PREFIX = "com.docker.swarm.";
@@ -124,7 +126,8 @@ export async function printSource(
 ): Promise<void> {
   const client = context.client();
   const { path, isTerminal } = source;
-  const raw = flags.raw === true || isTerminal;
+  // Only the details of a line name its task.
+  const raw = (flags.raw === true && flags.withoutTasks === undefined) || isTerminal;
   const query = {
     stdout: 1,
     stderr: 1,
@@ -179,6 +182,8 @@ async function neat(names: Names, text: string, flags: LogFlags): Promise<string
   }
   const { details, rest } = splitDetails(line);
   const taskId = details.get(`${PREFIX}task.id`) ?? "";
+  if (flags.withoutTasks?.has(taskId) === true) return "";
+  if (flags.raw === true) return `${stamp}${rest}`;
   const nodeId = details.get(`${PREFIX}node.id`) ?? "";
   for (const key of [...details.keys()]) if (key.startsWith(PREFIX)) details.delete(key);
   const extra =

@@ -188,7 +188,7 @@ export async function rollback(context: CliContext, ref: string, flags: Flags): 
 }
 
 /** Reads `web=3`. */
-function parseScale(word: string): [ref: string, count: number] {
+export function parseScale(word: string): [ref: string, count: number] {
   const [, ref, count] = /^(.+)=(\d+)$/.exec(word) ?? [];
   if (ref !== undefined && count !== undefined) return [ref, parseCount("replicas", count)];
   const usage = "use SERVICE=REPLICAS, where REPLICAS is a non-negative integer";
@@ -219,7 +219,7 @@ export async function scale(
 }
 
 /** The daemon only warns, because a deployment may have any number. */
-function checkScalable(spec: ServiceSpec, count: number): void {
+export function checkScalable(spec: ServiceSpec, count: number): void {
   const { name, replicas } = readService(spec);
   if (count === 0 || count === replicas || activeScale(spec) === null) return;
   throw new CliError(followsLoadText(name));

@@ -183,7 +183,7 @@ export class LogBroker {
       for (const taskId of part.taskIds) subscription.asked.delete(taskId);
       // A reader that follows gets the rest when the node connects again.
       if (!subscription.request.options.follow) {
-        addProblem(subscription, `node ${nodeId} disconnected`);
+        addProblem(subscription, `node ${this.#nameOf(nodeId)} disconnected`);
       }
       this.#finishIfDone(subscription);
     }
@@ -216,6 +216,11 @@ export class LogBroker {
     this.#subscriptions.clear();
   }
 
+  #nameOf(nodeId: string): string {
+    const node = this.#deps.store.view.table("nodes").get(nodeId);
+    return node?.description?.hostname || nodeId;
+  }
+
   #tasksOf(request: LogRequest): Task[] {
     const { view } = this.#deps.store;
     const tasks = request.serviceIds.flatMap(id => [...view.tasksOfService(id)]);
@@ -239,7 +244,7 @@ export class LogBroker {
       const session = this.#deps.session(nodeId);
       if (session === undefined) {
         if (!options.follow) {
-          addProblem(subscription, `node ${nodeId} is not available`);
+          addProblem(subscription, `node ${this.#nameOf(nodeId)} is not available`);
         }
         continue;
       }

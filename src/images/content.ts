@@ -11,6 +11,8 @@ export interface ImageAnswer {
   readonly Id: string;
   readonly RepoTags?: readonly string[] | null | undefined;
   readonly RepoDigests?: readonly string[] | null;
+  /** RFC 3339. */
+  readonly Created?: string | undefined;
   readonly Architecture: string;
   readonly Os: string;
   readonly Size: number;

@@ -41,12 +41,21 @@ export interface OfferedImage {
   readonly architecture: string;
   readonly os: string;
   readonly volumes: readonly string[];
+  readonly created?: string | undefined;
 }
 
 function offerOf(image: string, found: ImageAnswer): OfferedImage {
   const { Size: sizeBytes, Architecture: architecture, Os: os } = found;
   const digest = image.slice(image.indexOf("@") + 1);
-  return { image, digest, sizeBytes, architecture, os, volumes: volumesOf(found) };
+  return {
+    image,
+    digest,
+    sizeBytes,
+    architecture,
+    os,
+    volumes: volumesOf(found),
+    created: found.Created,
+  };
 }
 
 /** An archive that was not sent yet. */

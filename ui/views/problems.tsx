@@ -8,7 +8,7 @@ export function Problems() {
   const problems = useOwnAnswer("GET /swarmd/v1/problems", {}, useRounds(EVERY_MS)).value ?? [];
   if (problems.length === 0) return null;
   const items = problems.map(({ key, level, text, detail, link }) => (
-    <li key={key} class={level === "urgent" ? "urgent" : ""}>
+    <li key={key} class={level}>
       <a href={link}>{text}</a> <bdi title={detail}>{detail}</bdi>
     </li>
   ));

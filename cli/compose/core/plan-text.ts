@@ -7,6 +7,9 @@ import type { Notes, ServiceNote } from "./notes.ts";
 import type { Project } from "./project.ts";
 import type { Translation } from "./translate.ts";
 
+/** Begins the line of a service that does not get the image which the user may expect. */
+export const KEEPS_IMAGE = "keeps its image";
+
 export interface PlanFacts {
   readonly project: Pick<Project, "name" | "files" | "envFiles">;
   readonly translation: Translation;
@@ -25,13 +28,9 @@ export function projectPlanText({
   outcome,
   orphans,
 }: PlanFacts): string {
-  const { name, files, envFiles } = project;
+  const { name } = project;
   const { notes } = translation;
-  const variables = envFiles.length === 0 ? "" : `, with the variables of ${envFiles.join(", ")}`;
   const missing = notes.paths.filter(({ is }) => is === "missing");
-  const stay = orphans.map(
-    one => `${unscoped(name, one)} is not in the file, and stays: --remove-orphans removes it`,
-  );
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ["Images and files", sources],
     ["Data", dataLines(translation, outcome)],
@@ -44,7 +43,7 @@ export function projectPlanText({
         ...missing.map(({ shown }) => `${shown} does not exist, so it is an empty directory`),
         ...notes.differences,
         ...outcome.warnings,
-        ...stay,
+        ...orphanLines(name, orphans),
       ],
     ],
     ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
@@ -57,8 +56,28 @@ export function projectPlanText({
     own.length === 0 ? [] : [`${title}:`, ...own.map(line => `  ${line}`)],
   );
   const isSame = outcome.objects.length + outcome.changes.length === 0;
-  const head = `Project ${name}, from ${files.join(", ")}${variables}`;
-  return `${[head, ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
+  return `${[headline(project), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
+}
+
+/** In place of a plan without changes: only what needs the user's attention. */
+export function unchangedText({ project, sources, outcome, orphans }: PlanFacts): string {
+  const lines = [
+    ...sources.filter(line => line.includes(KEEPS_IMAGE)),
+    ...outcome.warnings,
+    ...orphanLines(project.name, orphans),
+  ];
+  return `${[headline(project), ...lines.map(line => `  ${line}`), "No changes"].join("\n")}\n`;
+}
+
+function headline({ name, files, envFiles }: PlanFacts["project"]): string {
+  const variables = envFiles.length === 0 ? "" : `, with the variables of ${envFiles.join(", ")}`;
+  return `Project ${name}, from ${files.join(", ")}${variables}`;
+}
+
+function orphanLines(stack: string, orphans: readonly string[]): readonly string[] {
+  return orphans.map(
+    one => `${unscoped(stack, one)} is not in the file, and stays: --remove-orphans removes it`,
+  );
 }
 
 function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly string[] {

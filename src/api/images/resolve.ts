@@ -25,6 +25,8 @@ export interface ImageResolution {
     readonly Platforms: readonly PlatformSpec[];
     /** The paths of its VOLUME instructions. */
     readonly Volumes: readonly string[];
+    /** When an image of this manager was built. COMPAT(0.4): absent. */
+    readonly Created?: string | undefined;
   } | null;
   /** Why no registry gives the image; empty if one does, or if the name has the digest of a content. */
   readonly Reason: string;
@@ -77,5 +79,6 @@ export async function resolveImage(exchange: Exchange, image: string): Promise<I
 function resolutionOf(offered: OfferedImage | null, Reason: string): ImageResolution {
   if (offered === null) return { Found: null, Reason };
   const Platforms = platformsOf(platformsFor(offered));
-  return { Found: { Image: offered.image, Platforms, Volumes: offered.volumes }, Reason };
+  const { image: Image, volumes: Volumes, created: Created } = offered;
+  return { Found: { Image, Platforms, Volumes, Created }, Reason };
 }

@@ -52,6 +52,15 @@ export interface SiteView {
   readonly traffic?: Traffic;
 }
 
+/** Without a certificate of its own, a name answers by HTTPS only through a proxy in front of the edge. */
+export function siteUrl(
+  { host, path, expiresAtMs }: Pick<SiteView, "host" | "path" | "expiresAtMs">,
+  front: EdgeFront | undefined,
+): string {
+  const isPlain = front?.noCertificates === true && expiresAtMs === 0;
+  return `${isPlain ? "http" : "https"}://${host}${path}`;
+}
+
 export interface EdgeNodeView {
   readonly hostname: string;
   /** Why this node does not serve the names. Empty if it does. */

@@ -31,7 +31,14 @@ const DB = {
 };
 
 async function compose(t: Test, line: string, answers: Record<string, unknown> = {}, files = {}) {
-  const all = { [STACK]: STATUS, [DEPLOY]: PLAN, "GET /nodes": [], ...answers };
+  const all = {
+    [STACK]: STATUS,
+    [DEPLOY]: PLAN,
+    "GET /nodes": [],
+    "GET /services": [],
+    "GET /tasks": [],
+    ...answers,
+  };
   const { socket, seen } = await fakeDaemon(t, all);
   const file = join(t.testdir({ "compose.yaml": FILE, ...files }), "compose.yaml");
   const ran = await runProgram(socket, ["compose", "-f", file, ...line.split(" ")], addCommands);
@@ -57,7 +64,7 @@ t.test("run does not start with an empty volume in place of a local database", a
   };
   const answers = { [DEPLOY]: { ...PLAN, volumes: { "shop_data-88200a": "" } } };
   t.match(await compose(t, "run -d db true", answers, files), {
-    error: { message: /volume import HOST\/shop_data-88200a / },
+    error: { message: /volume import m1\/shop_data-88200a / },
     sent: { length: 0 },
   });
 });
@@ -85,6 +92,14 @@ t.test("a renamed service does not start beside the old one", async t => {
   const { sent } = await compose(t, "up -d --remove-orphans", answers);
   t.match(sent, [{ body: { Remove: ["shop_pg"] } }]);
   t.match(JSON.stringify(sent), /"Known":\[[^\]]*"shop_pg"/, "the leader checks all others");
+});
+
+t.test("up takes numbers of replicas, and is brief without changes", async t => {
+  const { sent } = await compose(t, "up -d --scale web=3 web");
+  t.match(sent, [{ body: { Services: [{}, { Mode: { Replicated: { Replicas: 3 } } }] } }]);
+  const same = { [DEPLOY]: { ...PLAN, release: 0, changes: [], warnings: ["no backup"] } };
+  t.match((await compose(t, "up -d", same)).out, /^Project shop.*\n {2}no backup\nNo changes\n$/);
+  t.match((await compose(t, "up --dry-run", same)).out, /Cannot fail over/);
 });
 
 t.test("--no-deps deploys only the named services", async t => {

@@ -136,6 +136,7 @@ t.test("the same files give the same image", async t => {
 
 const FOUND = {
   Id: "id",
+  Created: "2026-02-01T00:00:00Z",
   Architecture: "amd64",
   Os: "linux",
   Size: 2_048,
@@ -148,7 +149,8 @@ echo "$*" >> "$CALLS"
 case "$*" in
   version*) echo "$BUILDER" ;;
   build*broken) echo "no such step" >&2; exit 1 ;;
-  build*) echo "step $TOKEN$DOCKER_DEFAULT_PLATFORM" >&2 ;;
+  build*cached) echo "#5 CACHED" >&2 ;;
+  build*) echo "#5 0.1 step $TOKEN$DOCKER_DEFAULT_PLATFORM" >&2 ;;
   "image inspect -- $REPLACED") echo '${JSON.stringify([{ ...FOUND, Id: "other" }])}' ;;
   image*nowhere*) echo "No such image" >&2; exit 1 ;;
   image*) echo '${JSON.stringify([FOUND])}' ;;
@@ -189,6 +191,8 @@ async function aLaptop(t: Test, machines = ["x86_64"], variables = {}) {
     const Platforms = [{ Architecture: "amd64", OS: "linux" }];
     if (Image === "db:1")
       return answer({ Found: { Image: "db:1@sha256:d", Platforms, Volumes: [] }, Reason: "" });
+    const Created = /^shop_sent:.*@sha384:(\d{4})/.exec(Image)?.[1];
+    if (Created) return answer({ Found: { Image, Platforms, Volumes: [], Created }, Reason: "" });
     const isOther = "REPLACED" in variables && Image.includes("@");
     const Found =
       loaded.has(Image.split("@")[0]) && !isOther ? { Image, Platforms, Volumes: ["/data"] } : null;
@@ -257,7 +261,7 @@ t.test("images are built and files are packed first, and sent once", async t => 
   };
   t.match(await up({ images: [WEB], files }), {
     error: null,
-    err: "web | step t\n",
+    err: "Building web\nweb | #5 0.1 step t\n",
     lines: ["web: built, send up to 2 KiB", "./conf: send 3 B"],
     isEarly: false,
     ready: { [WEB.name]: ready },
@@ -278,6 +282,50 @@ t.test("images are built and files are packed first, and sent once", async t => 
   t.same(kept.calls, []);
 });
 
+t.test("a build that only uses the cache shows no output", async t => {
+  const { up } = await aLaptop(t);
+  const images = [{ ...WEB, build: { ...BUILD, context: "cached" } }];
+  t.equal((await up({ images })).err, "Building web\n");
+  t.match((await up({ images }, { showsCachedBuilds: true })).err, "web | #5 CACHED");
+});
+
+t.test("no older image replaces the one that runs", async t => {
+  const { loaded, up } = await aLaptop(t);
+  const holding = (name: string, image: string, pulled?: string) => ({
+    name,
+    pulled,
+    ready: { image, platforms: [], volumes: [] },
+  });
+  const deploy = (pull: ImageSource["pull"], ...all: ReturnType<typeof holding>[]) => {
+    const held = new Map(all.map((one, i) => [`shop_${i}`, one]));
+    const name = all[0]?.name ?? "mine:1";
+    return up({ images: [{ name, services: [...held.keys()], pull }] }, { held });
+  };
+  const running = holding("mine:1", "mine:1@sha256:a");
+  const refused = { error: { message: /^cannot pull mine:1 .*: denied\nNo service was changed/ } };
+  t.match(await deploy("always", running), refused);
+  t.match(await deploy("always"), refused);
+  t.match(await deploy("missing", running, holding("mine:1", "mine:1@sha256:b")), refused);
+  t.match(await deploy("missing", { ...running, pulled: "mine:1@sha256:b" }), {
+    requests: ["mine:1@sha256:b auth"],
+    lines: [/keeps its image, as mine:1 cannot be pulled: denied/],
+    sent: { "mine:1": running.ready },
+  });
+  // The digest tells the manager of this test in which year the image was built.
+  const sent = (year: number): string => `shop_sent:swarmd-build@sha384:${String(year).repeat(24)}`;
+  t.match(await deploy("missing", holding("mine:1", sent(2027))), {
+    lines: [/keeps its image, as mine:1 of this machine is older/],
+    sent: { "mine:1": { image: sent(2027) } },
+  });
+  t.match(await deploy("missing", holding("nowhere:1", sent(2025))), {
+    sent: { "nowhere:1": { image: sent(2025) } },
+  });
+  t.equal(loaded.size, 0);
+  t.match(await deploy("missing", holding("mine:1", sent(2025))), {
+    lines: [/of this machine, as no registry gives it \(denied\), send/],
+  });
+});
+
 t.test("images are built for the commonest architecture", async t => {
   const { up } = await aLaptop(t, ["x86_64", "aarch64", "aarch64"]);
   const ran = await up({ images: [WEB] });
@@ -290,7 +338,7 @@ t.test("images are built for the commonest architecture", async t => {
 
 t.test("only the hosts and `platform` decide the platform", async t => {
   const { up } = await aLaptop(t, ["x86_64"], { DOCKER_DEFAULT_PLATFORM: "linux/arm64" });
-  t.equal((await up({ images: [WEB] })).err, "web | step t\n");
+  t.equal((await up({ images: [WEB] })).err, "Building web\nweb | #5 0.1 step t\n");
   t.match(await up({ images: [{ ...WEB, platform: "linux/arm64" }] }), {
     error: { message: /web has platform linux\/arm64, and the hosts have amd64/ },
     calls: { length: 0 },
@@ -300,7 +348,7 @@ t.test("only the hosts and `platform` decide the platform", async t => {
 t.test("a build on the manager is announced, and a quiet one only if it fails", async t => {
   const { up } = await aLaptop(t, ["x86_64"], { BUILDER: "amd64\nswarmd" });
   const broken = { ...WEB, build: { ...BUILD, context: "broken" } };
-  t.match((await up({ images: [WEB] })).err, /^No Docker Engine .* role admin.\nweb \| step/);
+  t.match((await up({ images: [WEB] })).err, /^No Docker Engine .* role admin.\nBuilding web\n/);
   t.equal((await up({ images: [WEB] }, { quiet: true })).err, "");
   const { error } = await up({ images: [broken] }, { quiet: true });
   t.match(error?.message, /^No Docker Engine .*\nno such step\n/);

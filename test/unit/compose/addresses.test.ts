@@ -5,11 +5,11 @@ import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 const SITE = { host: "a.example", path: "", service: "shop_web", serviceId: "web", problem: "" };
 const WRONG = { ...SITE, target: 3000, otherPorts: [8080] };
 
-async function endOfUp(t: Test, sites: () => readonly object[]) {
+async function endOfUp(t: Test, sites: () => readonly object[], front?: object) {
   const Spec = { Name: "shop_web", Labels: { "swarmd.host": "a.example:3000" }, TaskTemplate: {} };
   const { socket } = await fakeDaemon(t, {
     "GET /services": [{ ID: "web", Spec }],
-    "GET /swarmd/v1/edge": () => ({ sites: sites() }),
+    "GET /swarmd/v1/edge": () => ({ sites: sites(), front }),
   });
   return runProgram(socket, ["up"], (program, context) => {
     program.command("up").action(() => printAddresses(context, "shop", {}));
@@ -20,6 +20,15 @@ t.test("a site with the wrong port is not a success", async t => {
   const { error, out } = await endOfUp(t, () => [WRONG]);
   t.match(error?.message, /port 3000, but shop_web listens on 8080\nThe release is deployed/);
   t.notMatch(out, "is running");
+});
+
+t.test("without certificates, a name has HTTPS only with an imported one", async t => {
+  const sites = [
+    { ...SITE, expiresAtMs: 0 },
+    { ...SITE, host: "b.example", expiresAtMs: 1 },
+  ];
+  const { out } = await endOfUp(t, () => sites, { noCertificates: true });
+  t.match(out, "web: http://a.example\n  web: https://b.example\n");
 });
 
 t.test("a port may open late, and sites of other projects do not count", async t => {

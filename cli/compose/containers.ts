@@ -1,0 +1,159 @@
+import { isStopped } from "../../src/model/service/stopping.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import { changeEach } from "../changes.ts";
+import { type CopyFlags, copyIn, copyOut, parsePlace } from "../container/archive.ts";
+import { type ExecFlags, execInTask } from "../container/exec.ts";
+import { printStats, type StatsFlags } from "../container/stats.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE, faultText } from "../errors.ts";
+import { formatTable } from "../format/table.ts";
+import { visibleCell } from "../format/visible.ts";
+import {
+  downLines,
+  isReachable,
+  type PlacedTask,
+  placedTasks,
+  tasksWithWarnings,
+} from "./hosts.ts";
+import { openDeployed, type ProjectFlags } from "./open.ts";
+
+/** The commands that reach into the containers of a project. */
+
+/** A command and where it runs. */
+export interface ServiceCommand {
+  readonly service: string;
+  readonly command: readonly string[];
+}
+
+export interface TerminalFlags {
+  /** False with `-T`. */
+  readonly TTY: boolean;
+}
+
+/** As with docker compose, there is a terminal unless input or output is redirected. */
+export function wantsTerminal(context: CliContext, { TTY }: TerminalFlags): boolean {
+  return TTY && context.streams.stdin.isTTY === true && context.stdoutIsTty;
+}
+
+interface IndexFlags {
+  readonly index?: string;
+}
+
+/** The containers of a service, those that are ready first. Throws if it has none. */
+async function containersOf(
+  context: CliContext,
+  project: ProjectFlags,
+  service: string,
+  { index }: IndexFlags,
+): Promise<readonly [PlacedTask, ...PlacedTask[]]> {
+  const { stack, chosen } = await openDeployed(context, project, [service]);
+  const names = chosen.map(({ Name }) => Name);
+  const tasks = (await placedTasks(context, stack, names)).filter(
+    ({ Slot }) => index === undefined || String(Slot) === index,
+  );
+  const down = downLines(stack, tasks);
+  const [first, ...others] = tasks
+    .filter(isReachable)
+    .sort((a, b) => a.Status.State.localeCompare(b.Status.State));
+  if (first === undefined) {
+    const what = index === undefined ? "service" : `replica ${index} of service`;
+    const next = chosen.some(isStopped) ? `start ${service}` : "ps";
+    const text = `${what} ${service} is not running: swarmd compose ${next}`;
+    throw new CliError([text, ...down].join("\n"));
+  }
+  for (const line of down) context.warn(`warning: ${line}`);
+  return [first, ...others];
+}
+
+export interface ProjectExecFlags extends ExecFlags, TerminalFlags, IndexFlags {}
+
+/** `swarmd compose exec`. */
+export async function exec(
+  context: CliContext,
+  project: ProjectFlags,
+  { service, command }: ServiceCommand,
+  flags: ProjectExecFlags,
+): Promise<void> {
+  const [task] = await containersOf(context, project, service, flags);
+  const tty = wantsTerminal(context, flags);
+  await execInTask(context, task.ID, command, { ...flags, interactive: true, tty });
+}
+
+export interface ProjectCopyFlags extends CopyFlags, IndexFlags {}
+
+/** `swarmd compose cp`. As with docker compose, it copies from one replica, and to all. */
+export async function cp(
+  context: CliContext,
+  project: ProjectFlags,
+  { from, to }: Readonly<Record<"from" | "to", string>>,
+  flags: ProjectCopyFlags,
+): Promise<void> {
+  const [source, target] = [parsePlace(from), parsePlace(to)];
+  if ((source.container === "") === (target.container === "")) {
+    const text =
+      "one of the two paths must be in a service, as in: swarmd compose cp web:/etc/hosts .";
+    throw new CliError(text, EXIT_USAGE);
+  }
+  const service = source.container || target.container;
+  const tasks = await containersOf(context, project, service, flags);
+  const nameOf = ({ service: full, Slot, NodeID }: PlacedTask): string =>
+    `${full}.${Slot || NodeID}`;
+  if (source.container !== "")
+    return copyOut(context, { ...source, container: nameOf(tasks[0]) }, to, flags);
+  if (from === "-" && tasks.length > 1) {
+    const text = `standard input can be read only once, and ${service} has ${tasks.length} containers`;
+    throw new CliError(`${text}: choose one with --index`, EXIT_USAGE);
+  }
+  await changeEach(context, [...new Set(tasks.map(nameOf))], container =>
+    copyIn(context, from, { ...target, container }, flags),
+  );
+}
+
+interface Processes {
+  readonly Titles: readonly string[];
+  readonly Processes: readonly (readonly string[])[] | null;
+}
+
+/** `swarmd compose top`. */
+export async function top(
+  context: CliContext,
+  project: ProjectFlags,
+  names: readonly string[],
+): Promise<void> {
+  const { stack, chosen } = await openDeployed(context, project, names);
+  const full = chosen.map(({ Name }) => Name);
+  const tasks = (await tasksWithWarnings(context, stack, full)).filter(isReachable);
+  const answers = await Promise.allSettled(
+    tasks.map(({ ID }) => context.client().get<Processes>(`/containers/${ID}/top`)),
+  );
+  const found = answers.map(one => (one.status === "fulfilled" ? one.value : null));
+  const titles = [...new Set(found.flatMap(one => one?.Titles ?? []))];
+  const rows = tasks.flatMap(({ service, Slot, host }, i) =>
+    (found[i]?.Processes ?? []).map(cells => [
+      unscoped(stack, service),
+      Slot ? String(Slot) : "-",
+      host,
+      ...titles.map(title => visibleCell(cells[found[i]?.Titles.indexOf(title) ?? -1] ?? "-")),
+    ]),
+  );
+  if (rows.length > 0) context.out(formatTable(["SERVICE", "#", "HOST", ...titles], rows));
+  const failures = tasks.flatMap(({ service, host }, i) => {
+    const answer = answers[i];
+    if (answer?.status !== "rejected") return [];
+    return `${unscoped(stack, service)} on ${host}: ${faultText(answer.reason)}`;
+  });
+  if (failures.length > 0) throw new CliError(failures.join("\n"));
+}
+
+/** `swarmd compose stats`. */
+export async function stats(
+  context: CliContext,
+  project: ProjectFlags,
+  names: readonly string[],
+  flags: StatsFlags,
+): Promise<void> {
+  const { stack, chosen } = await openDeployed(context, project, names);
+  const full = chosen.map(({ Name }) => Name);
+  await tasksWithWarnings(context, stack, full);
+  await printStats(context, full, flags);
+}

@@ -1,0 +1,68 @@
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import { isTerminal } from "../../src/model/state/task-state.ts";
+import type { CliContext } from "../context.ts";
+import { ofStack } from "../stack/removal.ts";
+import type { ApiNode, ApiService, ApiTask } from "../types.ts";
+
+/** A task with the names of its service and its host. */
+export interface PlacedTask extends ApiTask {
+  /** The full name. */
+  readonly service: string;
+  readonly host: string;
+  /** Its host is down, so its state is only the last one that the cluster has heard of. */
+  readonly isLost: boolean;
+}
+
+/** The tasks of these services of a project, by service and slot. */
+export async function placedTasks(
+  context: CliContext,
+  stack: string,
+  names: readonly string[],
+): Promise<readonly PlacedTask[]> {
+  const client = context.client();
+  const query = { filters: ofStack(stack) };
+  const [services, tasks, nodes] = await Promise.all([
+    client.get<ApiService[]>("/services", query),
+    client.get<ApiTask[]>("/tasks", query),
+    client.get<ApiNode[]>("/nodes"),
+  ]);
+  const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
+  const hosts = new Map(nodes.map(node => [node.ID, node]));
+  return tasks
+    .map((task): PlacedTask => {
+      const node = hosts.get(task.NodeID ?? "");
+      return {
+        ...task,
+        service: serviceNames.get(task.ServiceID) ?? "",
+        host: node?.Description?.Hostname ?? task.NodeID ?? "",
+        isLost: node?.Status.State === "down" && !isTerminal(task.Status.State),
+      };
+    })
+    .filter(({ service }) => names.includes(service))
+    .sort((a, b) => a.service.localeCompare(b.service) || (a.Slot ?? 0) - (b.Slot ?? 0));
+}
+
+/** Whether the task has a container that commands can reach. */
+export function isReachable({ Status, DesiredState, isLost }: PlacedTask): boolean {
+  return !isLost && DesiredState === "running" && ["running", "starting"].includes(Status.State);
+}
+
+/** A line for each host that is down and had some of the tasks. */
+export function downLines(stack: string, tasks: readonly PlacedTask[]): readonly string[] {
+  const lost = tasks.filter(({ isLost }) => isLost);
+  return [...new Set(lost.map(({ host }) => host))].sort().map(host => {
+    const own = lost.filter(task => task.host === host).map(task => unscoped(stack, task.service));
+    return `host ${host} is down. It had tasks of ${[...new Set(own)].join(", ")}`;
+  });
+}
+
+/** Like `placedTasks`, and names the hosts that are down. */
+export async function tasksWithWarnings(
+  context: CliContext,
+  stack: string,
+  names: readonly string[],
+): Promise<readonly PlacedTask[]> {
+  const tasks = await placedTasks(context, stack, names);
+  for (const line of downLines(stack, tasks)) context.warn(`warning: ${line}`);
+  return tasks;
+}

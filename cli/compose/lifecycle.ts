@@ -1,0 +1,194 @@
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
+import { restarted, withReplicas } from "../../src/model/service/edit-spec.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { sameTasks } from "../../src/model/service/spec-equality.ts";
+import { isStopped, started, stopped } from "../../src/model/service/stopping.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import { isTerminal } from "../../src/model/state/task-state.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { follow, Pending, type WaitFlags } from "../follow.ts";
+import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
+import { checkScalable, parseScale } from "../service/write.ts";
+import { inStages, withDependencies } from "./core/service-order.ts";
+import { editSpec } from "./edit.ts";
+import { downLines, placedTasks } from "./hosts.ts";
+import { type Deployed, openDeployed, type ProjectFlags, statusOf } from "./open.ts";
+import { untilReady } from "./ready.ts";
+
+/** The commands that stop and start the services of a project. None of them makes a release. */
+
+const namesOf = (specs: readonly NamedSpec[]): readonly string[] => specs.map(({ Name }) => Name);
+
+/** A job has done its work or will, and a schedule has no container between its runs. */
+function runsAlways(spec: NamedSpec): boolean {
+  const { isJob, schedule } = readService(spec);
+  return !isJob && schedule === null;
+}
+
+/** A companion stops and starts with its main service. */
+function withoutCompanions(specs: readonly NamedSpec[]): readonly NamedSpec[] {
+  return specs.filter(spec => !namesOf(specs).includes(readService(spec).main ?? ""));
+}
+
+function refuseCompanions(stack: string, specs: readonly NamedSpec[], verb: string): void {
+  for (const spec of specs) {
+    const { name, main } = readService(spec);
+    if (main === null) continue;
+    const [own, other] = [unscoped(stack, name), unscoped(stack, main)];
+    throw new CliError(`${own} runs wherever ${other} does: swarmd compose ${verb} ${other}`);
+  }
+}
+
+/** Dependencies come first, so that the cluster lets the others wait for them. */
+async function changeInOrder(
+  context: CliContext,
+  stack: string,
+  specs: readonly NamedSpec[],
+  { verb, edit }: { readonly verb: string; edit(spec: NamedSpec): NamedSpec },
+): Promise<void> {
+  for (const { Name } of inStages(specs).flat()) {
+    context.interrupt.throwIfAborted();
+    context.out(`${verb} ${unscoped(stack, Name)}\n`);
+    await editSpec(context, Name, edit);
+  }
+}
+
+/** `swarmd compose stop`. */
+export async function stop(
+  context: CliContext,
+  project: ProjectFlags,
+  names: readonly string[],
+  flags: JobWaitFlags,
+): Promise<void> {
+  const { stack, chosen } = await openDeployed(context, project, names);
+  const specs = withoutCompanions(chosen);
+  refuseCompanions(stack, specs, "stop");
+  // A migration must not lose its database.
+  await waitForJobs(context, stack, flags);
+  const schedules = await activeSchedules(context, specs);
+  await changeInOrder(context, stack, schedules, { verb: "Suspending", edit: stopped });
+  for (const stage of inStages(specs.filter(runsAlways)).toReversed()) {
+    await changeInOrder(context, stack, stage, { verb: "Stopping", edit: stopped });
+    await untilStopped(context, stack, namesOf(stage), flags);
+  }
+  const lost = downLines(stack, await placedTasks(context, stack, namesOf(chosen)));
+  if (lost.length > 0)
+    throw new CliError(
+      `${lost.join("\n")}\nThese may still run. They stop when their host returns`,
+    );
+}
+
+/** A schedule that a user has suspended is left alone, because `start` would resume it. */
+async function activeSchedules(
+  context: CliContext,
+  specs: readonly NamedSpec[],
+): Promise<readonly NamedSpec[]> {
+  if (specs.every(spec => readService(spec).schedule === null)) return [];
+  const jobs = await context.client().own("GET /swarmd/v1/cron");
+  return specs.filter(({ Name }) => jobs.some(job => job.name === Name && !job.suspended));
+}
+
+function untilStopped(
+  context: CliContext,
+  stack: string,
+  names: readonly string[],
+  { timeout }: WaitFlags,
+): Promise<void> {
+  const afterwards =
+    "Services that were not named above still run. Repeat the command to stop them.";
+  return follow(context, { afterwards, timeout }, async () => {
+    const tasks = await placedTasks(context, stack, names);
+    const live = tasks.filter(({ isLost, Status }) => !isLost && !isTerminal(Status.State));
+    const places = live.map(({ service, host }) => `${unscoped(stack, service)} on ${host}`);
+    return live.length === 0 ? undefined : new Pending(`${places.join(", ")} must stop`);
+  });
+}
+
+/** `swarmd compose start`. */
+export async function start(
+  context: CliContext,
+  project: ProjectFlags,
+  names: readonly string[],
+  flags: WaitFlags,
+): Promise<void> {
+  const { stack, all, chosen } = await openDeployed(context, project, names);
+  if (names.length > 0) refuseEmpty(stack, chosen);
+  const specs = withDependencies(chosen, all);
+  await changeInOrder(context, stack, specs.filter(isStopped), { verb: "Starting", edit: started });
+  await untilReady(context, stack, namesOf(specs.filter(runsAlways)), flags);
+}
+
+function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
+  for (const spec of specs.filter(runsAlways)) {
+    const { name, mode, replicas, main } = readService(started(spec));
+    if (mode !== "replicated" || replicas > 0 || main !== null) continue;
+    const own = unscoped(stack, name);
+    throw new CliError(`${own} has no replicas: swarmd compose scale ${own}=1`);
+  }
+}
+
+/** A migration runs again only if the user names it. */
+function restartable({ chosen, isNamed }: Pick<Deployed, "chosen" | "isNamed">): NamedSpec[] {
+  const isRepeated = (spec: NamedSpec): boolean => isNamed && readService(spec).schedule === null;
+  return withoutCompanions(chosen).filter(spec => runsAlways(spec) || isRepeated(spec));
+}
+
+/** `swarmd compose restart`. As with docker compose, it also starts what is stopped. */
+export async function restart(
+  context: CliContext,
+  project: ProjectFlags,
+  names: readonly string[],
+  flags: JobWaitFlags,
+): Promise<void> {
+  const deployed = await openDeployed(context, project, names);
+  const { stack, chosen, isNamed } = deployed;
+  if (isNamed) refuseEmpty(stack, chosen);
+  const specs = [...new Set([...restartable(deployed), ...chosen.filter(isStopped)])];
+  const [first] = chosen;
+  if (specs.length === 0 && first !== undefined && isNamed)
+    throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
+  await waitForJobs(context, stack, flags);
+  const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));
+  await changeInOrder(context, stack, specs, { verb: "Restarting", edit });
+  await untilReady(context, stack, namesOf(specs), flags);
+}
+
+/** For `up --force-recreate`: restarts those of the earlier services that the deployment has left running. */
+export async function recreate(
+  context: CliContext,
+  deployed: Omit<Deployed, "all">,
+  flags: JobWaitFlags,
+): Promise<void> {
+  const { stack } = deployed;
+  const { specs } = await statusOf(context, stack);
+  const untouched = restartable(deployed).filter(
+    old => !isStopped(old) && specs.some(now => now.Name === old.Name && sameTasks(old, now)),
+  );
+  if (untouched.length > 0) await waitForJobs(context, stack, flags);
+  await changeInOrder(context, stack, untouched, { verb: "Restarting", edit: restarted });
+}
+
+/** `swarmd compose scale`. */
+export async function scale(
+  context: CliContext,
+  project: ProjectFlags,
+  words: readonly string[],
+  flags: WaitFlags,
+): Promise<void> {
+  const wanted = new Map(words.map(parseScale));
+  const { stack, chosen } = await openDeployed(context, project, [...wanted.keys()]);
+  refuseCompanions(stack, chosen, "scale");
+  const counts = new Map([...wanted.values()].map((count, i) => [chosen[i]?.Name, count]));
+  const edit = (spec: NamedSpec): NamedSpec => {
+    const [count = 0, draft] = [counts.get(spec.Name), started(spec)];
+    if (!runsAlways(spec) || readService(spec).isGlobal)
+      throw new CliError(`${unscoped(stack, spec.Name)} is a job or global, and cannot be scaled`);
+    checkScalable(draft, count);
+    return withReplicas(draft, count);
+  };
+  // A refusal comes before the first change.
+  chosen.forEach(edit);
+  await changeInOrder(context, stack, chosen, { verb: "Scaling", edit });
+  await untilReady(context, stack, namesOf(chosen), flags);
+}

@@ -1,0 +1,61 @@
+import { allOf } from "../../src/base/async.ts";
+import { isTerminal } from "../../src/model/state/task-state.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, faultText } from "../errors.ts";
+import { type LogFlags, printLogs, tailQuery } from "../service/logs.ts";
+import { sinceSeconds } from "../since.ts";
+import { type PlacedTask, tasksWithWarnings } from "./hosts.ts";
+import { openDeployed, type ProjectFlags } from "./open.ts";
+
+export interface ProjectLogFlags
+  extends Pick<LogFlags, "follow" | "since" | "until" | "tail" | "timestamps"> {
+  readonly logPrefix: boolean;
+}
+
+/** The ids of the tasks that have ended, and whose replica has had another container since. */
+function replacedTasks(tasks: readonly PlacedTask[]): ReadonlySet<string> {
+  const replicaOf = ({ service, Slot, NodeID }: PlacedTask): string =>
+    `${service}.${Slot || NodeID}`;
+  const begun = tasks
+    .filter(({ Status }) => Status.State === "running" || isTerminal(Status.State))
+    .filter(({ Status }) => Status.ContainerStatus?.ContainerID)
+    .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const newest = new Set(new Map(begun.map(task => [replicaOf(task), task])).values());
+  const replaced = begun.filter(task => isTerminal(task.Status.State) && !newest.has(task));
+  return new Set(replaced.map(({ ID }) => ID));
+}
+
+/** `swarmd compose logs`. A service whose log is incomplete does not keep back those of the others. */
+export async function logs(
+  context: CliContext,
+  project: ProjectFlags,
+  names: readonly string[],
+  flags: ProjectLogFlags,
+): Promise<void> {
+  // A wrong flag is reported once, and not for each service.
+  const isLimited = tailQuery(flags.tail) !== "all";
+  sinceSeconds(context, flags.since);
+  sinceSeconds(context, flags.until, "until");
+  const { stack, chosen } = await openDeployed(context, project, names);
+  const services = chosen.map(({ Name }) => Name);
+  const tasks = await tasksWithWarnings(context, stack, services);
+  const options: LogFlags = {
+    ...flags,
+    ...(isLimited && { withoutTasks: replacedTasks(tasks) }),
+    raw: !flags.logPrefix,
+    resolve: true,
+    taskIds: false,
+    trunc: true,
+  };
+  const print = (name: string): Promise<void> => printLogs(context, name, options);
+  if (flags.follow === true) {
+    await allOf(services.map(print));
+    return;
+  }
+  const failures: string[] = [];
+  for (const name of services) {
+    if (context.signal.aborted) return;
+    await print(name).catch((error: unknown) => failures.push(`${name}: ${faultText(error)}`));
+  }
+  if (failures.length > 0) throw new CliError(failures.join("\n"));
+}

@@ -1,0 +1,188 @@
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { openProject } from "../../../cli/compose/open.ts";
+import { clusterVolumeName } from "../../../cli/compose/volume-names.ts";
+import { otherWord } from "../../../cli/help/other-words.ts";
+import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
+import { logExcerpt } from "../../../cli/releases/log-excerpt.ts";
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
+import { stopped } from "../../../src/model/service/stopping.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+
+const FILE = `name: shop
+services:
+  db: { image: "db:1", volumes: ["db:/data", "./uploads:/uploads"] }
+  web: { image: "web:1", pull_policy: never, depends_on: [db] }
+  later: { image: "web:1", pull_policy: never, profiles: [tools] }
+volumes: { db: {}, other: { name: custom } }
+`;
+const spec = (name: string, more: object = {}, labels: object = {}): NamedSpec => ({
+  Name: `shop_${name}`,
+  Labels: { "com.docker.stack.namespace": "shop", "swarmd.compose": "true", ...labels },
+  Mode: { Replicated: { Replicas: 2 } },
+  TaskTemplate: { ContainerSpec: { Image: `${name}:1@sha256:old` } },
+  ...more,
+});
+const DB = spec("db", {}, { "com.docker.stack.image": "db:1" });
+const WEB = spec("web", {}, { "swarmd.after": "db" });
+const MIGRATE = spec("migrate", { Mode: { ReplicatedJob: {} } });
+const NODES = [
+  { ID: "n1", Description: { Hostname: "m1" }, Status: { State: "ready" } },
+  { ID: "n3", Description: { Hostname: "m3" }, Status: { State: "down" } },
+];
+const task = (name: string, NodeID: string, more: object = {}) => ({
+  ID: `${name}-${NodeID}`,
+  ServiceID: `shop_${name}`,
+  NodeID,
+  Slot: 1,
+  DesiredState: "running",
+  Status: { State: "running" },
+  ...more,
+});
+
+async function compose(t: Test, line: string, specs = [DB, MIGRATE, WEB], more: object = {}) {
+  const services = specs.map(Spec => ({ ID: Spec.Name, Spec, Version: { Index: 1 } }));
+  const ready = specs.map(({ Name: name }) => ({ name, state: "ready", text: "2/2 running" }));
+  const { socket, seen } = await fakeDaemon(t, {
+    "GET /swarmd/v1/stacks/shop": { release: null, services: ready, specs },
+    "GET /services": services,
+    "GET /tasks": [],
+    "GET /nodes": NODES,
+    ...Object.fromEntries(services.map(one => [`GET /services/${one.ID}`, one])),
+    ...Object.fromEntries(services.map(({ ID }) => [`POST /services/${ID}/update`, {}])),
+    ...more,
+  });
+  const file = join(t.testdir({ "compose.yaml": FILE }), "compose.yaml");
+  const words = line.replace("compose", "compose -f FILE").split(" ");
+  const ran = await runProgram(
+    socket,
+    words.map(word => (word === "FILE" ? file : word)),
+    addCommands,
+  );
+  const updates = seen
+    .filter(({ url }) => url.includes("/update"))
+    .map(({ body }) => body as NamedSpec);
+  return { ...ran, seen, updates, changed: updates.map(({ Name }) => Name.slice("shop_".length)) };
+}
+
+t.test("stop begins with the dependents, and start with the dependencies", async t => {
+  const halt = await compose(t, "compose stop");
+  t.same([halt.changed, halt.error], [["web", "db"], null]);
+  t.same(halt.updates, [stopped(WEB), stopped(DB)]);
+  const all = [stopped(WEB), stopped(DB), stopped(spec("worker"))];
+  t.same((await compose(t, "compose start web", all)).updates, [DB, WEB]);
+  t.same((await compose(t, "compose restart web", all)).updates, [WEB]);
+  t.same((await compose(t, "compose stop", all)).updates, []);
+});
+
+t.test("a job runs again only if it is named", async t => {
+  t.same((await compose(t, "compose restart")).changed, ["db", "web"]);
+  const { updates } = await compose(t, "compose restart migrate");
+  t.match(updates, [{ Name: "shop_migrate", TaskTemplate: { ForceUpdate: 1 } }]);
+});
+
+t.test("a wrong name, number or flag changes nothing", async t => {
+  for (const [line, message] of [
+    ["stop web wbe", /no such service: wbe. shop has db, migrate, web/],
+    ["scale web=3 migrate=2", /migrate is a job or global/],
+    ["scale web=many", /invalid scale specifier/],
+    ["up --scale wbe=2", /no such service: wbe/],
+    ["stop --timeout 60", /stop_grace_period: 60s.*--timeout 60s/],
+    ["cp a b", /must be in a service/],
+  ] as const) {
+    t.match(
+      await compose(t, `compose ${line}`),
+      { error: { message }, updates: { length: 0 } },
+      line,
+    );
+  }
+  const { updates } = await compose(t, "compose scale web=3", [stopped(WEB)]);
+  t.same(updates, [{ ...WEB, Mode: { Replicated: { Replicas: 3 } } }]);
+});
+
+t.test("a host that is down is named, and the rest is done", async t => {
+  const tasks = { "GET /tasks": [task("db", "n3"), task("web", "n1")] };
+  const down = /host m3 is down. It had tasks of db/;
+  const ps = await compose(t, "compose ps --status running --services", undefined, tasks);
+  t.match(ps, { out: /^web\n$/, err: down });
+  t.match((await compose(t, "compose exec db true", undefined, tasks)).error?.message, down);
+  const top = {
+    ...tasks,
+    "GET /containers/web-n1/top": { Titles: ["CMD"], Processes: [["httpd"]] },
+  };
+  t.match(await compose(t, "compose top", undefined, top), { out: /web +1 +m1 +httpd/, err: down });
+  t.match(await compose(t, "compose stop", undefined, { "GET /tasks": [task("web", "n3")] }), {
+    changed: ["web", "db"],
+    error: { message: /host m3 is down.*\nThese may still run/ },
+  });
+  const { seen, error } = await compose(t, "compose logs", undefined, tasks);
+  t.equal(seen.filter(({ url }) => url.includes("/logs")).length, 3, "after a failure too");
+  t.match(error?.message, /^shop_db: /);
+});
+
+t.test("pull leaves the new image for the next up", async t => {
+  const resolve = (Found: object | null) => ({
+    "POST /swarmd/v1/images/resolve": { Found, Reason: "rate limit" },
+  });
+  const { updates } = await compose(
+    t,
+    "compose pull",
+    undefined,
+    resolve({ Image: "db:1@sha256:new" }),
+  );
+  t.same(updates, [
+    { ...DB, Labels: { ...DB.Labels, "swarmd.compose.pulled": "db:1@sha256:new" } },
+  ]);
+  t.match(await compose(t, "compose pull db", undefined, resolve({ Image: "db:1@sha256:old" })), {
+    out: "db: db:1 is up to date\n",
+    updates: { length: 0 },
+  });
+  const failure = /db: cannot pull db:1: rate limit/;
+  t.match((await compose(t, "compose pull", undefined, resolve(null))).error?.message, failure);
+  const ignored = await compose(t, "compose pull --ignore-pull-failures", undefined, resolve(null));
+  t.match(ignored, { error: null, err: failure });
+});
+
+t.test("completion offers the names that each command accepts", async t => {
+  const offered = async (words: string) =>
+    (await compose(t, `completion bash -- compose ${words} `)).out;
+  t.equal(await offered("logs"), "db\nmigrate\nweb\n");
+  t.equal(await offered("up"), "db\nlater\nweb\n");
+  t.equal(await offered("scale"), "db=\nmigrate=\nweb=\n");
+});
+
+t.test("the file's names stand for the cluster's volumes", async t => {
+  const file = [join(t.testdir({ "compose.yaml": FILE }), "compose.yaml")];
+  const io = { input: async () => new Uint8Array(), warn: t.fail };
+  const project = await openProject(io, { file, envFile: [], profile: [] });
+  t.same(
+    ["db", "other", "./uploads", "./uploads/", "uploads", "./none"].map(name =>
+      clusterVolumeName(project, name),
+    ),
+    ["shop_db", "custom", "shop_uploads-303874", "shop_uploads-303874", null, null],
+  );
+});
+
+t.test("advice has the name that the user has typed", async t => {
+  const program = newProgram();
+  await addCommands(program, newContext(program, new AbortController().signal));
+  for (const [line, advice] of [
+    ["compose kill -s HUP web", "`swarmd compose stop web`"],
+    ["compose -p shop rm db", "`swarmd compose down db`"],
+    ["compose up --exit-code-from tests", "`swarmd compose run tests`"],
+    ["compose run --name once web sh", "`swarmd compose run -d web`"],
+    ["restart web", "`swarmd service update --force web`"],
+    ["volume restore --list ./uploads", "`swarmd volume backup --list ./uploads`"],
+  ] as const) {
+    t.match(otherWord(program, line.split(" ")), advice, line);
+  }
+});
+
+t.test("the excerpt of a log has the error above a long stack trace", async t => {
+  const frames = Array.from({ length: 15 }, (_, i) => `    at handleError${i}`);
+  const cause = "Error: Cannot find module 'oss'";
+  t.same(logExcerpt(["starting", cause, ...frames]), [cause, "…", ...frames.slice(5)]);
+  t.same(logExcerpt([cause, ...frames.slice(5)]), [cause, ...frames.slice(5)]);
+  t.same(logExcerpt(["starting", cause]), ["starting", cause]);
+  t.same(logExcerpt(frames), frames.slice(5));
+});
