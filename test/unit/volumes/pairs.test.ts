@@ -21,7 +21,7 @@ for (const first of ["move", "import w1", "restore w1"]) {
     for (const upset of ["node", "leader"] as const) {
       const faults: string[] = [];
       let step = 0;
-      for (; ; step += 1) {
+      for (; faults.length === 0; step += 1) {
         const found = await faultsOf({ start: "after a move", first, second: "", upset, step });
         if (found === null) break;
         faults.push(...found);
