@@ -60,9 +60,12 @@ export class VolumeNode {
     await this.#daemon.ended;
   }
 
+  /** Twice, so that the clean-up of a start has ended before the next job comes. */
   async restart(): Promise<void> {
-    await this.stop();
-    this.#daemon = this.#start();
+    for (let i = 0; i < 2; i += 1) {
+      await this.stop();
+      this.#daemon = this.#start();
+    }
   }
 
   write(name: string, word: string): void {

@@ -107,7 +107,6 @@ t.test("a stage stays until the leader says that its move has ended", async t =>
   await node.stages.openScratch("export", "data", never);
   node.disk.folder("of-a-user", { "swarmd.stage": "ended" });
   await node.restart();
-  await node.restart();
   t.same(ids(), ["open", "ended"], "a start removes only scratch");
   await node.fill("import", "data", "new");
   await node.answer({ kind: "keep-stages", ids: ["open"] });
