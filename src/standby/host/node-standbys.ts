@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { allOf } from "../../base/async.ts";
+import { TaskGroup } from "../../base/async.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { Turns } from "../../base/turns.ts";
 import type { VolumeSnapshot } from "../../bucket/host/shadow-copies.ts";
@@ -69,10 +69,15 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     };
   }
 
-  run(signal: AbortSignal): Promise<void> {
-    return allOf([this.#pool.run(signal), this.#meter.run(signal)]).finally(() =>
-      this.#snapshots.digests.close(),
-    );
+  async run(signal: AbortSignal): Promise<void> {
+    const group = new TaskGroup(signal);
+    group.start("pool", inner => this.#pool.run(inner));
+    group.start("pool meter", inner => this.#meter.run(inner));
+    try {
+      await group.ended();
+    } finally {
+      await group.close().finally(() => this.#snapshots.digests.close());
+    }
   }
 
   /** The daemon is about to end, and the containers must not fall silent for that. */

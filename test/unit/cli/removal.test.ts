@@ -55,7 +55,7 @@ t.test("a node is drained, demoted, and leaves before it is removed", async t =>
 
 t.test("an interrupted removal can be repeated after the node has left", async t => {
   const { told } = await remove(t, { NodeID: "", LocalNodeState: "inactive" });
-  t.same(told, [DEMOTED, "DELETE /nodes/n1"]);
+  t.same(told, [DEMOTED, "DELETE /nodes/n1", "POST /swarm/leave"], "its pool may have volumes");
 });
 
 t.test("a host that has joined again as another node stays", async t => {
