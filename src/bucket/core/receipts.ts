@@ -1,7 +1,7 @@
 import type { Bucket } from "../../model/state/bucket-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 
-/** A receipt is a file whose name says that a backup is complete, and who wrote it (docs/design/bucket.md). */
+/** The name of a receipt says that a backup is complete, and who wrote it (docs/design/bucket.md). */
 
 export interface Receipt {
   /** Counts the backups of the bucket, so that their order depends on no clock. */
