@@ -45,7 +45,7 @@ t.test("an archive may lack the layers of the image in use", async t => {
       asked.push([image, count]);
       return [null];
     },
-    load: async () => [{ stream: "Loaded" }],
+    loadPushed: async () => [{ stream: "Loaded" }],
   };
   t.match((await ask("POST", PATH, { json: { Image: FILES } })).body, {
     InUse: { Image: FILES, Layers: [DIGEST] },
