@@ -61,7 +61,10 @@ export async function down(
   if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
   await untilGone(context, stack, options.timeout, removed);
   const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
-  const own = project === null ? [] : all.filter(ownerTest(project, specs));
+  const named = project === null ? [] : all.filter(ownerTest(project, specs));
+  const own = named.filter(({ hasLostWrites }) => !hasLostWrites);
+  for (const { name, hostname } of named.filter(one => !own.includes(one)))
+    context.warn(`${hostname}/${name} stays, because it has the last writes before a failover`);
   const kept = all
     .filter(one => !own.includes(one) && specs.some(({ Name }) => Name === one.service))
     .map(({ name, hostname }) => `${name} on ${hostname}`);

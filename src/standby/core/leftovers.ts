@@ -1,4 +1,6 @@
 import type { StateView } from "../../model/state/view.ts";
+import { recordOn } from "../../model/volumes/homes.ts";
+import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { moveOf } from "../../model/volumes/moves.ts";
 import { standbyGroups } from "../../model/volumes/standbys.ts";
 
@@ -8,8 +10,9 @@ export interface Leftover {
 }
 
 /**
- * The volumes that are in a pool without a reason, such as the old data of a failover. An old copy of a
- * volume that has a standby is not among them: it shares its blocks with the standby's snapshots.
+ * The volumes that are in a pool without a reason, such as the old data of a restore. An old copy of a
+ * volume that has a standby is not among them: it shares its blocks with the standby's snapshots. Nor is the
+ * old data of a failover, because `docker volume prune` cannot remove what is in the pool.
  */
 export function leftoversOf(view: StateView): readonly Leftover[] {
   const rows = view.table("standbys").unordered();
@@ -22,6 +25,7 @@ export function leftoversOf(view: StateView): readonly Leftover[] {
   return [...view.table("nodes").all()].flatMap(({ id, status, description }) =>
     (status.state === "ready" ? (description?.pool?.volumes ?? []) : [])
       .filter(name => !needed.has(name) && moveOf(view, name) === undefined)
+      .filter(name => lostWritesOf(recordOn(view, id, name)) === undefined)
       .map(name => ({ nodeId: id, name })),
   );
 }

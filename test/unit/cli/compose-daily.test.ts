@@ -186,3 +186,20 @@ t.test("the excerpt of a log has the error above a long stack trace", async t =>
   t.same(logExcerpt(["starting", cause]), ["starting", cause]);
   t.same(logExcerpt(frames), frames.slice(5));
 });
+
+t.test("down --volumes keeps the last writes before a failover", async t => {
+  const volume = { name: "shop_db", service: "shop_db", slot: 1, state: "left" };
+  const { seen, ...ran } = await compose(t, "compose down --volumes", [], {
+    "GET /networks": [],
+    "GET /secrets": [],
+    "GET /configs": [],
+    "GET /swarmd/v1/volumes": [
+      { ...volume, nodeId: "n1", hostname: "m1" },
+      { ...volume, nodeId: "n3", hostname: "m3", hasLostWrites: true },
+    ],
+    "DELETE /swarmd/v1/volumes/n1/shop_db": {},
+  });
+  t.equal(ran.error, null);
+  t.same(seen.filter(({ url }) => url.includes("/volumes/n")).length, 1);
+  t.match(JSON.stringify(ran), "m3/shop_db stays, because it has the last writes");
+});

@@ -6,6 +6,7 @@ import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { whyIrreplaceable } from "../../../src/model/volumes/lost-writes.ts";
 import { withoutStandby } from "../../../src/model/volumes/standbys.ts";
+import { leftoversOf } from "../../../src/standby/core/leftovers.ts";
 import { Lease } from "../../../src/standby/lease.ts";
 import { Rounds } from "../../../src/standby/rounds.ts";
 import { Upkeep } from "../../../src/standby/upkeep.ts";
@@ -285,6 +286,10 @@ t.test("writes that failovers have left stay named, whatever happens next", asyn
   await tidy();
   const named = /kept in n1\/data.before-.*: swarmd volume export n1\/data.before-/;
   t.match(scene.problems, named, "also those of the earlier failover are set aside");
+  const records = scene.store.view.table("volumes").unordered();
+  const volumes = [...records.filter(one => one.nodeId === "n1").map(one => one.name), "other"];
+  scene.describe("n1", { pool: { volumes } as never });
+  t.same(leftoversOf(scene.store.view), [{ nodeId: "n1", name: "other" }], "they stay in the pool");
   scene.remove("web").rest().remove("db").rest();
   scene.store.put(
     { op: "delete", table: "standbys", id: "s" },
