@@ -54,7 +54,7 @@ interface Shrinking {
 /** Keeps the size of a mounted pool near that of its data (docs/design/pool.md). */
 export class PoolSizer {
   /** Whether the pool has volumes, and not only copies. */
-  isLive = true;
+  isLive = false;
   /** When the pool was last seen full, on the monotonic clock. */
   fullAtMs = Number.NEGATIVE_INFINITY;
   readonly #deps: PoolSizerDeps;

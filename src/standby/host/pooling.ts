@@ -84,6 +84,8 @@ export class Pooling {
         const isNew = (await mkdir(dataPathOf(place), { recursive: true })) !== undefined;
         if (isNew) bytes += await bytesOf(await folderOf(this.#deps.engine, name, signal), signal);
       }
+      // The first container must find the reserve.
+      sizer.isLive = true;
       await sizer.reserve(bytes, signal);
       await this.#copy(job, strays, signal);
     }, signal);
