@@ -4,7 +4,7 @@ import type { StateView } from "../state/view.ts";
 import type { LostWrites, VolumeFields } from "../state/volume-rows.ts";
 import { hostOfVolume, isHome, recordOn } from "./homes.ts";
 
-/** The old home of a failover has writes that exist nowhere else. Its record says so until a user removes it. */
+/** The old home of a failover has writes that exist nowhere else. Its record says so until its removal. */
 
 export function lostWritesOf(record: VolumeFields | undefined): LostWrites | undefined {
   return record === undefined || isHome(record) ? undefined : record.lostWrites;
