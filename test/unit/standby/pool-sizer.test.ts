@@ -34,6 +34,7 @@ async function shrinking(kernel: string) {
     },
   };
   const sizer = new PoolSizer({ file, clock, logger: silentLogger, kernel });
+  sizer.isLive = true;
   await sizer.check(signal);
   const early = [...calls];
   await clock.advance(MS_PER_MINUTE);
