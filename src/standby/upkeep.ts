@@ -10,6 +10,7 @@ import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { occupiesNode } from "../scheduler/core/node-info.ts";
 import { asideName } from "../volumes/aside-name.ts";
+import { fenced, mayDestroy } from "../volumes/core/guard.ts";
 import { recordAside } from "../volumes/core/move-end.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { isInQuestion } from "./core/arming.ts";
@@ -221,12 +222,14 @@ export class Upkeep {
     for (const record of names.flatMap(name => view.volumesNamed(name))) {
       const { nodeId, name } = record;
       const lost = lostWritesOf(recordOn(view, nodeId, name));
-      const isBusy =
-        names.some(one => moveOf(view, one)) ||
-        tasksMounting(view, nodeId, names).some(occupiesNode);
-      if (lost === undefined || nodeOf(view, nodeId)?.status.state !== "ready" || isBusy) continue;
-      const volume = { name, keptAs: asideName(name, lost.atMs) };
-      await store.submit([recordAside(view, nodeId, volume)], signal);
+      const isFree =
+        nodeOf(view, nodeId)?.status.state === "ready" &&
+        !tasksMounting(view, nodeId, names).some(occupiesNode);
+      if (lost === undefined || !isFree) continue;
+      const permit = mayDestroy(view, { action: "replace", nodeId, name, force: true });
+      if (typeof permit === "string") continue;
+      const volume = { name: permit.name, keptAs: asideName(name, lost.atMs) };
+      await store.submit(fenced([permit], [recordAside(view, nodeId, volume)]), signal);
       await this.#jobs.run(nodeId, { action: "set-aside", ...volume }, signal);
       const left = recordOn(view, nodeId, name);
       if (left === undefined || isHome(left)) continue;
@@ -274,15 +277,35 @@ export class Upkeep {
       recordAside(store.view, nodeId, { name, keptAs: as }),
     );
     await store.submit(records, signal);
-    const job = { stageId: ids.newId(), standbyId: row.id, round, volumes };
     const question = {
       kind: "measure-volumes",
       names: volumes.map(({ as }) => as),
       waitMs: 0,
     } as const;
     const { volumes: made } = await this.#jobs.ask(nodeId, question, signal);
-    // An earlier attempt has made them, and users may have changed them since.
-    if (made.length === volumes.length && made.some(({ isEmpty }) => !isEmpty)) return;
+    const asked = volumes.flatMap(({ name, as }) => {
+      const found = made.find(one => one.name === as);
+      // An earlier attempt has made it, and users may have changed it since.
+      if (found?.isEmpty === false) return [];
+      const permit = mayDestroy(store.view, {
+        action: "replace",
+        nodeId,
+        name: as,
+        found,
+        force: false,
+      });
+      return typeof permit === "string" ? refuse(permit) : { name, permit };
+    });
+    if (asked.length === 0) return;
+    await store.submit(
+      fenced(
+        asked.map(({ permit }) => permit),
+        [],
+      ),
+      signal,
+    );
+    const missing = asked.map(({ name, permit }) => ({ name, as: permit.name }));
+    const job = { stageId: ids.newId(), standbyId: row.id, round, volumes: missing };
     await this.#jobs.run(nodeId, { action: "promote", ...job }, signal);
     await this.#jobs.run(nodeId, { action: "discard", stageId: job.stageId }, signal);
     logger.info("the last copy of a standby is kept", { volumes: volumes.map(({ as }) => as) });

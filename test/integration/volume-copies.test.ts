@@ -18,12 +18,8 @@ import t, { type Test } from "tap";
 import { withSignal } from "../../src/base/async.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
-import type {
-  JobReport,
-  LocalJob,
-  Permitted,
-  StreamJob,
-} from "../../src/model/node/volume-work.ts";
+import type { Permitted } from "../../src/model/node/permitted.ts";
+import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
 import { realClock } from "../../src/system/real.ts";
 import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
 import { labUnavailable } from "../support/e2e.ts";

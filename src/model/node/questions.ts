@@ -22,6 +22,7 @@ import {
   type PathVolumeAnswer,
   type PathVolumeQuestion,
 } from "./path-volumes.ts";
+import type { Permitted } from "./permitted.ts";
 import {
   type DigestReport,
   decodeDigestReport,
@@ -47,7 +48,6 @@ import {
   type JobOnNode,
   type JobReport,
   type LocalJob,
-  type Permitted,
   type VolumeReport,
 } from "./volume-work.ts";
 

@@ -1,4 +1,5 @@
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import type { Permitted } from "./permitted.ts";
 
 /** What the leader asks nodes about standbys, and orders them to do (docs/design/standby.md). */
 
@@ -132,7 +133,7 @@ export interface PromoteJob {
   /** Present data goes to `keptAs`. Without that, it is replaced. */
   readonly volumes: readonly {
     readonly name: string;
-    readonly as: string;
+    readonly as: Permitted;
     readonly keptAs?: string;
   }[];
 }

@@ -6,6 +6,7 @@ import {
   type BucketJob,
   decodeBackupResult,
 } from "./backup-work.ts";
+import type { Permitted } from "./permitted.ts";
 import type { RoundJob, StandbyJob } from "./standby-work.ts";
 
 /** What managers ask nodes about their volumes, and order them to do (docs/design/volumes.md). */
@@ -142,9 +143,6 @@ export interface Installation {
   readonly keptAs?: string;
 }
 
-declare const PERMIT: unique symbol;
-/** The name of a volume that may lose its data. Only `mayDestroy` makes one, so no order bypasses it. */
-export type Permitted = string & { readonly [PERMIT]: true };
 export type PermittedInstallation = Installation & { readonly name: Permitted };
 
 /** Work without a tunnel. */
@@ -152,7 +150,7 @@ export type LocalJob =
   | BucketJob
   | StandbyJob
   /** The volume gets another name. */
-  | { readonly action: "set-aside"; readonly name: string; readonly keptAs: string }
+  | { readonly action: "set-aside"; readonly name: Permitted; readonly keptAs: string }
   | { readonly action: "flush"; readonly names: readonly string[] }
   | {
       readonly action: "install";

@@ -1,5 +1,6 @@
 import { replicaName } from "../../model/answers/slot-views.ts";
-import type { MeasuredVolume, Permitted } from "../../model/node/volume-work.ts";
+import type { Permitted } from "../../model/node/permitted.ts";
+import type { MeasuredVolume } from "../../model/node/volume-work.ts";
 import { type Change, patchOf } from "../../model/state/change.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";

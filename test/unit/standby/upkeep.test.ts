@@ -22,6 +22,8 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     rounds: ["r"],
     lack: "",
     epoch: "e",
+    /** Of these, other nodes have a volume that was set aside. */
+    elsewhere: [] as string[],
     pooled: "all",
     isLimited: false,
     mustOpen: false,
@@ -33,6 +35,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
   /** As `node action`. */
   const jobs: string[] = [];
   const parents: string[] = [];
+  const promoted: string[] = [];
   const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
     if (dying.has(nodeId)) {
       scene.down(nodeId);
@@ -47,7 +50,11 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
       return { ticket: {}, isLimited: home.isLimited, mustOpen: home.mustOpen, refusal: "" };
     if (question.kind === "measure-volumes") {
       home.onMeasure();
-      const volumes = (nodeId === "n1" ? home.volumes : []).map(name => ({ name, obstacle: "" }));
+      const volumes = (
+        nodeId === "n1"
+          ? home.volumes
+          : question.names.filter(name => home.elsewhere.some(one => name.startsWith(`${one}.`)))
+      ).map(name => ({ name, obstacle: "" }));
       return { volumes, room: { bytes: 2 ** 40, files: 2 ** 20 } };
     }
     if (question.kind === "relay-volume" && question.from.job.action === "send-round") {
@@ -56,6 +63,8 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     }
     if (question.kind === "volume-job" && question.start)
       jobs.push(`${nodeId} ${question.start.action}`);
+    if (question.kind === "volume-job" && question.start?.action === "promote")
+      promoted.push(...question.start.volumes.map(({ name }) => name));
     const error = errors.get(nodeId);
     return error === undefined ? { state: "done" } : { state: "failed", error };
   };
@@ -74,7 +83,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
-  return { scene, home, image, errors, dying, jobs, parents, lease, upkeep, step, kept };
+  return { scene, home, image, errors, dying, jobs, parents, promoted, lease, upkeep, step, kept };
 }
 
 t.test("a home whose lease ends soon is disarmed, so that its services go on", async t => {
@@ -297,4 +306,12 @@ t.test("writes that failovers have left stay named, whatever happens next", asyn
   );
   t.match(scene.problems, named, "without the services, the standby and the node");
   t.notMatch(scene.problems, "volume rm");
+});
+
+t.test("a copy that was kept before is not replaced when it is kept again", async t => {
+  const { scene, home, promoted, step } = rig();
+  scene.move(["data", "files"], "n1", "n3").down("n1");
+  home.elsewhere = ["data"];
+  await step();
+  t.same(promoted, ["files"]);
 });

@@ -1,7 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t, { type Test } from "tap";
-import type { LocalJob, Permitted } from "../../../src/model/node/volume-work.ts";
+import type { Permitted } from "../../../src/model/node/permitted.ts";
+import type { LocalJob } from "../../../src/model/node/volume-work.ts";
 import { exchangeFolders } from "../../../src/volumes/host/folders.ts";
 import type { PoolWorker } from "../../../src/volumes/host/host-volumes.ts";
 import { never } from "../../support/control-calls.ts";
@@ -64,7 +65,7 @@ t.test("a promotion that has begun is finished, and not made again", async t => 
     await node.stages.install("m", volumes, never);
   };
   const node = aNode(t, { ...NO_POOL, work });
-  const volumes = NAMES.map(name => ({ name, as: name, keptAs: `${name}.old` }));
+  const volumes = NAMES.map(name => ({ name, as: name as Permitted, keptAs: `${name}.old` }));
   for (const attempt of ["first", "second"]) {
     const job = { action: "promote", stageId: "m", standbyId: "s", round: "r", volumes } as const;
     t.match(await node.run(job), { state: "done" }, attempt);
