@@ -61,6 +61,8 @@ export class PoolSizer {
   readonly #alone = new Semaphore({ slots: 1 });
   readonly #reserveLimits = new Set<{ readonly bytes: number }>();
   #recent: readonly { readonly atMs: number; readonly used: number }[] = [];
+  /** The sum of all reservations. Such data waits for the growth, so it is not part of a burst. */
+  #reserved = 0;
   #shrinking: Shrinking | null = null;
   /** The size to which btrfs is shrinking. It uses nothing behind that, but still reports the old one. */
   #nextSize = Number.POSITIVE_INFINITY;
@@ -102,6 +104,7 @@ export class PoolSizer {
       const room = roomOf(await this.measure());
       if (bytes > room) throw noRoom(bytes, room);
       await this.#grow(bytes, signal);
+      this.#reserved += bytes;
     });
   }
 
@@ -177,7 +180,7 @@ export class PoolSizer {
     const earlier = this.#recent.filter(
       (one, i, all) => atMs - one.atMs < BURST_MS || i === all.length - 1,
     );
-    this.#recent = [...earlier, { atMs, used: space.size - freeOf(space) }];
+    this.#recent = [...earlier, { atMs, used: space.size - freeOf(space) - this.#reserved }];
     if (roomOf(space) < FULL_BYTES) this.fullAtMs = atMs;
     const growth = growthOf(space, this.#demand(incoming));
     if (growth > 0) await file.growTo(space.size + growth, signal);

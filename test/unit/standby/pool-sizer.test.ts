@@ -4,6 +4,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { GIB, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { PoolSizer } from "../../../src/standby/host/pool-sizer.ts";
 import { Scene } from "../../support/standby-scene.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const { signal } = new AbortController();
 
@@ -61,4 +62,27 @@ t.test("on an old kernel, no data is moved during a round", async t => {
   while (calls.length === 2) await sizer.check(signal);
   t.equal(calls[2], "shrink");
   await sizer.close();
+});
+
+t.test("a copy that arrives takes only its own size from the rest of the disk", async t => {
+  const clock = new VirtualClock();
+  const gaps = { dataGaps: 0, metadataGaps: 0, diskTotal: 3 * GIB };
+  const space = { size: GIB, unallocated: GIB / 4, diskFree: 2 * GIB, ...gaps };
+  const growTo = async (size: number): Promise<void> => {
+    const more = size - space.size;
+    Object.assign(space, {
+      size,
+      unallocated: space.unallocated + more,
+      diskFree: space.diskFree - more,
+    });
+  };
+  const file = { measure: async () => ({ ...space }), growTo } as never;
+  const sizer = new PoolSizer({ file, clock, logger: silentLogger, kernel: "6.1" });
+  const portion = GIB / 256;
+  for (let arrived = 0; arrived < GIB; arrived += portion) {
+    await sizer.reserve(portion, signal);
+    space.unallocated -= portion;
+    clock.advance(10);
+  }
+  t.ok(space.diskFree > 0.9 * GIB, `${space.diskFree} bytes are free`);
 });
