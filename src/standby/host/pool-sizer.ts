@@ -25,8 +25,10 @@ const BURST_MS = 2 * MS_PER_S;
 const SURPLUS_KEPT_MS = MS_PER_MINUTE;
 /** The same, if the rest of the disk has much less free space than the pool. */
 const SURPLUS_KEPT_BRIEFLY_MS = 5 * MS_PER_S;
-/** After an attempt that has left a surplus. */
+/** After an attempt that has failed, or was interrupted. */
 const RETRY_MS = MS_PER_MINUTE;
+/** After an attempt that has left gaps. Moving data is costly, and would leave them again. */
+const COMPACT_AGAIN_MS = 5 * MS_PER_MINUTE;
 /** btrfs frees the blocks of deleted files and snapshots within 30 s. */
 const EXIT_ATTEMPTS = 8;
 const EXIT_RETRY_MS = 5 * MS_PER_S;
@@ -68,6 +70,7 @@ export class PoolSizer {
   #nextSize = Number.POSITIVE_INFINITY;
   #surplusSinceMs: number | null = null;
   #retryAtMs = 0;
+  #compactAtMs = 0;
   #sends = 0;
   #isClosed = false;
 
@@ -192,6 +195,8 @@ export class PoolSizer {
     if (!this.#hasSurplus(space)) this.#surplusSinceMs = null;
     else this.#surplusSinceMs ??= nowMs;
     if (this.#surplusSinceMs === null || this.#sends > 0 || nowMs < this.#retryAtMs) return false;
+    // btrfs frees deleted blocks late, so an attempt may have come too early for them.
+    if (nowMs < this.#compactAtMs && cutOf(space, this.#demand()) === 0) return false;
     const isDiskShort = space.diskFree - SPARE_BYTES < freeOf(space) / 2;
     const keptMs = isDiskShort ? SURPLUS_KEPT_BRIEFLY_MS : SURPLUS_KEPT_MS;
     return nowMs - this.#surplusSinceMs >= keptMs;
@@ -249,7 +254,8 @@ export class PoolSizer {
       failure = await this.#cut(signal);
     }
     if (failure !== null) throw failure.error;
-    if (this.#hasSurplus(await file.measure())) this.#retryAtMs = clock.monoMs() + 5 * RETRY_MS;
+    if (this.#hasSurplus(await file.measure()))
+      this.#compactAtMs = clock.monoMs() + COMPACT_AGAIN_MS;
   }
 
   /** Returns the error of btrfs, which may find no place for the data at the end before a compaction. */

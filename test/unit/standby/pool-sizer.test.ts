@@ -5,6 +5,7 @@ import { GIB, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { PoolSizer } from "../../../src/standby/host/pool-sizer.ts";
 import { Scene } from "../../support/standby-scene.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
+import { elapse } from "../../support/virtual-run.ts";
 
 const { signal } = new AbortController();
 
@@ -86,3 +87,44 @@ t.test("a copy that arrives takes only its own size from the rest of the disk", 
   }
   t.ok(space.diskFree > 0.9 * GIB, `${space.diskFree} bytes are free`);
 });
+
+t.test(
+  "space that becomes free just after an attempt to shrink is cut off without a rest",
+  async t => {
+    const clock = new VirtualClock();
+    const disk = { diskFree: 0, diskTotal: 3 * GIB, metadataGaps: 0 };
+    const space = { size: 3 * GIB, unallocated: 0, dataGaps: 2.9 * GIB, ...disk };
+    let compactions = 0;
+    const file = {
+      measure: async () => ({ ...space }),
+      commit: async () => undefined,
+      compact: async () => void compactions++,
+      shrinkTo: async (size: number) => {
+        const cut = space.size - size;
+        Object.assign(space, {
+          size,
+          unallocated: space.unallocated - cut,
+          diskFree: space.diskFree + cut,
+        });
+      },
+    } as never;
+    const sizer = new PoolSizer({ file, clock, logger: silentLogger, kernel: "6.1" });
+    const checkFor = async (seconds: number): Promise<void> => {
+      for (let i = 0; i < seconds; i += 1) {
+        await sizer.check(signal);
+        await elapse(clock, 1_000);
+      }
+    };
+    await checkFor(10);
+    const first = compactions;
+    await checkFor(20);
+    t.same(
+      [first > 0, compactions],
+      [true, first],
+      "gaps that stay are not compacted again at once",
+    );
+    Object.assign(space, { unallocated: space.dataGaps, dataGaps: 0 });
+    await checkFor(10);
+    t.ok(space.diskFree > 2 * GIB);
+  },
+);
