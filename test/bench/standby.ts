@@ -1,4 +1,3 @@
-import { mkdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -72,8 +71,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
   const lab = Lab.open(values.lab);
   await lab.down();
   try {
-    const swarmdBin = join(values.lab, "swarmd.mjs");
-    await mkdir(values.lab, { recursive: true });
+    const swarmdBin = `${values.lab}.mjs`;
     await writeClockWrapper(swarmdBin, await buildSwarmd());
     await lab.up({ managers: 3, workers: 0, swarmdBin });
     await importProgram("postgres", lab.hosts(), ["postgres"]);
