@@ -13,7 +13,14 @@ const SHORT_LISTS: readonly Edit[] = [
 ];
 
 /** V8 must not add or drop code while the memory is measured. */
-const STEADY_HEAP = ["--always-sparkplug", "--no-opt", "--no-maglev", "--no-flush-bytecode", "--no-lazy-feedback-allocation", "--single-threaded-gc"];
+const STEADY_HEAP = [
+  "--always-sparkplug",
+  "--no-opt",
+  "--no-maglev",
+  "--no-flush-bytecode",
+  "--no-lazy-feedback-allocation",
+  "--single-threaded-gc",
+];
 
 /** Bundles `program.ts` with the daemon's code, and runs it in a process of its own. */
 export async function findLeaks(

@@ -237,7 +237,8 @@ export async function clusterActivities(owner: Owner): Promise<readonly Activity
         const Services = [
           specOf("shop_app", `exec sleep 1d # ${cluster.fresh()}`, { UpdateConfig, Labels }),
         ];
-        const deploy = () => first.call("POST", "/swarmd/v1/stacks/shop/deploy?takeOver=true", { Services });
+        const deploy = () =>
+          first.call("POST", "/swarmd/v1/stacks/shop/deploy?takeOver=true", { Services });
         await cluster.newTask("shop_app", "running", deploy);
       },
     },

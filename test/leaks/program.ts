@@ -29,7 +29,9 @@ setMaxListeners(0);
 let leaks = 0;
 for (const start of [partActivities, clusterActivities]) {
   if (positionals.length > 0 && wanted.size === 0) break;
-  const chosen = (await start(owner)).filter(({ name }) => positionals.length === 0 || wanted.delete(name));
+  const chosen = (await start(owner)).filter(
+    ({ name }) => positionals.length === 0 || wanted.delete(name),
+  );
   // A measurement costs more than the short form of an activity.
   const groups = values.short ? [chosen] : chosen.map(activity => [{ ...activity, count }]);
   for (const group of groups.filter(({ length }) => length > 0)) {
@@ -37,7 +39,9 @@ for (const start of [partActivities, clusterActivities]) {
     if (bytesPerRound > limit) leaks += 1;
     const round = group.map(one => `${one.count} ${one.name}`).join(", ");
     const verdict = bytesPerRound > limit ? "LEAK" : "ok";
-    console.log(`${verdict}: ${bytesPerRound} bytes (limit ${limit}) in round ${rounds} of ${round}`);
+    console.log(
+      `${verdict}: ${bytesPerRound} bytes (limit ${limit}) in round ${rounds} of ${round}`,
+    );
   }
 }
 if (wanted.size > 0) throw new Error(`no such activity: ${[...wanted].join(", ")}`);
