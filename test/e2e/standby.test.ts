@@ -143,6 +143,10 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
       stdout: `failed over to ${standby.name} with the data of`,
     });
     await untilStandby(lab, other, "shop_data", ({ hostname }) => hostname === home.name);
+    t.match(await swarmd(other, ["volume", "use", `${home.name}/${kept}`]), {
+      code: 1,
+      stderr: /no service mounts volume/,
+    });
     t.match(await exportAndRemove(other), "./log");
     t.notMatch(await status(other), "failed over to");
   });

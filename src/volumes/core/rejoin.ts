@@ -48,7 +48,7 @@ export interface Rejoin {
   readonly node: Node;
 }
 
-/** A kept volume stays with a node that is only down, because its tasks may still run there. */
+/** A kept home stays with a node that is only down, because its tasks may still run there. */
 export function possibleRejoins(view: StateView): readonly Rejoin[] {
   return view
     .table("volumes")
@@ -56,11 +56,9 @@ export function possibleRejoins(view: StateView): readonly Rejoin[] {
     .flatMap(volume => {
       const { nodeId, name, hostname = "" } = volume;
       const old = view.table("nodes").get(nodeId);
-      const isLost =
-        old === undefined ||
-        (old.status.state === "down" &&
-          readVolume(volume).owner === "plain" &&
-          !isKept(view, name));
+      const isPlain = readVolume(volume).owner === "plain" && !isKept(view, name);
+      const mayFollow = isPlain || lostWritesOf(volume) !== undefined;
+      const isLost = old === undefined || (old.status.state === "down" && mayFollow);
       if (!isLost) return [];
       return view
         .nodesByHostname(old === undefined ? hostname : hostnameOf(old))

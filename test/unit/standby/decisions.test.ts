@@ -1,6 +1,7 @@
 import t from "tap";
 import { MS_PER_HOUR } from "../../../src/base/units.ts";
 import { checkConflicts } from "../../../src/control/core/conflicts/conflicts.ts";
+import { problemsOf } from "../../../src/control/core/problems/problems.ts";
 import { findProblems } from "../../../src/control/problems.ts";
 import { standbyFamilies } from "../../../src/metrics/core/standby-families.ts";
 import {
@@ -166,4 +167,17 @@ t.test("the label is refused where it cannot work", async t => {
   t.doesNotThrow(check({ host: "!=n3" }));
   scene.store.put({ op: "create", table: "nodes", row: aNode({ id: "old" }) });
   t.throws(check({ host: "==n1" }), /node old runs an older swarmd/);
+});
+
+t.test("no restore is advised while the standby has newer data", async t => {
+  const scene = new Scene().down("n1");
+  const advice = (): string => {
+    const problem = "If that is permanent, run: swarmd volume restore data";
+    const backups = [{ name: "data", service: "db", isLost: true, problem, last: null }] as never;
+    const facts = { nowMs: scene.clock.nowMs(), managers: [], sites: [], certificates: [] };
+    return JSON.stringify(problemsOf(scene.store.view, { ...facts, backups }));
+  };
+  t.notMatch(advice(), "volume restore");
+  scene.down("n2");
+  t.match(advice(), "volume restore");
 });

@@ -10,6 +10,8 @@ import { leftoversOf } from "../../../src/standby/core/leftovers.ts";
 import { Lease } from "../../../src/standby/lease.ts";
 import { Rounds } from "../../../src/standby/rounds.ts";
 import { Upkeep } from "../../../src/standby/upkeep.ts";
+import { possibleRejoins } from "../../../src/volumes/core/rejoin.ts";
+import { aNode } from "../../support/rows.ts";
 import { DB, Scene } from "../../support/standby-scene.ts";
 import { drive } from "../../support/virtual-run.ts";
 
@@ -291,6 +293,20 @@ t.test("writes that failovers have left stay named, whatever happens next", asyn
     whyIrreplaceable(scene.store.view, "n1", "data"),
     "swarmd volume export n1/data > data.tar",
   );
+  const { description } = scene.store.view.table("nodes").get("n1") ?? {};
+  scene.store.put({
+    op: "create",
+    table: "nodes",
+    row: { ...aNode({ id: "n4" }), description: description ?? null },
+  });
+  t.same(
+    possibleRejoins(scene.store.view)
+      .map(({ volume, node }) => `${volume.id} ${node.id}`)
+      .sort(),
+    ["n1/data n4", "n1/files n4"],
+    "they follow a host that has left and joined again",
+  );
+  scene.store.put({ op: "delete", table: "nodes", id: "n4" });
   scene.setNode("n1", "ready", "active");
   await tidy();
   const named = /kept in n1\/data.before-.*: swarmd volume export n1\/data.before-/;

@@ -50,7 +50,10 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...ofServices,
     ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),
-    ...backupProblems(view, backups),
+    ...backupProblems(
+      view,
+      backups.filter(({ name, isLost }) => !(isLost && spared.has(name))),
+    ),
     ...receiverProblems(view),
     ...oldSwarmProblems(view),
     ...expiryProblems(view, certificates, nowMs),

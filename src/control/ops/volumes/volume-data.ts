@@ -9,7 +9,8 @@ import { isWanted } from "../../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
-import { homesOf, tasksMounting } from "../../../model/volumes/homes.ts";
+import { homesOf, recordOn, tasksMounting } from "../../../model/volumes/homes.ts";
+import { exportCommand, lostWritesOf } from "../../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../../model/volumes/moves.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
@@ -164,6 +165,14 @@ async function useVolume(
   const { view } = ctx;
   checkManagers(view);
   const node = findNode(view, args.node);
+  const record = recordOn(view, node.id, args.name);
+  const original = lostWritesOf(record)?.name ?? args.name;
+  if (record && original !== args.name && usersOf(view, args.name).length === 0) {
+    refuse(
+      `no service mounts volume ${args.name}. To give its data to ${original}, run ` +
+        `${exportCommand(view, record)}, and import that file: see swarmd volume import --help`,
+    );
+  }
   const standby = standbyOn(view, node.id, [args.name]);
   // After a restore of the state, that node may have become the home since.
   const isNewer = homesOf(view, args.name).some(home => readVolume(home).newerOn === node.id);
