@@ -36,7 +36,12 @@ t.test("--all runs everything but the virtual machines, and --only whole levels"
     stepsOf(STAGES),
   );
   t.same(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
-  t.same(levels("sim"), ["test/sim/more-seeds.test.ts", "test/sim/mutants.test.ts"]);
+  t.same(
+    levels("sim"),
+    ["leak-mutant", "more-seeds", "mutants", "volume-pairs"].map(
+      name => `test/sim/${name}.test.ts`,
+    ),
+  );
 });
 
 t.test("other arguments are refused", async t => {
