@@ -274,7 +274,10 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];
     const after = read(checkOperation(dryRun, access, { ...args, id: "" }));
-    return { before, after: withRegistryAuth(after, registryAuth || authForRun(deployment, after)) };
+    return {
+      before,
+      after: withRegistryAuth(after, registryAuth || authForRun(deployment, after)),
+    };
   }
   const { id: ref, version } = before;
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
