@@ -10,13 +10,13 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "promote-within-lease",
     what: "the leader promotes before the lease has ended",
-    foundBy: 2,
+    foundBy: 1,
     edits: [{ file: ARMING, from: "LEASE_MS + 5_000", to: "LEASE_MS - 5_000" }],
   },
   {
     name: "promote-unarmed",
     what: "the leader promotes a standby that is not armed",
-    foundBy: 3,
+    foundBy: 4,
     edits: [{ file: ARMING, from: "!isArmed || copy === null", to: "copy === null" }],
   },
   {
@@ -34,13 +34,13 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "arm-without-gate",
     what: "a round is armed although the gate was not limited",
-    foundBy: 32,
+    foundBy: 9,
     edits: [{ file: LEASE, from: "obstacle || gate.refusal", to: "obstacle" }],
   },
   {
     name: "open-without-commit",
     what: "the gate opens although the row is still armed",
-    foundBy: 3,
+    foundBy: 5,
     edits: [
       {
         file: LEASE,
@@ -58,7 +58,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "start-while-armed",
     what: "a container starts without a gate while the standby is armed",
-    foundBy: 30,
+    foundBy: 108,
     edits: [{ file: GATES, from: "() => this.#of(names).length === 0", to: "() => true" }],
   },
   {
@@ -76,13 +76,13 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "no-disarming",
     what: "a late round silences the service",
-    foundBy: 12,
+    foundBy: 8,
     edits: [{ file: LEASE, from: "!gate.mustOpen && ", to: "" }],
   },
   {
     name: "stop-while-armed",
     what: "a daemon that stops in order leaves its gates limited",
-    foundBy: 15,
+    foundBy: 99,
     edits: [{ file: GATES, from: "one.askedAtMs < sinceMs", to: "true" }],
   },
   {
@@ -94,7 +94,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "arm-unverified",
     what: "a copy is armed although it is not verified",
-    foundBy: 1,
+    foundBy: 62,
     edits: [{ file: ARMING, from: 'row.copy ? doubtAboutCopy(row.copy) : ""', to: '""' }],
   },
   {
@@ -106,7 +106,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "no-detour",
     what: "a node that cannot reach the leader tries no other way",
-    foundBy: 1,
+    foundBy: 71,
     edits: [{ file: "src/worker/session/client.ts", from: "relay === undefined ?", to: "true ?" }],
   },
 ];
