@@ -24,12 +24,15 @@ export const SHORT_E2E = e2e("cluster", "data", "edge", "order", "overlay-names"
 /** The levels that CI has whole. */
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 
-/** CI must end within 50 minutes, also on a slow machine. It adds the tests about users' data and traffic. */
+/**
+ * CI adds the tests about users' data and traffic. It must end within 40 minutes on a clean machine,
+ * so it has none that must first fetch the newest Engine or the disk of the lab's servers.
+ */
 export const CI_E2E = [
   ...SHORT_E2E,
-  ...e2e("access", "attention", "bucket-drill", "clients", "companions", "compose", "containers"),
-  ...e2e("databases", "disks", "images", "moves", "overlay-encrypted", "overlay-faults"),
-  ...e2e("recovery", "standby", "stateful", "up-odd-hosts", "upgrade"),
+  ...e2e("access", "attention", "clients", "companions", "containers", "databases", "disks"),
+  ...e2e("moves", "overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
+  ...e2e("upgrade"),
 ].sort();
 
 function e2e(...names: readonly string[]): readonly string[] {

@@ -91,7 +91,7 @@ export function preparation(stages: readonly Stage[]): readonly Step[] {
   if (stages.some(({ needsBuild }) => needsBuild)) {
     steps.push(command("build", process.execPath, "--import=tsx", "scripts/build.ts"));
   }
-  if (IS_CI && stages.some(({ name }) => name === ENGINE_STAGE || name === "e2e")) {
+  if (IS_CI && stages.some(({ name }) => name === ENGINE_STAGE)) {
     const lab = [process.execPath, "--import=tsx", "test/lab/main.ts"];
     steps.push(command("newest Engine", ...lab, "prepare", NEWEST_RELEASE));
   }
