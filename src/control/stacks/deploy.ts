@@ -189,7 +189,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   return { outcome, steps, writes: [...writes, ...history.changes] };
 }
 
-/** A stopped service starts as it is, which is no new release. */
+/** A stopped service starts as it is, without a new release. */
 function isStart({ before, after }: Step): boolean {
   if (before === undefined || after === undefined) return false;
   return isStopped(before.spec) && sameVersion(before.spec, after);

@@ -6,7 +6,7 @@ import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 /** What shows that a copy equals its source (docs/design/standby.md). */
 
 export const COMPARE_EVERY_MS = 7 * MS_PER_DAY;
-/** Reading or copying all data again is no remedy if it has just failed. */
+/** Reading or copying all data again does not help if it has just failed. */
 export const RETRY_AFTER_MS = MS_PER_HOUR;
 
 /** The round that the next one builds on. Empty if it must be a whole copy. */
