@@ -94,10 +94,17 @@ export class ForwardingClient implements ControlClient {
     } catch (error) {
       const isSlow = deadline.expired && ownMs !== undefined && this.#leader() !== null;
       if (isSlow && isSwarmError(error, "deadline_exceeded")) throw error;
-      throw explain(error, deadline, signal);
+      throw this.#explain(error, deadline, signal);
     } finally {
       deadline.done();
     }
+  }
+
+  /** The advice for a lost quorum would mislead the user of a manager whose own disk is full. */
+  #explain(error: unknown, deadline: Deadline, caller: AbortSignal): unknown {
+    const explained = explain(error, deadline, caller);
+    const isFull = isDiskFull(this.#deps.raft.failure);
+    return isFull && isSwarmError(explained, "unavailable") ? stoppedByFullDisk(error) : explained;
   }
 
   /** The manager part of this node has ended, so requests no longer wait for a leader. */
@@ -160,7 +167,7 @@ export class ForwardingClient implements ControlClient {
     try {
       leader = await this.#waitForLeader(deadline, clock.monoMs() + LEADER_WAIT_MS);
     } catch (error) {
-      throw explain(error, deadline, signal);
+      throw this.#explain(error, deadline, signal);
     } finally {
       deadline.done();
     }
@@ -319,6 +326,13 @@ function explain(error: unknown, deadline: Deadline, caller: AbortSignal): unkno
   if (caller.aborted) return caller.reason;
   if (isSwarmError(error, "not_leader")) return noLeader(error);
   return deadline.expired && !isSwarmError(error, "unavailable") ? noLeader(error) : error;
+}
+
+function stoppedByFullDisk(cause: unknown): SwarmError {
+  const text =
+    "the disk of this manager is full (no space left on device), so it accepts no changes. Free " +
+    "space on its host (see `docker system df`): it then continues by itself";
+  return new SwarmError("unavailable", text, {}, cause);
 }
 
 /** Whether followed logs have ended because of the leader. They have no other end. */

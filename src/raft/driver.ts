@@ -62,6 +62,7 @@ export class RaftDriver implements RaftNode {
   readonly #failed = newDeferred<never>();
   readonly #listeners = new Set<(event: LeadershipEvent) => void>();
   readonly #initialCommit: number;
+  #failure: unknown = null;
   #leadership: LeadershipEvent;
   /** Resolves with the reason to wake up. */
   #wakeup: Deferred<"message" | "other"> | null = null;
@@ -134,6 +135,10 @@ export class RaftDriver implements RaftNode {
 
   get readOnly(): SwarmError | null {
     return this.#options.readOnly ?? null;
+  }
+
+  get failure(): unknown {
+    return this.#failure;
   }
 
   propose(data: Uint8Array, signal: AbortSignal): Promise<unknown> {
@@ -214,6 +219,7 @@ export class RaftDriver implements RaftNode {
       await firstOf([aborted(signal), this.#failed.promise]);
       await firstOf([this.#leaveOffice(), this.#failed.promise]);
     } catch (error) {
+      this.#failure = error;
       this.#pending.rejectAll(unknownOutcome(errorMessage(error)));
       throw error;
     } finally {

@@ -43,6 +43,8 @@ export interface RaftNode {
   readonly raftId: RaftId;
   /** If set, all changes are refused with this error (`DriverOptions.readOnly`). */
   readonly readOnly?: SwarmError | null;
+  /** The error that has stopped this member, if there is one. */
+  readonly failure?: unknown;
   /**
    * Replicates `data`. When it is committed and applied here, resolves with the result of
    * `StateMachine.apply`. Rejects with not_leader or resource_exhausted if nothing was written, and

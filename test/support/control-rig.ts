@@ -49,6 +49,7 @@ class ScriptedRaft implements RaftNode {
   /** Set to make read barriers fail. */
   barrierError: SwarmError | null = null;
   barriers = 0;
+  failure: unknown = null;
 
   async propose(): Promise<unknown> {
     throw new SwarmError("internal", "writes go to the memory store");

@@ -209,6 +209,18 @@ t.test("requests do not wait at a manager that has ended", async t => {
   }
 });
 
+t.test("a manager that a full disk has just stopped names the disk, not the quorum", async t => {
+  for (const op of KIND_NAMES) {
+    const rig = follower("unavailable");
+    rig.raft.leaderId = 0;
+    rig.raft.barrierError = new SwarmError("unavailable", "the log is closed");
+    rig.raft.failure = new Error("IO error: 000003.log: No space left on device");
+    const call = KINDS[op](rig);
+    rig.clock.setTimer("ended", 50, () => rig.client.close());
+    t.match(await outcome(rig.clock, call), /^503 the disk of this manager is full/, op);
+  }
+});
+
 t.test("requests fail in time if there is no leader for long", async t => {
   for (const op of KIND_NAMES) {
     const rig = follower("unavailable");

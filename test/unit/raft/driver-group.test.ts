@@ -518,6 +518,7 @@ t.test("a member that cannot write to its disk ends at once", async t => {
   const write = outcomeOf(driver.propose(Buffer.from("lost"), group.never));
   t.match(await group.settle(ended), { code: "unavailable", message: "the disk is gone" });
   t.equal(await write, "unknown_outcome");
+  t.match(driver.failure, { message: "the disk is gone" });
   group.members.delete(1);
   const tookMs = await group.until(() => group.leader > 1, "the others go on");
   t.ok(tookMs <= 300, `the others elect a leader within 300 ms: ${tookMs} ms`);
