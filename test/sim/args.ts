@@ -9,11 +9,13 @@ export const USAGE = `usage: npm run sim -- [--seed N] [--seeds K] [--ticks M] [
        npm run sim -- --project [--seed N] [--seeds K] [--trace] [--mutants [--only A,B]]
        npm run sim -- --standby [--seed N] [--seeds K] [--trace] [--mutants [--only A,B]]
        npm run sim -- --mutants [--only A,B] [--suites sim,golden,unit] [--seed N] [--seeds K] [--ticks M]
+       npm run sim -- --search --minutes N
 
 Clusters of production code on a simulated clock, network and disk (docs/design/simulator.md).
 
   --project        a compose project's life: releases, volumes, backups and notifications
   --standby        a service with a standby: its rounds, its gate and its failovers
+  --search         new seeds of all three modes, on all cores, for --minutes
   --seed N         the first seed (1); a seed is one run, to the last message
   --seeds K        how many seeds (1); of each seeded bug with --mutants (${DEFAULT_MUTANT_SEEDS})
   --ticks M        length of a run, in tenths of a second of simulated time (${DEFAULT_TICKS})
@@ -46,13 +48,15 @@ export interface MutantArguments {
 
 export type SimCommand =
   | { readonly kind: "help" }
+  | { readonly kind: "search"; readonly minutes: number }
   | ({ readonly kind: "seeds" } & SimArguments)
   | ({ readonly kind: "mutants" } & MutantArguments);
 
 /** Throws an Error that names the wrong argument. */
 export function parseSimArgs(args: readonly string[]): SimCommand {
-  const { values } = parseArgs({
+  const { values, tokens } = parseArgs({
     args: [...args],
+    tokens: true,
     options: {
       project: { type: "boolean", default: false },
       standby: { type: "boolean", default: false },
@@ -62,12 +66,22 @@ export function parseSimArgs(args: readonly string[]): SimCommand {
       trace: { type: "boolean", default: false },
       "until-failure": { type: "boolean", default: false },
       mutants: { type: "boolean", default: false },
+      search: { type: "boolean", default: false },
+      minutes: { type: "string" },
       only: { type: "string", default: "" },
       suites: { type: "string", default: "" },
       help: { type: "boolean", short: "h", default: false },
     },
   });
   if (values.help) return { kind: "help" };
+  if (values.search) {
+    if (
+      tokens.some(token => token.kind === "option" && !["search", "minutes"].includes(token.name))
+    )
+      throw new Error("--search takes only --minutes");
+    return { kind: "search", minutes: wholeNumber("--minutes", values.minutes ?? "") };
+  }
+  if (values.minutes !== undefined) throw new Error("--minutes needs --search");
   const { project, standby } = values;
   if (project && standby) throw new Error("choose --project or --standby");
   const ticks = wholeNumber("--ticks", values.ticks);

@@ -54,6 +54,8 @@ export interface RunOptions {
   readonly cwd?: string;
   /** The process is killed after this time. */
   readonly timeoutMs?: number;
+  /** The process is killed when this aborts. */
+  readonly interrupt?: AbortSignal;
 }
 
 export interface CommandResult {
@@ -98,7 +100,7 @@ export async function buildSimulator(
 /** Runs Node.js until it ends. */
 export function runNode(
   args: readonly string[],
-  { live = false, cwd = ROOT, timeoutMs }: RunOptions = {},
+  { live = false, cwd = ROOT, timeoutMs, interrupt }: RunOptions = {},
 ): Promise<CommandResult> {
   return new Promise((done, fail) => {
     const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
@@ -109,7 +111,7 @@ export function runNode(
       env: { ...process.env, TAP_TIMEOUT: "600" },
     });
     const kill = (): void => void child.kill("SIGKILL");
-    signal?.addEventListener("abort", kill, { once: true });
+    for (const one of [signal, interrupt]) one?.addEventListener("abort", kill, { once: true });
     const chunks: Buffer[] = [];
     const keep = (chunk: Buffer): void => {
       if (live) process.stdout.write(chunk);
@@ -119,7 +121,7 @@ export function runNode(
     child.stderr.on("data", keep);
     child.on("error", fail);
     child.on("close", code => {
-      signal?.removeEventListener("abort", kill);
+      for (const one of [signal, interrupt]) one?.removeEventListener("abort", kill);
       const output = Buffer.concat(chunks).toString("utf8");
       done({ code: code ?? 1, output, timedOut: signal?.aborted === true });
     });

@@ -117,7 +117,7 @@ export class Run {
   }
 
   async #found(): Promise<boolean> {
-    const { witness, world, trace } = this.#cluster;
+    const { witness, world, trace, network, managers, workers } = this.#cluster;
     let founded = false;
     this.#operator.found().then(
       () => {
@@ -126,7 +126,13 @@ export class Run {
       (error: unknown) => witness.fail("founding", errorMessage(error)),
     );
     await nextTurn();
-    const sound = await this.#passes(FOUNDING_MS, () => founded);
+    let sound = await this.#passes(FOUNDING_MS, () => founded);
+    if (sound && !founded) {
+      // Raft promises progress only on links that work.
+      network.heal(new Set([0, ...[...managers, ...workers].map(({ id }) => id)]));
+      sound = await this.#passes(FOUNDING_MS, () => founded);
+      network.heal(new Set());
+    }
     if (sound && !founded) witness.fail("liveness", "the cluster was not founded");
     trace.note(`founded after ${Math.round(world.nowMs)} ms`);
     return sound && founded;

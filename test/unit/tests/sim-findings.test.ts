@@ -7,6 +7,7 @@ import type { Planner } from "../../../src/model/state/planner.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { PlannerLoop } from "../../../src/orchestrator/loop.ts";
+import { simulate } from "../../sim/run.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -107,4 +108,19 @@ t.test("waiting work is planned again when the clock is set back", async t => {
   t.equal(plannedAtMs.length, 3, "the plan is made at the time that the new clock says");
   stop.abort();
   await running;
+});
+
+t.test("links that lose every message at first do not fail the founding", async t => {
+  const { violation, simulatedMs } = await simulate({
+    seed: 1,
+    ticks: 1,
+    tune: plan => ({
+      ...plan,
+      managers: 3,
+      tuning: { ...plan.tuning, tickMs: 1_000 },
+      network: { ...plan.network, lossRate: 1 },
+    }),
+  });
+  t.equal(violation, null);
+  t.ok(simulatedMs > 120_000, "it was founded only when the links worked");
 });
