@@ -12,6 +12,9 @@ import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 
 /** The last backup, the next one and the problem of each volume, from the state alone. */
 
+const UNLUCKY_ATTEMPTS = 2;
+const CONTAINER_CHANGED =
+  /\bcontainer \S+ (used volume|was stopped|cannot be paused|may not have stayed)/;
 /** The wait doubles with each failure, because each attempt may pause a database. */
 const RETRY_MS = 2 * MS_PER_MINUTE;
 /** The services of a restored volume start first. */
@@ -120,9 +123,14 @@ function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => nu
   });
 }
 
+/** A backup that meets a deployment fails, and the next attempt succeeds. Nodes report only a text. */
+function isBadLuck({ message, count }: NonNullable<BackupFields["failure"]>): boolean {
+  return count <= UNLUCKY_ATTEMPTS && CONTAINER_CHANGED.test(message);
+}
+
 function backupProblem(
-  { name, failure, check, lateAtMs, isLost, last }: Omit<BackupView, "problem">,
-  { cleanUp, isAwaited }: BackupFields,
+  { name, schedule, check, lateAtMs, isLost, last }: Omit<BackupView, "problem">,
+  { cleanUp, isAwaited, failure }: BackupFields,
   bucket: Bucket,
   nowMs: number,
 ): string {
@@ -131,7 +139,8 @@ function backupProblem(
       return "not restored yet. When all hosts have joined, run: swarmd bucket restore";
     return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
   }
-  if (failure !== null && !bucket.isPaused) return failure.message;
+  if (failure !== null && schedule !== OFF && !bucket.isPaused && !isBadLuck(failure))
+    return failure.message;
   if (check?.problem)
     return `the check failed: ${check.problem}. To repeat it: swarmd bucket check`;
   if (bucket.isPaused) {

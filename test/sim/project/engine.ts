@@ -30,7 +30,7 @@ export interface Container extends ReturnType<typeof programOf> {
 
 export interface EngineEvent {
   readonly Action: "mount" | "unpause" | "kill";
-  readonly Actor: { readonly ID: string };
+  readonly Actor: { readonly ID: string; readonly Attributes: { readonly container: string } };
   readonly timeNano: number;
 }
 
@@ -154,7 +154,7 @@ export class SimEngine extends SimExecutor {
     this.running.set(id, container);
     this.#scene.containers.push(container);
     this.#scene.say(`  ${host} starts ${serviceName}:${container.version} as ${id.slice(0, 6)}`);
-    for (const name of mounts.keys()) this.#tell("mount", name);
+    for (const name of mounts.keys()) this.#tell("mount", name, id);
   }
 
   #end(id: string): void {
@@ -166,8 +166,12 @@ export class SimEngine extends SimExecutor {
     this.#scene.say(`  ${container.host} ends ${container.program} ${id.slice(0, 6)}`);
   }
 
-  #tell(Action: EngineEvent["Action"], ID: string): void {
-    const event = { Action, Actor: { ID }, timeNano: this.#clock.nowMs() * NS_PER_MS };
+  #tell(Action: EngineEvent["Action"], ID: string, container = ID): void {
+    const event = {
+      Action,
+      Actor: { ID, Attributes: { container } },
+      timeNano: this.#clock.nowMs() * NS_PER_MS,
+    };
     this.events.push(event);
     for (const listener of this.listeners) listener(event);
   }

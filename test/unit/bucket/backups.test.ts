@@ -187,6 +187,20 @@ t.test("labels choose the schedule, the pause and the volumes", async t => {
   t.same([off.done("backup"), off.status()?.problem], [[], ""]);
 });
 
+t.test(
+  "a backup that meets a deployment runs again, and is a problem only if that goes on",
+  async t => {
+    const { lead, pass, done, status, node } = world(t);
+    node.error = "container 2k0awm used volume data during the copy";
+    lead();
+    await pass(3);
+    t.same([done("backup").length, status()?.problem], [2, ""]);
+    t.match(status()?.failure?.message, node.error, "a user who waits for the backup is told");
+    await pass(4);
+    t.equal(status()?.problem, `node n1: ${node.error}`);
+  },
+);
+
 t.test("a failure is a problem until the next backup, and attempts become rarer", async t => {
   const { sim, lead, pass, done, status, node, view } = world(t);
   const isOk = () => bucketFamilies(view())[0]?.samples.map(({ value }) => value);
