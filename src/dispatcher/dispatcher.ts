@@ -154,6 +154,11 @@ export class Dispatcher {
     this.#questions.close();
   }
 
+  /** How long this leader has been hearing the node; 0 if it has not yet, or the node is down. */
+  heardForMs(nodeId: string): number {
+    return this.#presence.heardForMs(nodeId);
+  }
+
   /** Opens the session of an authenticated node. A newer session of a node replaces the older. */
   open(connection: NodeConnection): {
     onMessage(message: NodeMessage): void;

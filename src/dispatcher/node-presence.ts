@@ -103,6 +103,10 @@ export class NodePresence {
     this.#liveness.heard(nodeId, this.#deps.clock.monoMs());
   }
 
+  heardForMs(nodeId: string): number {
+    return this.#liveness.heardForMs(nodeId, this.#deps.clock.monoMs());
+  }
+
   forget(nodeId: string): void {
     this.#liveness.forget(nodeId);
   }

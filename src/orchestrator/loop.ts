@@ -10,6 +10,7 @@ import type { StateStore } from "../state/ports.ts";
 import { Agenda } from "./agenda.ts";
 import { checkPlan } from "./core/plan-check.ts";
 import { Stalls } from "./stalls.ts";
+import { Watch } from "./watch.ts";
 
 export interface PlannerLoopOptions {
   /** Time between a change and planning, so that commits close together are planned once. */
@@ -25,6 +26,8 @@ export interface PlannerLoopDeps {
   readonly planners: readonly Planner[];
   /** Those of earlier terms, too. Absent: the loop knows only its own. */
   readonly stalls?: Stalls;
+  /** How long the leader has been hearing a node; 0 if it does not. Absent: it hears all. */
+  readonly heardForMs?: (nodeId: string) => number;
   readonly onNotes?: (planner: string, notes: readonly PlanNote[]) => void;
 }
 
@@ -45,8 +48,6 @@ const MAX_PAUSE_MS = 100;
 const MAX_SLICE_MS = 20;
 /** Longest sleep. The wall clock may jump, so due times are checked at least this often. */
 const MAX_TIMER_MS = 10_000;
-/** If the wall clock lost more than this since the last check, somebody set it back. */
-const MAX_SLEW_MS = 500;
 const RETRY: BackoffOptions = { baseMs: 20, maxMs: 10_000 };
 /** Faults that are logged for one bad plan. */
 const MAX_FAULTS_LOGGED = 5;
@@ -80,18 +81,19 @@ export class PlannerLoop {
   readonly #deps: PlannerLoopDeps;
   readonly #caches: PlannerCaches;
   readonly #stalls: Stalls;
+  readonly #watch: Watch;
   #agenda: Agenda;
   #poke: Deferred<void> | null = null;
   #sliceStartMs = 0;
   /** Time that planning took in the last round. */
   #planningMs = 0;
-  /** Difference between wall clock and monotonic clock at the last check. */
-  #aheadMs = Number.NEGATIVE_INFINITY;
+  #jumpsSeen = 0;
 
   constructor(options: PlannerLoopOptions, deps: PlannerLoopDeps) {
     this.#debounceMs = options.debounceMs ?? DEFAULT_DEBOUNCE_MS;
     this.#deps = deps;
     this.#stalls = deps.stalls ?? new Stalls(deps);
+    this.#watch = new Watch(deps.clock, deps.heardForMs);
     this.#caches = new PlannerCaches(deps.planners);
     this.#agenda = new Agenda(deps.planners.length);
   }
@@ -163,7 +165,7 @@ export class PlannerLoop {
   async #work(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     for (;;) {
-      this.#agenda.wake(this.#wasSetBack() ? Number.POSITIVE_INFINITY : clock.nowMs());
+      this.#agenda.wake(this.#hasJumped() ? Number.POSITIVE_INFINITY : clock.nowMs());
       if (this.#agenda.hasDirty) return;
       this.#poke = newDeferred();
       const untilMs = Math.max(0, this.#agenda.nextWakeMs - clock.nowMs());
@@ -178,15 +180,11 @@ export class PlannerLoop {
     }
   }
 
-  /**
-   * Whether the wall clock was set back. Then all waiting times are too far away, and the loop
-   * plans all keys again.
-   */
-  #wasSetBack(): boolean {
-    const { clock } = this.#deps;
-    const beforeMs = this.#aheadMs;
-    this.#aheadMs = clock.nowMs() - clock.monoMs();
-    return this.#aheadMs < beforeMs - MAX_SLEW_MS;
+  /** Whether the wall clock has jumped. Then all waiting times are wrong, and are planned again. */
+  #hasJumped(): boolean {
+    const before = this.#jumpsSeen;
+    this.#jumpsSeen = this.#watch.jumps();
+    return this.#jumpsSeen !== before;
   }
 
   async #round(signal: AbortSignal): Promise<void> {
@@ -259,6 +257,7 @@ export class PlannerLoop {
         ids,
         isTimeUp,
         onService,
+        watchedForMs: nodeId => this.#watch.forMs(nodeId),
       });
       const faults = checkPlan(store.view, plan.changes);
       if (faults.length > 0) {

@@ -103,7 +103,8 @@ export class LeaderDuties {
     const mesh = new MeshRotation({ store, newKey: newMeshKey, clock, logger });
     const onNotes = (planner: string, notes: readonly PlanNote[]): void =>
       logNotes(logger, planner, notes);
-    const loop = new PlannerLoop({}, { ...this.#deps, planners: planners(), onNotes });
+    const heardForMs = (nodeId: string): number => dispatcher.heardForMs(nodeId);
+    const loop = new PlannerLoop({}, { ...this.#deps, planners: planners(), onNotes, heardForMs });
     const carrier = this.#deps.carrier?.(dispatcher) ?? dispatcher;
     const volumes = { ...options, carrier, store, clock, ids, logger };
     const certificates = new CertificateOrders({ store, clock, logger, selfCheck: checkReachable });

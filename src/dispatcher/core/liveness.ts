@@ -30,6 +30,8 @@ interface Heard {
   readonly deadlineMs: number;
   /** The leader has asked other nodes about this silence. */
   readonly isAsked: boolean;
+  /** Time of the first message. Absent: there was none since the node was last down. */
+  readonly firstAtMs?: number | undefined;
 }
 
 export class Liveness {
@@ -68,13 +70,20 @@ export class Liveness {
   /** The node's daemon restarts. Its containers go on meanwhile. */
   restarts(nodeId: string, monoMs: number): void {
     const deadlineMs = monoMs + this.#options.restartGraceMs;
-    this.#nodes.set(nodeId, { atMs: monoMs, deadlineMs, isAsked: false });
+    const { firstAtMs } = this.#nodes.get(nodeId) ?? {};
+    this.#nodes.set(nodeId, { atMs: monoMs, deadlineMs, isAsked: false, firstAtMs });
   }
 
   /** Any message from the node counts. */
   heard(nodeId: string, monoMs: number): void {
     const deadlineMs = monoMs + this.#options.graceMs;
-    this.#nodes.set(nodeId, { atMs: monoMs, deadlineMs, isAsked: false });
+    const { firstAtMs = monoMs } = this.#nodes.get(nodeId) ?? {};
+    this.#nodes.set(nodeId, { atMs: monoMs, deadlineMs, isAsked: false, firstAtMs });
+  }
+
+  /** The time since the node's first message. 0 before it, and when the node's grace has ended. */
+  heardForMs(nodeId: string, monoMs: number): number {
+    return monoMs - (this.#nodes.get(nodeId)?.firstAtMs ?? monoMs);
   }
 
   forget(nodeId: string): void {
@@ -125,8 +134,9 @@ export class Liveness {
     const gapMs = this.#lastCheckMs === null ? 0 : monoMs - this.#lastCheckMs;
     this.#lastCheckMs = monoMs;
     if (gapMs > this.#options.maxCheckGapMs) {
-      for (const [nodeId, { atMs, deadlineMs }] of this.#nodes) {
+      for (const [nodeId, { atMs, deadlineMs, firstAtMs }] of this.#nodes) {
         this.#nodes.set(nodeId, {
+          firstAtMs: firstAtMs === undefined ? undefined : firstAtMs + gapMs,
           atMs: atMs + gapMs,
           deadlineMs: deadlineMs + gapMs,
           isAsked: false,

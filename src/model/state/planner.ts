@@ -32,6 +32,11 @@ export interface PlanContext {
   readonly isTimeUp?: () => boolean;
   /** A plan for several services calls this before each one, so that a slow one can be named. */
   readonly onService?: (serviceId: string) => void;
+  /**
+   * How long this leader has watched a node without a break: it has led, has heard the node, and its
+   * clock has not jumped. With an empty id, no node is needed. Absent: it always has.
+   */
+  readonly watchedForMs?: ((nodeId: string) => number) | undefined;
 }
 
 /**

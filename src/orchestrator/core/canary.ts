@@ -1,11 +1,15 @@
 import type { UpdatePolicy } from "../../model/service/read-service.ts";
 import { isNotReady } from "../../model/service/task-counts.ts";
+import { isTerminal } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "./dirty.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { HeldVersions } from "./held-versions.ts";
 import { canaryPolicyOf } from "./policy.ts";
-import { bySettling, measureCanary, type Progress } from "./update-progress.ts";
+import { isAway } from "./restart.ts";
+import { endedByItself } from "./restart-delay.ts";
+import { bySettling, measureCanary, type Progress, type SlotResult } from "./update-progress.ts";
 
 export interface CanaryStep {
   readonly policy: UpdatePolicy;
@@ -28,13 +32,23 @@ export function canaryStep(
   if (results.length === 0) return dirty.length === 0 ? null : { policy, progress };
   // A canary phase goes on if the service is scaled down to its canary.
   if (dirty.length === 0 && draft.service.updateStatus?.isOnTrial !== true) return null;
-  const [first] = results.filter(({ settledAtMs }) => settledAtMs !== null).sort(bySettling);
+  // A new leader does not repeat a canary phase that has passed.
+  const { state, isOnTrial = false } = draft.service.updateStatus ?? {};
+  const isOver = state === "updating" && !isOnTrial;
+  const [first] = results.filter(result => isEvidence(draft.view, result)).sort(bySettling);
   const hasPassed =
     first !== undefined &&
-    elapsedMs(draft.nowMs, first.settledAtMs ?? 0) >= policy.monitorMs &&
+    (isOver ? elapsedMs(draft.nowMs, first.settledAtMs ?? 0) : draft.nowMs - first.watchedFromMs) >=
+      policy.monitorMs &&
     !isNotReady(first.task) &&
     (first.failure === null || policy.failureAction === "continue");
   return hasPassed ? null : { policy: { ...policy, parallelism: 0 }, progress };
+}
+
+/** A task that was lost with its host has run for an unknown time. */
+function isEvidence(view: StateView, { task, settledAtMs }: SlotResult): boolean {
+  const isLost = isTerminal(task.status.state) ? !endedByItself(task) : isAway(view, task);
+  return settledAtMs !== null && !isLost;
 }
 
 /** Keeps the present spec from spreading while its update is paused, or its canary phase has not passed. */

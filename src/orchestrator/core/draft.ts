@@ -18,6 +18,9 @@ import type { HeldVersions } from "./held-versions.ts";
 import { besideMain } from "./main-task.ts";
 import { awaitsEnds, isEnding, mayRun } from "./nodes.ts";
 
+/** A clock may go back by this much without a break in the leader's watch. */
+const SLEW_MS = 1_000;
+
 /**
  * The tasks of one replica. They have the same slot number, for global services the same node, and
  * for companions the same main task.
@@ -237,6 +240,15 @@ export class ServiceDraft {
     if (status.err === err) return;
     const now = { ...status, timestampMs: this.nowMs, err };
     this.#reasons.push({ op: "taskStatus", id, status: now });
+  }
+
+  /**
+   * The time from which a period counts that began at `stampMs`. After a break in the leader's watch it
+   * begins again, also if the stamp is from a clock that was ahead.
+   */
+  watchedFromMs(stampMs: number, nodeId = ""): number {
+    const sinceMs = Math.max(0, this.nowMs - (this.#ctx.watchedForMs?.(nodeId) ?? Infinity));
+    return stampMs > this.nowMs + SLEW_MS ? sinceMs : Math.max(stampMs, sinceMs);
   }
 
   wakeAt(atMs: number): void {

@@ -70,8 +70,9 @@ function hasFailed(draft: ServiceDraft, task: Task): boolean {
   if (endedByItself(task)) return true;
   if (task.runningSinceMs > 0 || task.desiredState === "shutdown") return false;
   const limitMs = isUnplaced(task) ? NO_ROOM_MS : readService(draft.service.spec).update.deadlineMs;
-  if (elapsedMs(draft.nowMs, task.createdAtMs) >= limitMs) return true;
-  draft.wakeAt(task.createdAtMs + limitMs);
+  const dueMs = draft.watchedFromMs(task.createdAtMs) + limitMs;
+  if (draft.nowMs >= dueMs) return true;
+  draft.wakeAt(dueMs);
   return false;
 }
 

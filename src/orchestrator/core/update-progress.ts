@@ -9,7 +9,7 @@ import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts
 import { isUnplaced } from "./free-places.ts";
 import { keepsTasks, nodeOf } from "./nodes.ts";
 import { isAway, isExhausted } from "./restart.ts";
-import { endedByItself, hasCrashed } from "./restart-delay.ts";
+import { endedByItself, hasCrashed, ranMs } from "./restart-delay.ts";
 import { keptHomeOf } from "./slot-home.ts";
 
 /** Reads from the tasks how far an update is. */
@@ -19,6 +19,8 @@ export interface SlotResult {
   readonly task: Task;
   /** The time when the task reached RUNNING, ended or took too long. Null while it is starting. */
   readonly settledAtMs: number | null;
+  /** The time from which its periods count: that one, or the end of a break in the leader's watch. */
+  readonly watchedFromMs: number;
   /**
    * The time at which the task will have taken too long to start. Infinity without a limit, or
    * while it cannot start yet.
@@ -40,7 +42,7 @@ export function measure(
   policy: UpdatePolicy,
   slots: readonly Slot[],
 ): Progress {
-  return progressOf(draft, check, slots, (slot, judged) => {
+  return progressOf(draft, check, policy, slots, (slot, judged) => {
     const task = judged ?? startingTask(check, slot);
     if (task === undefined || !replacedDirty(check, slot, task)) return null;
     const result = resultIn(draft, slot, task, policy);
@@ -58,7 +60,7 @@ export function measureCanary(
   policy: UpdatePolicy,
   slots: readonly Slot[],
 ): Progress {
-  return progressOf(draft, check, slots, (slot, judged) => {
+  return progressOf(draft, check, policy, slots, (slot, judged) => {
     const task = judged ?? wantedOf(slot).find(one => check.isSame(one));
     return task === undefined ? null : resultIn(draft, slot, task, policy);
   });
@@ -67,13 +69,14 @@ export function measureCanary(
 function progressOf(
   draft: ServiceDraft,
   check: DirtyCheck,
+  policy: UpdatePolicy,
   slots: readonly Slot[],
   judge: (slot: Slot, judged: Task | undefined) => SlotResult | null,
 ): Progress {
   const dirty: Slot[] = [];
   const results: SlotResult[] = [];
   for (const slot of slots) {
-    const judged = judgedTask(draft, slot);
+    const judged = judgedTask(draft, slot, policy);
     if (isDirtySlot(draft, check, slot) && !wasTried(judged)) {
       dirty.push(slot);
       continue;
@@ -149,16 +152,27 @@ function awaitsHome(draft: ServiceDraft, task: Task): boolean {
 
 /**
  * The task by which the update judges the slot: the first one that the update has created. A task
- * that was stopped because of its node says nothing about the spec, so the next one counts.
+ * that was stopped because of its node says nothing about the spec, so the next one counts. So it does
+ * after a task that has ended at an unknown time.
  */
-function judgedTask({ view, service }: ServiceDraft, slot: Slot): Task | undefined {
-  const firstVersion = firstVersionOfUpdate(service);
-  return slot.tasks.find(
+function judgedTask(draft: ServiceDraft, slot: Slot, policy: UpdatePolicy): Task | undefined {
+  const firstVersion = firstVersionOfUpdate(draft.service);
+  const tasks = slot.tasks.filter(
     task =>
       task.specVersion >= firstVersion &&
       mayBeJudged(task) &&
-      (endedByItself(task) || !isAway(view, task)),
+      (endedByItself(task) || !isAway(draft.view, task)),
   );
+  return tasks.find(task => !hasEndedUnseen(draft, task, policy)) ?? tasks.at(-1);
+}
+
+/** Whether only its stored times say that the task has outlasted its period. */
+function hasEndedUnseen(draft: ServiceDraft, task: Task, { monitorMs }: UpdatePolicy): boolean {
+  if (!endedByItself(task) || ranMs(task) <= monitorMs) return false;
+  // If the leader had seen it, the canary phase would be over.
+  if (draft.service.updateStatus?.isOnTrial === true) return true;
+  const seenMs = task.endedAtMs - draft.watchedFromMs(task.runningSinceMs, task.nodeId);
+  return seenMs >= 0 && seenMs <= monitorMs;
 }
 
 function mayBeJudged(task: Task): boolean {
@@ -180,10 +194,15 @@ export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | unde
 }
 
 function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePolicy): SlotResult {
-  const stuckAtMs = startableAtMs(draft, slot, task) + policy.deadlineMs;
+  const startableMs = startableAtMs(draft, slot, task);
+  const stuckAtMs =
+    (Number.isFinite(startableMs) ? draft.watchedFromMs(startableMs) : startableMs) +
+    policy.deadlineMs;
   const { runningSinceMs, endedAtMs } = task;
   const settled = (settledAtMs: number, failure: SlotResult["failure"]): SlotResult => {
-    return { task, settledAtMs, stuckAtMs, failure };
+    const nodeId = task.status.state === "running" ? task.nodeId : "";
+    const watchedFromMs = draft.watchedFromMs(settledAtMs, nodeId);
+    return { task, settledAtMs, watchedFromMs, stuckAtMs, failure };
   };
   if (endedByItself(task)) {
     const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
@@ -196,7 +215,8 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
   }
   if (runningSinceMs > 0) return settled(runningSinceMs, null);
   if (isTerminal(task.status.state)) return settled(endedAtMs, null);
-  if (draft.nowMs < stuckAtMs) return { task, settledAtMs: null, stuckAtMs, failure: null };
+  if (draft.nowMs < stuckAtMs)
+    return { task, settledAtMs: null, watchedFromMs: draft.nowMs, stuckAtMs, failure: null };
   return settled(stuckAtMs, "stuck");
 }
 

@@ -62,8 +62,8 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const progress = measure(draft, check, policy, slots);
   const running = isUpdating(draft.service);
   if (progress.dirty.length === 0 && !running) return;
-  if (!running) startUpdate(draft);
   const canary = canaryStep(draft, check, slots);
+  if (!running) startUpdate(draft);
   const step = canary ?? { policy, progress };
   if (actOnFailures(draft, step.policy, step.progress)) return;
   // Places may have become free since.
@@ -259,16 +259,16 @@ function advance(
   const { policy } = means;
   let busy = 0;
   let lastMs = 0;
-  for (const { settledAtMs, stuckAtMs } of progress.results) {
+  for (const { settledAtMs, watchedFromMs, stuckAtMs } of progress.results) {
     if (settledAtMs === null) {
       busy += 1;
       draft.wakeAt(stuckAtMs);
     } else {
-      lastMs = Math.max(lastMs, settledAtMs);
+      lastMs = Math.max(lastMs, watchedFromMs);
       const isAwaited = isCanaryPhase || progress.dirty.length > 0;
-      if (isAwaited && elapsedMs(draft.nowMs, settledAtMs) < policy.delayMs) {
+      if (isAwaited && draft.nowMs < watchedFromMs + policy.delayMs) {
         busy += 1;
-        draft.wakeAt(settledAtMs + policy.delayMs);
+        draft.wakeAt(watchedFromMs + policy.delayMs);
       }
     }
   }
@@ -344,7 +344,7 @@ function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: S
  * Ends the update when all slots are done and the last one was watched for one more monitor period.
  */
 function finishUpdate(draft: ServiceDraft, policy: UpdatePolicy, lastMs: number): void {
-  if (elapsedMs(draft.nowMs, lastMs) < policy.monitorMs) {
+  if (draft.nowMs < lastMs + policy.monitorMs) {
     draft.wakeAt(lastMs + policy.monitorMs);
     return;
   }

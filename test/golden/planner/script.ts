@@ -74,6 +74,7 @@ class PlannerScript {
   readonly #clock = new VirtualClock(EPOCH_MS);
   readonly store = new MemoryStore(this.#clock);
   readonly #ids = new CountingIds();
+  #watchedFromMs = 0;
   readonly #words = new Map<string, Words>();
   /** The names of tasks in scripts by their id: service.slot#ordinal. */
   readonly #names = new Map<string, string>();
@@ -94,6 +95,7 @@ class PlannerScript {
     ["status", args => this.#status(args)],
     ["run", ([name = ""]) => this.#run(name)],
     ["advance", ([time = ""]) => this.#advance(time)],
+    ["absent", ([time = ""]) => this.#absent(time)],
     ["show", ([name = ""]) => this.#show(name)],
   ]);
 
@@ -308,11 +310,18 @@ class PlannerScript {
     return [];
   }
 
+  #absent(time: string): string[] {
+    this.#advance(time);
+    this.#watchedFromMs = this.#clock.nowMs();
+    return [];
+  }
+
   #plan(planner: Planner): string[] {
     const out: string[] = [];
     new PlannerCaches([planner]).reset(this.store.view);
     for (const key of planner.allKeys(this.store.view)) {
-      const ctx = { nowMs: this.#clock.nowMs(), ids: this.#ids };
+      const nowMs = this.#clock.nowMs();
+      const ctx = { nowMs, ids: this.#ids, watchedForMs: () => nowMs - this.#watchedFromMs };
       const plan = planner.plan(this.store.view, key, ctx);
       const faults = checkPlan(this.store.view, plan.changes);
       if (faults.length > 0) throw new Error(`bad plan: ${faults.join("; ")}`);

@@ -1,4 +1,5 @@
 import type { ServiceProgress } from "../../../model/answers/stack-views.ts";
+import type { PlanContext } from "../../../model/state/planner.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { verdictOf, works } from "../services/verdict.ts";
@@ -12,8 +13,9 @@ export function releaseProgressOf(
   view: StateView,
   service: Service,
   nowMs: number,
+  watchedForMs?: PlanContext["watchedForMs"],
 ): ReleaseProgress {
-  const verdict = verdictOf(view, service, nowMs);
+  const verdict = verdictOf(view, service, nowMs, watchedForMs);
   const { state, reason: text, isOverdue, wakeAtMs } = verdict;
   if (state === "failed" || state === "looping" || isOverdue) return { state: "failed", text };
   return { state: works(verdict) ? "ready" : "waiting", text, wakeAtMs };

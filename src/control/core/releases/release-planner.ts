@@ -71,7 +71,7 @@ export class ReleasePlanner implements Planner, PlannerCache {
       return { ...EMPTY_PLAN, changes };
     }
     if (last.state !== "deploying") return EMPTY_PLAN;
-    const results = resultsOf(view, last, ctx.nowMs);
+    const results = resultsOf(view, last, ctx);
     const failed = results.filter(({ state }) => state === "failed");
     // A service that waits in vain is not the cause.
     const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
@@ -92,7 +92,7 @@ export class ReleasePlanner implements Planner, PlannerCache {
 
 /** Whether the services of a release work by now. One that has failed may do so later. */
 export function isWorking(view: StateView, release: Release, nowMs: number): boolean {
-  return resultsOf(view, release, nowMs).every(({ state }) => state === "ready");
+  return resultsOf(view, release, { nowMs }).every(({ state }) => state === "ready");
 }
 
 function isRemoved(view: StateView, { stack, services }: Release): boolean {
@@ -109,7 +109,7 @@ function isRemoved(view: StateView, { stack, services }: Release): boolean {
 function resultsOf(
   view: StateView,
   release: Release,
-  nowMs: number,
+  { nowMs, watchedForMs }: Pick<PlanContext, "nowMs" | "watchedForMs">,
 ): readonly (ReleaseProgress & { readonly service: Service })[] {
   const { services, watched } = release;
   return services.flatMap(spec => {
@@ -117,7 +117,7 @@ function resultsOf(
     if (service === undefined || isStopped(service.spec)) return [];
     const isSame = (one: NamedSpec): boolean => sameTasks(service.spec, one);
     if (isSame(spec) || specsToRestore(view, { ...release, services: [spec] }).some(isSame))
-      return { ...releaseProgressOf(view, service, nowMs), service };
+      return { ...releaseProgressOf(view, service, nowMs, watchedForMs), service };
     const { state = "", message = "" } = service.updateStatus ?? {};
     const hasGivenUp = state.startsWith("rollback") && authorOf(service) === null;
     return hasGivenUp ? { state: "failed", text: updateText(message), service } : [];

@@ -6,6 +6,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { replicasOf } from "../../../model/service/replicas.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
+import type { PlanContext } from "../../../model/state/planner.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isServing, isSilent } from "../../../model/state/serving.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
@@ -61,8 +62,14 @@ export interface Evidence {
 
 export type Verdict = ServiceVerdict & Outcome & Evidence;
 
-export function verdictOf(view: StateView, service: Service, nowMs: number): Verdict {
-  const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
+/** With `watchedForMs`, only the time that the leader has watched proves a task or makes it late. */
+export function verdictOf(
+  view: StateView,
+  service: Service,
+  nowMs: number,
+  watchedForMs?: PlanContext["watchedForMs"],
+): Verdict {
+  const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS, watchedForMs });
   const check = new DirtyCheck(view, service);
   const { isGlobal, isJob } = readService(service.spec);
   // A global service needs no task on a host that is down.
@@ -193,11 +200,15 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
     .filter(own => !own.some(task => hasEndedWell(view, task)))
     .flatMap(own => own.filter(serves))
     .reduce(
-      (ms, task) => Math.max(ms, past(task.runningSinceMs, nowMs) + update.monitorMs),
+      (ms, task) => Math.max(ms, provingSinceMs(draft, task) + update.monitorMs),
       emptyUntilMs,
     );
   if (nowMs < wakeAtMs) return { state: "starting", reason, wakeAtMs };
   return { state: done > 0 && up.length === 0 ? "done" : "ready", reason };
+}
+
+function provingSinceMs(draft: ServiceDraft, { runningSinceMs, nodeId }: Task): number {
+  return Math.max(past(runningSinceMs, draft.nowMs), draft.watchedFromMs(0, nodeId));
 }
 
 function isLive({ desiredState, status }: Task): boolean {
@@ -213,7 +224,12 @@ function waiting(draft: ServiceDraft, tasks: readonly Task[], outcome: Outcome):
     task => task.status.err !== "" && (isLive(task) || hasCrashed(view, task)),
   );
   const reason = `${outcome.reason}${troubled ? ` (${taskProblemText(view, troubled)})` : ""}`;
-  const sinceMs = Math.max(late.createdAtMs, late.assignedAtMs ?? 0, service.updatedAtMs);
+  const sinceMs = Math.max(
+    late.createdAtMs,
+    late.assignedAtMs ?? 0,
+    service.updatedAtMs,
+    draft.watchedFromMs(0),
+  );
   const wakeAtMs = sinceMs + readService(service.spec).updateDeadlineMs;
   if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...outcome, reason };
   if (nowMs < wakeAtMs) return { ...outcome, reason, wakeAtMs };

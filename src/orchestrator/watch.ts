@@ -1,0 +1,44 @@
+import type { Clock } from "../base/clock.ts";
+
+/** If the wall clock gains or loses more than this between two checks, somebody has set it. */
+const MAX_SLEW_MS = 500;
+
+/**
+ * How long this leader has watched the cluster without a break. Stored times come from wall clocks, and
+ * do not say what has happened since. So only this time proves a task, or makes it late.
+ */
+export class Watch {
+  readonly #clock: Clock;
+  readonly #heardForMs: (nodeId: string) => number;
+  /** Difference between wall clock and monotonic clock at the last check. */
+  #aheadMs: number;
+  #beganAtMonoMs: number;
+  #jumps = 0;
+
+  /** @param heardForMs - how long the leader has been hearing a node; 0 if it does not. */
+  constructor(clock: Clock, heardForMs: (nodeId: string) => number = () => Infinity) {
+    this.#clock = clock;
+    this.#heardForMs = heardForMs;
+    this.#beganAtMonoMs = clock.monoMs();
+    this.#aheadMs = clock.nowMs() - this.#beganAtMonoMs;
+  }
+
+  /** How often the wall clock has jumped. */
+  jumps(): number {
+    const monoMs = this.#clock.monoMs();
+    const beforeMs = this.#aheadMs;
+    this.#aheadMs = this.#clock.nowMs() - monoMs;
+    if (Math.abs(this.#aheadMs - beforeMs) > MAX_SLEW_MS) {
+      this.#jumps += 1;
+      this.#beganAtMonoMs = monoMs;
+    }
+    return this.#jumps;
+  }
+
+  /** See `PlanContext.watchedForMs`. */
+  forMs(nodeId: string): number {
+    this.jumps();
+    const steadyMs = this.#clock.monoMs() - this.#beganAtMonoMs;
+    return Math.floor(nodeId === "" ? steadyMs : Math.min(steadyMs, this.#heardForMs(nodeId)));
+  }
+}
