@@ -1,10 +1,7 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { ARCHITECTURES, runtimeFolder } from "../../packaging/node.ts";
 import { must } from "../lab/run.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { besideEtcd, largeCluster } from "./compare/others.ts";
@@ -12,6 +9,7 @@ import { blocksOf, PAGES, withBlocks } from "./compare/pages.ts";
 import { besideProxies } from "./compare/proxies.ts";
 import { Results } from "./compare/results.ts";
 import { besideSwarmMode, CLUSTER_PARTS } from "./compare/swarm-mode.ts";
+import { withPackagedNode } from "./packaged-node.ts";
 
 const OTHER_PARTS = { proxy: besideProxies, raft: besideEtcd, nodes: largeCluster };
 const PARTS = [...CLUSTER_PARTS, ...Object.keys(OTHER_PARTS)];
@@ -48,7 +46,7 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
     return 0;
   }
   const [rounds, parts] = [readRounds(values.rounds), readParts(values.only)];
-  if (!values["this-node"]) return withPackagedNode(argv);
+  if (!values["this-node"]) return withPackagedNode("compare", argv);
   const [engine = "unknown"] = /[\d.]+/.exec(await must("Engine", ["dockerd", "--version"])) ?? [];
   const machine = await readMachine(engine);
   const file = `${values.lab}-${machine.commit.replaceAll(" ", "-")}-${machine.node}.json`;
@@ -80,16 +78,4 @@ function readParts(text: string): ReadonlySet<string> {
   const unknown = parts.find(part => !PARTS.includes(part));
   if (unknown === undefined) return new Set(parts);
   throw new Error(`--only takes some of ${PARTS.join(",")}, not "${unknown}"`);
-}
-
-/** Runs the benchmark with the Node.js that users have. Its memory and its speed differ from others'. */
-async function withPackagedNode(argv: readonly string[]): Promise<number> {
-  const architecture = ARCHITECTURES.find(one => one === process.arch);
-  if (architecture === undefined) {
-    throw new Error(`swarmd has no packages for ${process.arch}: add --this-node`);
-  }
-  const node = join(await runtimeFolder(architecture), "bin/node");
-  const args = ["--import=tsx", join(import.meta.dirname, "main.ts"), "compare", "--this-node"];
-  const [code] = await once(spawn(node, [...args, ...argv], { stdio: "inherit" }), "exit");
-  return typeof code === "number" ? code : 1;
 }

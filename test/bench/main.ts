@@ -130,6 +130,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchStandby(process.argv.slice(3));
     },
   },
+  soak: {
+    what: "four hosts under the life of a project: what grows in memory and on disk in a year",
+    load: async () => {
+      const { benchSoak } = await import("./soak.ts");
+      process.exitCode = await benchSoak(process.argv.slice(3));
+    },
+  },
   snapshot: {
     what: "three members with 200 MB of state: how long a snapshot holds the event loop",
     load: () => import("./snapshot.ts"),

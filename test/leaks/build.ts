@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { build } from "esbuild";
+import { build, type Plugin } from "esbuild";
 import { type CommandResult, ROOT, type RunOptions, runNode, withTexts } from "../sim/bundle.ts";
 
 /** A change of the source for one build. */
@@ -22,17 +22,21 @@ const STEADY_HEAP = [
   "--single-threaded-gc",
 ];
 
-/** Bundles `program.ts` with the daemon's code, and runs it in a process of its own. */
-export async function findLeaks(
-  args: readonly string[],
-  { edits = [], ...options }: RunOptions & { readonly edits?: readonly Edit[] } = {},
-): Promise<CommandResult> {
+export async function withShortLists(edits: readonly Edit[] = []): Promise<Plugin> {
   const texts = new Map<string, string>();
   for (const [file, find, replacement] of [...SHORT_LISTS, ...edits]) {
     const text = await readFile(join(ROOT, file), "utf8");
     texts.set(file, text.replace(find, replacement));
     if (texts.get(file) === text) throw new Error(`${file} does not contain ${find}`);
   }
+  return withTexts(texts);
+}
+
+/** Bundles `program.ts` with the daemon's code, and runs it in a process of its own. */
+export async function findLeaks(
+  args: readonly string[],
+  { edits = [], ...options }: RunOptions & { readonly edits?: readonly Edit[] } = {},
+): Promise<CommandResult> {
   // Inside the checkout, where Node.js finds the packages.
   await mkdir(join(ROOT, ".tap"), { recursive: true });
   const outdir = await mkdtemp(join(ROOT, ".tap/leaks-"));
@@ -46,7 +50,7 @@ export async function findLeaks(
       platform: "node",
       target: "node20",
       format: "esm",
-      plugins: [withTexts(texts)],
+      plugins: [await withShortLists(edits)],
     });
     return await runNode([...STEADY_HEAP, join(outdir, "program.js"), ...args], options);
   } finally {

@@ -89,7 +89,7 @@ async function readAll(cluster: Cluster): Promise<ReadonlyMap<string, Reading>> 
 }
 
 /** A process and all that descend from it. */
-function familyOf(pid: number): number[] {
+export function familyOf(pid: number): number[] {
   const parents = readdirSync("/proc")
     .filter(name => /^\d+$/.test(name))
     .map(name => [Number(name), readStat(Number(name))?.parent ?? 0] as const);
