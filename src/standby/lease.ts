@@ -65,8 +65,8 @@ export class Lease {
   readonly #deps: StandbyDeps;
   /** Without it, `check` would open the gate that `record` has just limited. */
   readonly #alone = new Semaphore({ slots: 1 });
-  /** When this leader first saw the recorded round. It was committed before. */
-  #seen = { round: "", atMs: 0 };
+  /** When this leader first saw the record of the last round. It was committed before. */
+  #seen = { record: "", atMs: 0 };
   /** Since when the home has answered no question. */
   #failingSinceMs: number | null = null;
   /** The round from before an outage of the managers, if there was one. */
@@ -168,8 +168,11 @@ export class Lease {
   }
 
   #sinceRound(): number {
-    const [round, nowMs] = [this.#row.copy?.round ?? "", this.#deps.clock.monoMs()];
-    if (round !== this.#seen.round) this.#seen = { round, atMs: nowMs };
+    const { copy } = this.#row;
+    // While nothing is written, the same snapshot is recorded again with a later time.
+    const record = copy === null ? "" : `${copy.round} ${copy.atMs}`;
+    const nowMs = this.#deps.clock.monoMs();
+    if (record !== this.#seen.record) this.#seen = { record, atMs: nowMs };
     return nowMs - this.#seen.atMs;
   }
 

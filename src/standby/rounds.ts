@@ -1,4 +1,5 @@
 import { withDeadline } from "../base/deadline.ts";
+import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { Semaphore } from "../base/semaphore.ts";
 import { listed } from "../base/text.ts";
@@ -13,7 +14,13 @@ import { hostOf } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isReplaceable } from "../volumes/core/guard.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
-import { chainOf, parentAmong, RETRY_AFTER_MS } from "./core/evidence.ts";
+import {
+  chainOf,
+  doubtAboutCopy,
+  isStillCurrent,
+  parentAmong,
+  RETRY_AFTER_MS,
+} from "./core/evidence.ts";
 import { Places } from "./core/places.ts";
 import { StandbyImages } from "./images.ts";
 import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
@@ -25,6 +32,13 @@ const STALL_MS = 5 * MS_PER_MINUTE;
 /** An error of btrfs, other than a stream that broke or a full disk. */
 const REFUSED = /\bERROR: (?!.*(stream|pipe|No space))/;
 const MEASURE_WAIT_MS = 10_000;
+/**
+ * After so many rounds without a change, a snapshot is sent all the same. It shows that the standby can
+ * still receive one, and the next comparison reads it anew.
+ */
+const UNCHANGED_ROUNDS_MAX = 60;
+/** Looking for changes flushes the pool, which a busy database must not pay for in each round. */
+const ROUNDS_AFTER_CHANGE = 2;
 
 interface Round {
   readonly toId: string;
@@ -45,6 +59,10 @@ export class Rounds {
   #badParent = "";
   /** The last whole copy that has replaced one that differed. */
   #repair = { chainId: "", atMs: 0 };
+  /** The last snapshot that this leader has sent, and how often it was recorded again. */
+  #sent = { round: "", repeats: 0 };
+  /** So many rounds send a snapshot without looking for changes. */
+  #busyRounds = 0;
 
   constructor(id: string, deps: StandbyDeps & { readonly lease: Lease }) {
     this.#id = id;
@@ -57,7 +75,8 @@ export class Rounds {
   async next(names: readonly string[], signal: AbortSignal): Promise<void> {
     const toId = await this.#choose(names, signal);
     try {
-      await this.send({ toId, names, isLast: false }, signal);
+      const isRepeated = await this.between(() => this.#repeat(toId, names, signal), signal);
+      if (!isRepeated) await this.send({ toId, names, isLast: false }, signal);
       this.#failures.delete(toId);
     } catch (error) {
       if (!this.#isLost(this.#row.homeId))
@@ -122,6 +141,35 @@ export class Rounds {
     );
   }
 
+  /** Records the last snapshot again if nothing was written since. Returns whether it has. */
+  async #repeat(toId: string, names: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const { clock, lease } = this.#deps;
+    const { homeId, copy, names: recorded } = this.#row;
+    if (copy?.nodeId !== toId || !deepEqual(names, recorded) || doubtAboutCopy(copy) !== "")
+      return false;
+    if (copy.round !== this.#sent.round || this.#sent.repeats >= UNCHANGED_ROUNDS_MAX) return false;
+    if (this.#busyRounds > 0) {
+      this.#busyRounds -= 1;
+      return false;
+    }
+    const [ticket, atMs] = [await lease.ticket(signal), clock.nowMs()];
+    // The lease tells the records of one snapshot apart by their times.
+    if (atMs <= copy.atMs) return false;
+    const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
+    const [here, there] = await Promise.all([
+      this.#jobs.ask(homeId, { ...question, names, isSource: true, since: copy.round }, signal),
+      this.#jobs.ask(toId, question, signal),
+    ]);
+    if (!isStillCurrent(copy, here, there)) {
+      this.#busyRounds = ROUNDS_AFTER_CHANGE;
+      return false;
+    }
+    const lack = await this.#images.lackOn(toId, names, signal);
+    await lease.record({ homeId, names, ticket, lack, copy: { ...copy, atMs } }, signal);
+    this.#sent.repeats += 1;
+    return true;
+  }
+
   async #send(
     { toId, names, isLast }: Round,
     onProgress: () => void,
@@ -162,6 +210,7 @@ export class Rounds {
     };
     const lack = await this.#images.lackOn(toId, names, signal);
     await lease.record({ homeId, names, ticket, copy, lack }, signal);
+    this.#sent = { round: job.round, repeats: 0 };
     if (isRepair) this.#repair = { chainId: job.round, atMs: clock.monoMs() };
     // Only those that were there before the commit: a later leader may have recorded others by now.
     const drop = { action: "drop-rounds", standbyId } as const;

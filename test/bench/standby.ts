@@ -16,9 +16,10 @@ import { loadNow, readMachine } from "./cluster/machine.ts";
 import { quantile } from "./cluster/samples.ts";
 import { benchComparison } from "./standby-compare.ts";
 import { benchBackups, benchSpace } from "./standby-pool.ts";
+import { benchRest } from "./standby-rest.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-standby-bench");
-const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts,compare,space,backups] [--cuts N] [--minutes N] [--gb N]
+const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts,compare,space,backups,rest] [--cuts N] [--minutes N] [--gb N]
 
 Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby.
 
@@ -28,8 +29,9 @@ Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby
   compare       what the comparison of a copy with its source costs, while a client writes
   space         the size of the pools beside their data, after it has grown and after it was deleted
   backups       a second backup of 100,000 unchanged files, in turn with restic by hand
+  rest          what an armed standby costs its hosts while nothing is written, beside swarmd.data=keep
 
-  --only LIST   these parts (commits,compare,space,backups,cuts)
+  --only LIST   these parts (rest,commits,compare,space,backups,cuts)
   --cuts N      power cuts (10)
   --minutes N   length of the part rounds (60)
   --gb N        size of the data of the parts rounds, compare and space (1)
@@ -47,7 +49,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
-      only: { type: "string", default: "commits,compare,space,backups,cuts" },
+      only: { type: "string", default: "rest,commits,compare,space,backups,cuts" },
       cuts: { type: "string", default: "10" },
       minutes: { type: "string", default: "60" },
       gb: { type: "string", default: "1" },
@@ -61,6 +63,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
     compare: lab => benchComparison(lab, Number(values.gb)),
     space: lab => benchSpace(lab, Number(values.gb)),
     backups: benchBackups,
+    rest: benchRest,
     cuts: lab => cuts(lab, Number(values.cuts)),
   };
   const chosen = values.only.split(",").map(name => parts[name]);

@@ -153,7 +153,13 @@ const KINDS = {
   }),
   /** What the node's pool has of a standby, and of these volumes. */
   pool: kind<
-    { readonly standbyId: string; readonly names: readonly string[]; readonly isSource?: true },
+    {
+      readonly standbyId: string;
+      readonly names: readonly string[];
+      readonly isSource?: true;
+      /** A round with which the node compares the volumes. */
+      readonly since?: string;
+    },
     PoolReport
   >({ timeoutMs: 15_000, decode: decodePoolReport }),
   /** The node reads all files of the round. It says how far it is after a second at most. */

@@ -55,13 +55,15 @@ export interface PoolReport {
   readonly epoch: string;
   /** What a snapshot would leave out of the volumes; empty if nothing, or if it was not asked for. */
   readonly omitted: string;
+  /** The round that the question names has all that was written to the volumes before the question. */
+  readonly isUnchanged?: true;
 }
 
 const ROUNDS_MAX = 100;
 const ID = /^\w{1,64}$/;
 
 export function decodePoolReport(value: unknown): PoolReport | null {
-  const { rounds, pooled, lack, epoch, omitted } = fieldsOf(value);
+  const { rounds, pooled, lack, epoch, omitted, isUnchanged } = fieldsOf(value);
   if (pooled !== "all" && pooled !== "some" && pooled !== "none") return null;
   const idOf = (one: unknown): string | null => ID.exec(boundedText(one))?.[0] ?? null;
   return {
@@ -70,6 +72,7 @@ export function decodePoolReport(value: unknown): PoolReport | null {
     lack: boundedText(lack),
     epoch: idOf(epoch) ?? "",
     omitted: boundedText(omitted),
+    ...(isUnchanged === true && { isUnchanged }),
   };
 }
 

@@ -1,5 +1,5 @@
 import { MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
-import type { DigestReport } from "../../model/node/standby-work.ts";
+import type { DigestReport, PoolReport } from "../../model/node/standby-work.ts";
 import type { CopyChain, Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 
@@ -31,6 +31,17 @@ export function chainOf(before: StandbyCopy | null, next: RoundFacts): CopyChain
   const epochs = next.epochs.toSorted().join();
   const buildsOn = before?.nodeId === next.nodeId && before.round === next.parent;
   return buildsOn && before.chain?.epochs === epochs ? before.chain : { id: next.round, epochs };
+}
+
+/** Whether a new round would equal the recorded one, and leave nothing to remove. */
+export function isStillCurrent(copy: StandbyCopy, home: PoolReport, standby: PoolReport): boolean {
+  const hasOnlyIt = ({ rounds }: PoolReport): boolean => rounds.join() === copy.round;
+  return (
+    home.isUnchanged === true &&
+    home.omitted === "" &&
+    [home, standby].every(hasOnlyIt) &&
+    copy.chain?.epochs === [home.epoch, standby.epoch].toSorted().join()
+  );
 }
 
 /** Why the copy may differ from its source. Empty if a comparison has shown that it does not. */

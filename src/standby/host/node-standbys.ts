@@ -155,7 +155,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   }
 
   async #report(
-    { standbyId, names, isSource }: Question<"pool">,
+    { standbyId, names, isSource, since }: Question<"pool">,
     signal: AbortSignal,
   ): Promise<PoolReport> {
     const rounds = await this.#snapshots.list(standbyId, signal);
@@ -167,7 +167,14 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
       errorMessage,
     );
     const omitted = isSource && lack === "" ? await omittedFrom(volumes, signal) : "";
-    return { rounds, pooled: pooledPart(volumes), lack, epoch: await this.#epoch.read(), omitted };
+    const pooled = pooledPart(volumes);
+    const subvolume = lack === "" && pooled === "all" ? subvolumeOf(volumes) : undefined;
+    const isUnchanged =
+      since !== undefined &&
+      subvolume !== undefined &&
+      (await this.#snapshots.isCurrent(standbyId, since, subvolume, signal));
+    const epoch = await this.#epoch.read();
+    return { rounds, pooled, lack, epoch, omitted, ...(isUnchanged && { isUnchanged }) };
   }
 
   /** Returns whether it has tried. After a failure the task runs all the same, and the leader reports it. */

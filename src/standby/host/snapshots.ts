@@ -20,6 +20,7 @@ import {
 import type { Transfer } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
 import type { Arrivals } from "./arrivals.ts";
+import { isUnchangedSince } from "./changes.ts";
 import { digestOf } from "./digest.ts";
 import { omittedFrom } from "./omissions.ts";
 import { btrfs, removeSubvolume } from "./pool.ts";
@@ -56,6 +57,20 @@ export class Snapshots {
     for (const [round, path] of await this.#all(standbyId, signal))
       if (await isComplete(path)) complete.push(round);
     return complete;
+  }
+
+  /** Whether the round has all that was written to the subvolume until now. */
+  isCurrent(
+    standbyId: string,
+    round: string,
+    subvolume: string,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    return isUnchangedSince(
+      subvolume,
+      join(roundsIn(dirname(subvolume), standbyId), round),
+      signal,
+    );
   }
 
   /** Removes these, and the incomplete ones, which are never recorded. One that is being read waits. */

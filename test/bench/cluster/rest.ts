@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { LabHost } from "../../lab/lab.ts";
 import { readStat } from "../../lab/proc.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Recorder } from "./samples.ts";
@@ -62,7 +63,7 @@ async function watch(cluster: Cluster, recorder: Recorder): Promise<void> {
     const [from, to] = [before.get(host.name), after.get(host.name)];
     if (from === undefined || to === undefined) continue;
     const who = host.name === leader?.name ? "the leader" : `a ${host.role}`;
-    const share = (ticks: number): number => (ticks / TICKS_PER_S / (WATCH_MS / MS_PER_S)) * 100;
+    const share = (ticks: number): number => cpuPercent(ticks, WATCH_MS);
     const perSecond = (count: number): number => count / (WATCH_MS / MS_PER_S);
     recorder.add(`CPU of ${who} at rest`, "%", share(to.daemonTicks - from.daemonTicks));
     recorder.add(`CPU of ${who}'s Engine at rest`, "%", share(to.engineTicks - from.engineTicks));
@@ -73,19 +74,27 @@ async function watch(cluster: Cluster, recorder: Recorder): Promise<void> {
 
 async function readAll(cluster: Cluster): Promise<ReadonlyMap<string, Reading>> {
   const readings = new Map<string, Reading>();
-  for (const host of cluster.hosts) {
-    const [pid, engine] = [await cluster.system.pid(host), await host.enginePid()];
-    if (pid === null || engine === null) throw new Error(`${host.name}: a daemon does not run`);
-    const family = pid === engine ? [pid] : familyOf(pid);
-    const lastPid = await host.exec(["cat", "/proc/sys/kernel/ns_last_pid"]);
-    readings.set(host.name, {
-      daemonTicks: sum(family.map(ticksOf)),
-      engineTicks: ticksOf(engine),
-      wakeUps: sum(family.map(wakeUpsOf)),
-      lastPid: Number(lastPid),
-    });
-  }
+  for (const host of cluster.hosts)
+    readings.set(host.name, await readUse(host, await cluster.system.pid(host)));
   return readings;
+}
+
+/** What the daemon with this process id has used so far. */
+export async function readUse(host: LabHost, pid: number | null): Promise<Reading> {
+  const engine = await host.enginePid();
+  if (pid === null || engine === null) throw new Error(`${host.name}: a daemon does not run`);
+  const family = pid === engine ? [pid] : familyOf(pid);
+  return {
+    daemonTicks: sum(family.map(ticksOf)),
+    engineTicks: ticksOf(engine),
+    wakeUps: sum(family.map(wakeUpsOf)),
+    lastPid: Number(await host.exec(["cat", "/proc/sys/kernel/ns_last_pid"])),
+  };
+}
+
+/** Of one core. */
+export function cpuPercent(ticks: number, withinMs: number): number {
+  return (ticks / TICKS_PER_S / (withinMs / MS_PER_S)) * 100;
 }
 
 /** A process and all that descend from it. */

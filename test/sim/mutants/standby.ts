@@ -104,6 +104,24 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/standby/rounds.ts", from: "copy, lack }", to: 'copy, lack: "" }' }],
   },
   {
+    name: "lease-by-snapshot",
+    what: "the leader counts the lease from the first record of a snapshot that is recorded again",
+    foundBy: 9,
+    edits: [
+      {
+        file: LEASE,
+        from: "record !== this.#seen.record",
+        to: "!this.#seen.record.startsWith(copy?.round ?? ' ')",
+      },
+    ],
+  },
+  {
+    name: "changes-unseen",
+    what: "a snapshot is recorded again although the volume has changed",
+    foundBy: 1,
+    edits: [{ file: EVIDENCE, from: "home.isUnchanged === true &&", to: "" }],
+  },
+  {
     name: "no-detour",
     what: "a node that cannot reach the leader tries no other way",
     foundBy: 71,

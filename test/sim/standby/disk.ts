@@ -55,12 +55,13 @@ export class Disk {
         room: ROOM,
         hasRsync: true,
       }),
-      pool: async () => ({
+      pool: async ({ names, since }) => ({
         rounds: [...this.rounds.keys()],
         pooled: "all",
         lack: "",
         epoch: `e${this.epoch}`,
         omitted: "",
+        ...(since !== undefined && this.#isUnchanged(names, since) && { isUnchanged: true }),
       }),
       "volume-job": ({ id, start }, signal) => {
         if (start !== undefined)
@@ -97,6 +98,11 @@ export class Disk {
   /** A power cut of a disk that has lied about its last flush. */
   tear(): void {
     for (const [round, data] of this.rounds) this.rounds.set(round, { ...data, isTorn: true });
+  }
+
+  #isUnchanged([name = ""]: readonly string[], round: string): boolean {
+    this.#ledger.write();
+    return this.#volume(name, false).data === this.rounds.get(round);
   }
 
   #drop(daemon: SimProcess, standbyId: string, rounds: readonly string[]): void {

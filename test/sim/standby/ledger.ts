@@ -1,6 +1,9 @@
 import { LEASE_MS } from "../../../src/model/volumes/standbys.ts";
 import type { Cluster } from "../cluster.ts";
 
+/** A service that rests has users in every second period of this length. */
+const BUSY_MS = 60_000;
+
 /** The content of the volume. */
 export interface Data {
   /** Changes when writes were lost, because the later ones are then others. */
@@ -11,7 +14,7 @@ export interface Data {
   readonly isTorn?: true;
 }
 
-/** A container of the service. It acknowledges writes all the time, unless its gate is closed. */
+/** A container of the service. It acknowledges writes whenever it has users, unless its gate is closed. */
 export interface Container {
   readonly id: string;
   readonly host: string;
@@ -30,11 +33,13 @@ export class Ledger {
   /** Whether the volume may lose writes now. Else a move is under way, or nothing. */
   mayLose = (): boolean => false;
   readonly #cluster: Cluster;
+  readonly #rests: boolean;
   #newest: Data = { branch: 0, writtenMs: 0 };
   #countedMs = 0;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, { rests }: { readonly rests: boolean }) {
     this.#cluster = cluster;
+    this.#rests = rests;
   }
 
   /** The containers that can acknowledge a write now. */
@@ -47,14 +52,22 @@ export class Ledger {
     const { nowMs } = this.#cluster.world;
     const writers = [...this.running].filter(({ gateUntilMs }) => gateUntilMs > this.#countedMs);
     const untilMs = Math.min(nowMs, Math.max(...writers.map(one => one.gateUntilMs)));
-    if (untilMs > this.#countedMs) {
-      const writtenMs = this.#newest.writtenMs + untilMs - this.#countedMs;
+    const busyMs =
+      untilMs > this.#countedMs ? this.#busyUntil(untilMs) - this.#busyUntil(this.#countedMs) : 0;
+    if (busyMs > 0) {
+      const writtenMs = this.#newest.writtenMs + busyMs;
       this.#newest = { branch: this.#newest.branch, writtenMs };
       for (const { volume } of writers) volume.data = this.#newest;
     }
     for (const { gateUntilMs } of this.running)
       if (gateUntilMs < nowMs) this.silentMs += nowMs - Math.max(gateUntilMs, this.#countedMs);
     this.#countedMs = nowMs;
+  }
+
+  /** For how long the service has had users until then. */
+  #busyUntil(ms: number): number {
+    if (!this.#rests) return ms;
+    return Math.floor(ms / (2 * BUSY_MS)) * BUSY_MS + Math.min(BUSY_MS, ms % (2 * BUSY_MS));
   }
 
   /** Call it after a container has started, or its gate has changed. */

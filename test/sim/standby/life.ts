@@ -72,7 +72,7 @@ export class Life implements Surroundings {
       plan,
       trace: { full: isTraced, maxLines: Number.MAX_SAFE_INTEGER },
     });
-    this.ledger = new Ledger(this.cluster);
+    this.ledger = new Ledger(this.cluster, { rests: seed % 3 === 0 });
     this.ledger.mayLose = () => this.#hasFailedOver();
     this.servers = this.cluster.managers.map(host => new Server(host, this));
   }
@@ -233,7 +233,7 @@ export class Life implements Surroundings {
   async #ambush(): Promise<void> {
     const { chance, cluster, ledger } = this;
     const now = (): string =>
-      JSON.stringify([this.#row?.isArmed, this.#row?.copy?.round, ledger.running.size]);
+      JSON.stringify([this.#row?.isArmed, this.#row?.copy?.atMs, ledger.running.size]);
     const strike = async (): Promise<void> => {
       for (let changes = chance.int(1, 4); changes > 0; changes -= 1) {
         const before = now();

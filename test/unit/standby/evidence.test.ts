@@ -7,6 +7,7 @@ import {
   chainOf,
   compare,
   isComparisonDue,
+  isStillCurrent,
   parentAmong,
 } from "../../../src/standby/core/evidence.ts";
 import { Lapses } from "../../../src/standby/core/lapses.ts";
@@ -39,6 +40,20 @@ t.test("a round is verified only if it builds on a verified one, on the same dis
   for (const change of [{ parent: "" }, { parent: "x" }, { nodeId: "n3" }, { epochs: ["e", "f"] }])
     t.same(Object.keys(chainOf(copy, { ...next, ...change }) ?? {}), ["id", "epochs"]);
   t.equal(chainOf(copy, { ...next, epochs: ["e", ""] }), undefined, "a node of 0.4");
+});
+
+t.test("a round is recorded again only if a new one would change nothing", async t => {
+  const { copy } = new Scene().row;
+  if (copy === null) throw new Error("the scene has a copy");
+  const there = { rounds: ["r"], pooled: "all", lack: "", epoch: "e", omitted: "" } as const;
+  const here = { ...there, isUnchanged: true } as const;
+  t.ok(isStillCurrent(copy, here, there));
+  t.notOk(isStillCurrent(copy, there, there), "the data has changed, or the home is of 0.4");
+  t.notOk(isStillCurrent(copy, { ...here, omitted: "a mount" }, there));
+  for (const change of [{ rounds: [] }, { rounds: ["r", "old"] }, { epoch: "f" }]) {
+    t.notOk(isStillCurrent(copy, { ...here, ...change }, there));
+    t.notOk(isStillCurrent(copy, here, { ...there, ...change }));
+  }
 });
 
 t.test("a copy is compared when it is new, and then once a week", async t => {
