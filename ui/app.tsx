@@ -18,6 +18,7 @@ import { Problems } from "./views/problems.tsx";
 import { ServiceList } from "./views/service-list.tsx";
 import { ServicePage } from "./views/service-page.tsx";
 import { ServicesPage, StackPage } from "./views/services-page.tsx";
+import { EdgeContext } from "./views/site-links.tsx";
 import { SitesPage } from "./views/sites-page.tsx";
 import { StoragePage } from "./views/storage-page.tsx";
 import { TaskPage } from "./views/task-page.tsx";
@@ -100,7 +101,9 @@ export function App({ feed, route }: AppProps) {
       <div class="columns">
         <ServiceList view={view} filter={filter} chosen={idIn(route, "services")} />
         <main ref={main} tabIndex={-1}>
-          <Page feed={feed} view={view} edge={edge} route={route} filter={filter} />
+          <EdgeContext.Provider value={edge.value}>
+            <Page feed={feed} view={view} edge={edge} route={route} filter={filter} />
+          </EdgeContext.Provider>
         </main>
       </div>
     </UsageContext.Provider>
