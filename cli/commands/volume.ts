@@ -26,6 +26,8 @@ const STATE: Column<Volume> = {
   name: "State",
   title: "STATE",
   of: volume => capitalize(volume.state),
+  inTable: ({ state, isLatest }) =>
+    state === "left" && isLatest ? "Left (latest data)" : capitalize(state),
 };
 
 const KEPT_COLUMNS = [

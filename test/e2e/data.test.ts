@@ -76,7 +76,10 @@ t.test("local volumes", { skip }, async t => {
     t.equal((await hostOf("wiki")).name, home.name);
     await must(m1, "stack", "rm", "shop");
     await until("the stack is gone", async () => (await census(lab.hosts())).length === 0);
-    t.match(await must(m1, "volume", "ls"), /^VOLUME.*\nshop_db +\S+ +shop_db +1 +Left\n$/);
+    t.match(
+      await must(m1, "volume", "ls"),
+      /^VOLUME.*\nshop_db +\S+ +shop_db +1 +Left \(latest data\)\n$/,
+    );
     await until("the stack is deployed", async () => (await deploy()).code === 0);
     t.equal((await hostOf("wiki")).name, home.name);
     t.equal((await hostOf("db")).name, first.name);

@@ -17,6 +17,8 @@ export interface VolumeView {
    * started elsewhere without it.
    */
   readonly state: "in use" | "left" | "left behind";
+  /** Of a `left` volume: no other copy has taken its place, so a service that returns gets this one. */
+  readonly isLatest?: true;
   readonly standby?: StandbyView;
   /** It has the last writes before a failover, so no clean-up may remove it. */
   readonly hasLostWrites?: boolean;

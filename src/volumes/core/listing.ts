@@ -52,6 +52,7 @@ function viewOf(view: StateView, volume: VolumeFields): VolumeView {
     service,
     slot,
     state,
+    ...(state === "left" && isHome(volume) && { isLatest: true }),
     ...standby,
     ...lost,
   };
