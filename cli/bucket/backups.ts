@@ -1,24 +1,17 @@
-import { MS_PER_S } from "../../src/base/units.ts";
 import type { BackupView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
+import { agoText, backedUpText, dateText, pauseText } from "../format/backup-times.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { formatTable } from "../format/table.ts";
-import { dateText } from "../volume/backup-times.ts";
-
-export function agoText(atMs: number, nowMs: number): string {
-  return `${humanDuration(Math.max(0, nowMs - atMs))} ago`;
-}
 
 export function lastText({ last, schedule }: BackupView, nowMs: number): string {
   if (schedule === "off") return "off";
   return last === null ? "never" : agoText(last.atMs, nowMs);
 }
-
-const pauseText = (ms: number): string => `${(ms / MS_PER_S).toFixed(2)} s`;
 
 function columnsAt(nowMs: number): readonly Column<BackupView>[] {
   const next = ({ isBusy, dueMs }: BackupView): string => {
@@ -91,9 +84,7 @@ export async function backUp(context: CliContext, volume: string, timeout?: stri
   await followBackups(context, names, timeout, {
     isOpen: ({ isBusy }) => isBusy,
     problemOf: ({ failure }) => failure?.message ?? "",
-    doneText: ({ last }) =>
-      `backed up ${formatBytes(last?.bytes ?? 0)}` +
-      (last?.pauseMs ? `, with a pause of ${pauseText(last.pauseMs)}` : ""),
+    doneText: backedUpText,
   });
 }
 

@@ -5,16 +5,12 @@ import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
-import { dateText, parseAt } from "../volume/backup-times.ts";
+import { parseAt, whenText } from "../format/backup-times.ts";
 import { followMoves, isOpen, type MoveFlags } from "../volume/moves.ts";
-import { agoText } from "./backups.ts";
 import { bodyOf } from "./recovery-file.ts";
+import { untilRunning } from "./restored-services.ts";
 
 const RESTORE = "POST /swarmd/v1/bucket/volumes/{name}/restore";
-
-function whenText(atMs: number, nowMs: number): string {
-  return `${dateText(atMs)} (${agoText(atMs, nowMs).toLowerCase()})`;
-}
 
 function offerText({ volumes, to, services, silentHosts }: RestoreView, nowMs: number): string {
   const lines = volumes.flatMap(({ name, bytes, atMs, isLive }) => [
@@ -56,6 +52,7 @@ export async function restoreVolume(
   );
   if (kept.length > 0)
     context.out(`The earlier data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
+  await untilRunning(context, restore.services, flags);
 }
 
 export interface Addresses {

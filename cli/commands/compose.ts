@@ -1,19 +1,21 @@
 import { type Command, Option } from "commander";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { collect, passOn } from "../argv.ts";
+import type { BackupFlags } from "../compose/backup.ts";
 import type { ConfigFlags } from "../compose/config.ts";
 import type { ProjectExecFlags } from "../compose/containers.ts";
 import type { DownFlags } from "../compose/down.ts";
 import type { ProjectLogFlags } from "../compose/logs.ts";
 import type { ProjectFlags } from "../compose/open.ts";
+import type { UndoFlags } from "../compose/restore.ts";
 import type { RunFlags } from "../compose/run.ts";
 import type { PsFlags } from "../compose/services.ts";
 import type { UpFlags } from "../compose/up.ts";
 import type { CliContext } from "../context.ts";
+import { timeoutFlag } from "../follow.ts";
 import type { ListFlags } from "../format/list.ts";
 import { addRollbackFlags } from "../releases/flags.ts";
 import { interruptJobsFlag } from "../releases/job-wait.ts";
-import type { RollbackFlags } from "../releases/releases.ts";
 import { addDailyCommands } from "./compose-daily.ts";
 import { accepted, limitFlag, waitTimeoutFlag, withWaitTimeout } from "./compose-flags.ts";
 import { addFormatFlags } from "./shared.ts";
@@ -51,6 +53,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--dry-run", "build, check and show the plan, but change nothing")
     .option("--force-recreate", "also replace the containers of services that have not changed")
     .addOption(interruptJobsFlag())
+    .option("--no-backup", "do not back up the data before a job or a new image of its service")
     .option("--no-build", "keep the images that the services have")
     .option("--no-deps", "do not deploy the services on which the named ones depend")
     .option("--no-start", "build and send the images and files, but deploy nothing")
@@ -139,9 +142,29 @@ export function addComposeCommands(program: Command, context: CliContext): void 
   addRollbackFlags(group.command("rollback"))
     .description("Return all services of the project to the previous release, or to another one")
     .argument("[release]")
-    .action(async (release: string | undefined, flags: RollbackFlags) => {
-      const { projectName, rollBack } = await load();
-      await rollBack(context, await projectName(context, project()), release, flags);
+    .option("--data", "also return to the data that the project had at the end of that release")
+    .option("-y, --yes", "do not ask before --data discards writes")
+    .action(async (release: string | undefined, flags: UndoFlags & { readonly data?: boolean }) => {
+      const { projectName, rollBack, rollBackWithData } = await load();
+      const name = await projectName(context, project());
+      await (flags.data === true ? rollBackWithData : rollBack)(context, name, release, flags);
+    });
+  group
+    .command("backup")
+    .description("Back up all volumes of the project at one moment")
+    .option("--list", "list its backups instead, with their releases")
+    .addOption(timeoutFlag())
+    .action(async (flags: BackupFlags) => (await load()).backup(context, project(), flags));
+  addRollbackFlags(group.command("restore"))
+    .description("Restore all volumes of the project from one backup, and keep its services")
+    .option(
+      "--at <time>",
+      "the last backup until then: 14:00, '2026-03-01 14:00', or 2h for 2 hours ago",
+    )
+    .option("-y, --yes", "do not ask")
+    .action(async (flags: UndoFlags) => {
+      const { projectName, restore } = await load();
+      await restore(context, await projectName(context, project()), flags);
     });
   group
     .command("config")

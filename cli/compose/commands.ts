@@ -1,4 +1,5 @@
 export { printHistory, rollBack } from "../releases/releases.ts";
+export { backup } from "./backup.ts";
 export { config } from "./config.ts";
 export { cp, exec, stats, top } from "./containers.ts";
 export { down } from "./down.ts";
@@ -6,6 +7,7 @@ export { build, pull } from "./images.ts";
 export { restart, scale, start, stop } from "./lifecycle.ts";
 export { logs } from "./logs.ts";
 export { projectName } from "./open.ts";
+export { restore, rollBackWithData } from "./restore.ts";
 export { run } from "./run.ts";
 export { ps } from "./services.ts";
 export { up } from "./up.ts";

@@ -2,11 +2,12 @@ import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { afterJobs, type JobWaitFlags } from "../releases/job-wait.ts";
+import { afterJobs, type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
 import { parseScale } from "../service/write.ts";
 import { printAddresses } from "./addresses.ts";
+import { afterBackup } from "./backup.ts";
 import { projectPlanText, unchangedText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
@@ -28,6 +29,8 @@ export interface UpFlags extends PrepareFlags, JobWaitFlags {
   readonly deps?: boolean;
   /** False with `--no-start`. */
   readonly start?: boolean;
+  /** False with `--no-backup`. */
+  readonly backup?: boolean;
   readonly yes?: boolean;
   readonly detach?: boolean;
   /** Wins over `detach`, as with docker compose. */
@@ -115,7 +118,17 @@ export async function up(
     interruptJobs: flags.interruptJobs === true,
     ...provenance,
   };
-  const { release } = await afterJobs(context, name, flags, () => deploy(sent, query));
+  const withBackup = async (): Promise<DeployOutcome> => {
+    await waitForJobs(context, name, flags);
+    return afterBackup(context, name, flags, backup => deploy(sent, { ...query, backup }));
+  };
+  const needsBackup = outcome.needsBackup === true && flags.backup !== false;
+  const { release } = await afterJobs(
+    context,
+    name,
+    flags,
+    needsBackup ? withBackup : () => deploy(sent, query),
+  );
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.forceRecreate === true) {
     const isNamed = services.length > 0;
@@ -151,6 +164,7 @@ function withScales(project: Project, words: readonly string[]): Project {
 
 interface DeployQuery extends Provenance {
   readonly plan?: boolean;
+  readonly backup?: number;
   readonly takeOver?: boolean;
   readonly interruptJobs?: boolean;
 }

@@ -104,6 +104,8 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "compose stats": "swarmd compose stats --no-stream",
   "compose history": "swarmd compose history",
   "compose rollback": "swarmd compose rollback 4",
+  "compose backup": "swarmd compose backup --list",
+  "compose restore": "swarmd compose restore --at 14:00",
   "compose version": "swarmd compose version --short",
   "compose config": "swarmd compose -f compose.yaml -f compose.prod.yaml config",
   "stack history": "swarmd stack history shop",

@@ -35,6 +35,7 @@ export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["compose volumes", "`swarmd volume ls`"],
   ["compose pause", "`swarmd compose stop SERVICE`"],
   ["compose unpause", "`swarmd compose start SERVICE`"],
+  ["compose restore --list", "`swarmd compose backup --list`"],
   ["volume restore --list", "`swarmd volume backup --list VOLUME`"],
   ["compose up -V", FRESH],
   ["compose up --renew-anon-volumes", FRESH],

@@ -69,6 +69,8 @@ function endText(
   } else if (release?.state === "failed") {
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);
   }
+  if (release?.hasDataOf !== undefined && release.failure?.jobs.length)
+    lines.push("To return to the data from before its jobs too: swarmd compose rollback --data");
   return [...lines, `See the logs: swarmd logs ${service}`].join("\n");
 }
 

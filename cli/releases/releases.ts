@@ -64,6 +64,15 @@ export interface RollbackFlags extends JobWaitFlags {
   readonly dryRun?: boolean;
 }
 
+/** 0 without an argument. */
+export function releaseNumber(name: string, word: string | undefined): number {
+  if (word === undefined || /^[1-9]\d{0,8}$/.test(word)) return Number(word ?? 0);
+  throw new CliError(
+    `"${word}" is not the number of a release: swarmd stack history ${name}`,
+    EXIT_USAGE,
+  );
+}
+
 /** `swarmd stack rollback` and `compose rollback`. */
 export async function rollBack(
   context: CliContext,
@@ -71,12 +80,7 @@ export async function rollBack(
   number: string | undefined,
   flags: RollbackFlags,
 ): Promise<void> {
-  if (number !== undefined && !/^[1-9]\d{0,8}$/.test(number)) {
-    throw new CliError(
-      `"${number}" is not the number of a release: swarmd stack history ${name}`,
-      EXIT_USAGE,
-    );
-  }
+  const wanted = releaseNumber(name, number);
   const user = localUser();
   const send = (to: number, plan: boolean): Promise<RollbackOutcome> =>
     context.client().own("POST /swarmd/v1/stacks/{name}/rollback", {
@@ -90,7 +94,7 @@ export async function rollBack(
   // The same command continues a rollback that is open, and does not undo it.
   const open = last?.state === "deploying" ? last : null;
   // If the awaited job fails, the stack returns by itself. The previous release is then another one.
-  const planned = await send(Number(number ?? open?.returnsTo ?? 0), true);
+  const planned = await send(wanted || (open?.returnsTo ?? 0), true);
   const { release, returnsTo, changes } = isPlan
     ? planned
     : await afterJobs(context, name, flags, () => send(planned.returnsTo, false));

@@ -8,8 +8,8 @@ import { BACKUP_TIME_HEADER, EXPORT_HEADER } from "../../src/model/api/answer-no
 import { isVolumeOfFile } from "../compose/core/names.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, isBrokenOff } from "../errors.ts";
+import { dateText, parseAt } from "../format/backup-times.ts";
 import type { ApiNode } from "../types.ts";
-import { dateText, parseAt } from "./backup-times.ts";
 import { archiveOf } from "./directory-archive.ts";
 import { archiveOfFile } from "./file-archive.ts";
 import { findVolume, noSuchVolume, type VolumePlace } from "./lookup.ts";

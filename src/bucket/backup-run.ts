@@ -1,14 +1,18 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
+import { LinkedController } from "../base/linked-controller.ts";
 import { MS_PER_DAY } from "../base/units.ts";
-import type { BackupResult } from "../model/node/backup-work.ts";
+import type { BackupJob, BackupResult, JointReport } from "../model/node/backup-work.ts";
+import type { JobReport } from "../model/node/volume-work.ts";
 import {
   type Backup,
   type BackupFields,
   type Bucket,
   CLUSTER_BACKUP,
+  type LocalCopy,
 } from "../model/state/bucket-rows.ts";
 import { type Change, isStale } from "../model/state/change.ts";
+import { currentNumber } from "../model/state/releases.ts";
 import { backupOf, bucketOf } from "../model/volumes/backups.ts";
 import { resticRepository } from "../recovery/repositories.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
@@ -17,7 +21,9 @@ import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
 import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
+import { pinnedBackups } from "./core/projects.ts";
 import { writerOf } from "./core/receipts.ts";
+import type { JointBackup } from "./joint-backup.ts";
 import { failure } from "./restic.ts";
 
 export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
@@ -38,9 +44,12 @@ export class BackupRun {
   readonly #bucket: Bucket | undefined;
   /** As they were at the start. */
   readonly #rows: readonly Backup[];
+  readonly #joint: JointBackup | undefined;
 
-  constructor(item: WorkItem, deps: BackupRunDeps) {
+  /** @param joint - the backup of a project, of which the item is a part. */
+  constructor(item: WorkItem, deps: BackupRunDeps, joint?: JointBackup) {
     const { view } = deps.store;
+    this.#joint = joint;
     this.#item = item;
     this.#deps = deps;
     this.#jobs = new NodeJobs({ ...deps, view });
@@ -59,6 +68,8 @@ export class BackupRun {
       if (signal.aborted) return;
       logger.warn("cannot record a backup", { error: errorMessage(error) });
       await sleep(clock, RETRY_MS);
+    } finally {
+      this.#joint?.leave();
     }
   }
 
@@ -68,10 +79,15 @@ export class BackupRun {
     const earlier = this.#rows[0]?.run;
     const isSame =
       earlier?.nodeId === nodeId && this.#rows.every(row => row.run?.id === earlier.id);
-    const run = isSame ? earlier : { id: ids.newId(), nodeId, atMs: clock.nowMs() };
+    // The parts of a project that fail together are repeated together.
+    const startMs = this.#joint?.moment ?? clock.nowMs();
+    const run = isSame ? earlier : { id: ids.newId(), nodeId, atMs: startMs };
     const { atMs } = run;
-    if (!isSame) await this.#write(() => ({ run, isRequested: false }), signal);
+    const served = this.#joint?.work.isRequested && { isProjectRequested: false };
+    if (!isSame)
+      await this.#write(() => ({ run, isRequested: false, copy: null, ...served }), signal);
     const result = await this.#copy(bucket, run.id, signal).catch(errorMessage);
+    this.#joint?.leave();
     signal.throwIfAborted();
     if (typeof result === "string") {
       if (this.#isOutdated(run.id)) return this.#write(() => START_AGAIN, signal);
@@ -89,7 +105,9 @@ export class BackupRun {
       // A user may have given up the data meanwhile.
       const isAwaited =
         row.id !== CLUSTER_BACKUP && (row.generation === generation || row.isAwaited);
-      return { run: null, failure: null, last, isAwaited };
+      // A node that has restarted has made another copy than the one that was recorded.
+      const copy = row.copy?.atMs === result.atMs ? (row.copy ?? null) : this.#copyOf(result);
+      return { run: null, failure: null, last, isAwaited, copy };
     }, signal);
     // A time in the future is from a wrong clock.
     if (this.#rows.some(({ cleanUp }) => Math.abs(atMs - cleanUp.atMs) >= MS_PER_DAY)) {
@@ -118,7 +136,9 @@ export class BackupRun {
     const volumes = this.#rows.map(({ id: name, generation }) => {
       return { name, generation, repository: resticRepository(bucket, name) };
     });
-    const { pauseLimitMs } = backupPolicyOf(store.view, first?.id ?? "");
+    const pauseLimitMs = Math.max(
+      ...names.map(name => backupPolicyOf(store.view, name).pauseLimitMs),
+    );
     const job = {
       action: "backup",
       volumes,
@@ -126,13 +146,51 @@ export class BackupRun {
       pauseLimitMs,
       writer: writerOf(bucket),
     } as const;
-    const { result } = await this.#jobs.run(nodeId, job, signal, id);
+    const { result } = await this.#runJob(job, id, signal);
     if (result?.bytes.length !== volumes.length)
       throw failure("the node has backed up other volumes");
     if (this.#isOutdated(id)) throw failure("a volume has moved during its backup");
     const { atMs } = result;
     if (atMs === undefined) return result;
     return { ...result, order: await catalog.complete(bucket, { names, atMs }, record, signal) };
+  }
+
+  /** A part of a project's backup gets its cues meanwhile. Its local copy is recorded before the upload. */
+  async #runJob(job: BackupJob, id: string, signal: AbortSignal): Promise<JobReport> {
+    const { store, logger } = this.#deps;
+    const [joint, { nodeId }] = [this.#joint, this.#item];
+    if (joint === undefined || !store.view.table("nodes").get(nodeId)?.description?.joinsBackups) {
+      // COMPAT(0.4): its nodes copy at their own time.
+      joint?.leave();
+      return this.#jobs.run(nodeId, job, signal, id);
+    }
+    const ended = new LinkedController(signal);
+    const jobs = new NodeJobs({ ...this.#deps, view: store.view }, { awaitsLostNodes: false });
+    const conducted = joint
+      .conduct(
+        (stage, cue) =>
+          jobs.ask(nodeId, { kind: "joint-backup", id, stage, ...(cue && { cue }) }, ended.signal),
+        () => currentNumber(store.view, joint.work.stack),
+        ended.signal,
+      )
+      .then(report => this.#write(() => ({ copy: this.#copyOf(report) }), signal))
+      .catch((error: unknown) => {
+        joint.leave();
+        if (ended.signal.aborted) return;
+        logger.warn("a backup continues without its project", { error: errorMessage(error) });
+      });
+    try {
+      return await this.#jobs.run(nodeId, { ...job, isJoint: true }, signal, id);
+    } finally {
+      ended.abort();
+      await conducted;
+    }
+  }
+
+  #copyOf({ atMs, isTogether = false }: Partial<JointReport>): LocalCopy | null {
+    if (this.#joint === undefined || atMs === undefined) return null;
+    const { moment, work } = this.#joint;
+    return { atMs, moment, release: work.release, isTogether };
   }
 
   #isOutdated(runId: string): boolean {
@@ -147,6 +205,7 @@ export class BackupRun {
     const volumes = this.#rows.map(({ id }) => ({
       name: id,
       keep: backupPolicyOf(store.view, id).keep,
+      pinned: pinnedBackups(store.view, id),
     }));
     const problem = await failureMessage(catalog.expire(bucket, volumes, signal));
     signal.throwIfAborted();

@@ -18,12 +18,15 @@ import {
   type WorkItem,
 } from "./core/agenda.ts";
 import { bucketView, newBackup } from "./core/bucket-view.ts";
+import { dueProjects, jointVolumes, type ProjectWork } from "./core/projects.ts";
+import { JointBackup } from "./joint-backup.ts";
 
-/** Runs on the leader. It starts backups and checks, one at a time on each node. */
+/** Runs on the leader. It starts backups and checks: one at a time on each node, or those of a project. */
 export class Backups {
   readonly #deps: BackupRunDeps;
   readonly #read: ReadDueTimes = newDueTimesReader();
-  readonly #running = new Set<WorkItem>();
+  /** Each with the backup of a project, if it is a part of one. */
+  readonly #running = new Map<WorkItem, JointBackup | undefined>();
   /** By node id: the list of shadow copies that it was last told to keep. */
   readonly #shadowCopies = new Map<string, string>();
   #wake: () => void = () => undefined;
@@ -65,7 +68,17 @@ export class Backups {
       return 0;
     }
     this.#removeShadowCopies(backups, group);
-    for (const item of dueWorkItems(view, backups, nowMs)) this.#start(item, group);
+    const inWork = new Set([...this.#running.keys()].flatMap(({ names }) => names));
+    const occasion = { nowMs, read: this.#read, isInWork: (name: string) => inWork.has(name) };
+    const projects = jointVolumes(view, backups);
+    for (const work of dueProjects(view, projects, occasion)) this.#startProject(work, group);
+    const joint = new Set([...projects.values()].flat().map(({ name }) => name));
+    for (const item of dueWorkItems(view, backups, nowMs)) {
+      const [name = ""] = item.names;
+      // The job of an earlier leader is only followed to its end.
+      const isOfProject = item.kind === "backup" && joint.has(name) && !backupOf(view, name)?.run;
+      if (!isOfProject && !this.#isInWay(item)) this.#start(item, group);
+    }
     if (bucketOf(view) === undefined) return null;
     const waits = backups.flatMap(({ dueMs }) =>
       dueMs !== null && dueMs > nowMs ? dueMs - nowMs : [],
@@ -73,14 +86,30 @@ export class Backups {
     return waits.reduce((a, b) => Math.min(a, b), RECHECK_MS);
   }
 
-  /** Does nothing while another item is in the way. */
-  #start(item: WorkItem, group: TaskGroup): void {
-    const isInWay = ({ names, nodeId }: WorkItem): boolean =>
-      names.some(name => item.names.includes(name)) || nodeId === item.nodeId;
-    if ([...this.#running].some(isInWay)) return;
-    this.#running.add(item);
+  #isInWay(item: WorkItem): boolean {
+    return [...this.#running.keys()].some(
+      ({ names, nodeId }) =>
+        names.some(name => item.names.includes(name)) || nodeId === item.nodeId,
+    );
+  }
+
+  /** Projects that copy on one node at the same time would lengthen each other's pauses. */
+  #startProject(work: ProjectWork, group: TaskGroup): void {
+    const { store, clock } = this.#deps;
+    const isCopying = [...this.#running].some(([{ names, nodeId }, joint]) => {
+      if (joint === undefined || joint.work.stack === work.stack) return false;
+      const isShared = work.parts.some(part => part.nodeId === nodeId);
+      return isShared && backupOf(store.view, names[0] ?? "")?.copy?.moment !== joint.moment;
+    });
+    if (isCopying && !work.isRequested) return;
+    const joint = new JointBackup(work, clock);
+    for (const part of work.parts) this.#start(part, group, joint);
+  }
+
+  #start(item: WorkItem, group: TaskGroup, joint?: JointBackup): void {
+    this.#running.set(item, joint);
     group.start(item.kind, inner =>
-      new BackupRun(item, this.#deps).run(inner).finally(() => {
+      new BackupRun(item, this.#deps, joint).run(inner).finally(() => {
         this.#running.delete(item);
         this.#wake();
       }),

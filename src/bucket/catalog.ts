@@ -2,12 +2,7 @@ import type { Clock } from "../base/clock.ts";
 import type { SwarmError } from "../base/errors.ts";
 import type { ListedBackup } from "../model/answers/bucket-views.ts";
 import type { Snapshot } from "../model/node/backup-work.ts";
-import {
-  type Bucket,
-  type BucketAccess,
-  CLUSTER_BACKUP,
-  type Retention,
-} from "../model/state/bucket-rows.ts";
+import { type Bucket, type BucketAccess, CLUSTER_BACKUP } from "../model/state/bucket-rows.ts";
 import { plural } from "../model/text/amounts.ts";
 import { resticRepository } from "../recovery/repositories.ts";
 import {
@@ -19,7 +14,7 @@ import {
   WRITER_DIR,
   writerOf,
 } from "./core/receipts.ts";
-import { expired } from "./core/retention.ts";
+import { expired, type Retained } from "./core/retention.ts";
 import { isPartial, receiptKey, tagValues } from "./core/snapshots.ts";
 import type { BucketFiles } from "./files/files.ts";
 import { openFiles } from "./files/open.ts";
@@ -31,6 +26,8 @@ const ANSWER_LIMIT_MS = 25_000;
 
 /** The row of the bucket, which may not be stored yet. */
 type Claim = Omit<Bucket, "version" | "updatedAtMs">;
+
+type Keeping = Pick<Retained<Snapshot>, "keep" | "pinned">;
 
 /** A repository, by the name of its volume or `CLUSTER_BACKUP`. */
 export interface Expected {
@@ -168,15 +165,14 @@ export class Catalog {
   /** Removes the old backups of volumes that are copied together, and images that no state needs. */
   async expire(
     bucket: Bucket,
-    volumes: readonly { readonly name: string; readonly keep: Retention }[],
+    volumes: readonly (Keeping & { readonly name: string })[],
     signal: AbortSignal,
   ): Promise<void> {
     await this.#ownReceipts(openFiles(bucket, this.#clock, signal), bucket);
-    const all: (Contents & { readonly keep: Retention; readonly repository: BackupRepository })[] =
-      [];
-    for (const { name, keep } of volumes) {
+    const all: (Contents & Keeping & { readonly repository: BackupRepository })[] = [];
+    for (const { name, ...keeping } of volumes) {
       const repository = this.#repository(bucket, name, signal);
-      all.push({ ...(await repository.contents()), keep, repository });
+      all.push({ ...(await repository.contents()), ...keeping, repository });
     }
     const olds = expired(all);
     for (const [i, contents] of all.entries()) {

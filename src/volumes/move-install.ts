@@ -15,11 +15,12 @@ type Orders = readonly PermittedInstallation[];
  * The job continues while the leader changes. A node that has restarted gets the order again.
  *
  * @param prepare - asks the guard, and commits its fence.
+ * @param job - a node repeats a job that has failed only under another name.
  */
-export function install(prepare: (move: OpenMove) => Promise<Orders>): Step {
+export function install(prepare: (move: OpenMove) => Promise<Orders>, job = "install"): Step {
   return move => {
     const order = async (): Promise<LocalJob> => jobFor(move, await prepare(move));
-    return move.jobs.runOnce(move.row.toId, `${move.id}-install`, order, move.signal);
+    return move.jobs.runOnce(move.row.toId, `${move.id}-${job}`, order, move.signal);
   };
 }
 

@@ -3,11 +3,13 @@ import { errorMessage, isSwarmError } from "../base/errors.ts";
 import { withLinked } from "../base/linked-controller.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
+import { failParts } from "../model/volumes/project-restores.ts";
 import { heldTasks } from "../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { besidePresentData, install, overOlderState } from "./move-install.ts";
 import { type MoverDeps, OpenMove, type Step } from "./open-move.ts";
+import { PROJECT_STEPS, partsWith } from "./project-steps.ts";
 
 const RETRY_MS = 1_000;
 
@@ -39,7 +41,7 @@ const STEPS: Readonly<Record<VolumeMove["kind"], Steps>> = {
  * @param signals - one aborts when the move is no longer under way, and one with the term.
  */
 export function runMove(
-  { id, kind }: VolumeMove,
+  { id, kind, project }: VolumeMove,
   deps: MoverDeps,
   signals: readonly AbortSignal[],
 ): Promise<void> {
@@ -48,7 +50,8 @@ export function runMove(
     const move = new OpenMove(id, deps, signal);
     try {
       const first = move.row.phase === "copying" ? [endWait, ...copying, stopTasks] : [];
-      for (const step of [...first, awaitStop, ...stopped, commit]) await step(move);
+      const steps = project ? PROJECT_STEPS : [...first, awaitStop, ...stopped, commit];
+      for (const step of steps) await step(move);
     } catch (error) {
       await fail(move, errorMessage(error));
     }
@@ -87,6 +90,8 @@ async function fail(move: OpenMove, message: string): Promise<void> {
   const { clock, logger } = move.deps;
   while (!move.signal.aborted) {
     try {
+      if (move.row.project)
+        return await move.write(() => failParts(move.deps.store.view, partsWith(move), message));
       return await move.patch({ phase: "failed", message });
     } catch (error) {
       if (isSwarmError(error, "canceled")) return;

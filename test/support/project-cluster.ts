@@ -10,6 +10,7 @@ import {
   type OperationResult,
 } from "../../src/control/operations.ts";
 import type { Person } from "../../src/model/access/person.ts";
+import type { ListedBackup } from "../../src/model/answers/bucket-views.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
@@ -20,6 +21,7 @@ import { specOfTask } from "../../src/model/state/view.ts";
 import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
 import { withAwaitedPorts } from "../../src/worker/core/start-up.ts";
 import { never } from "./control-calls.ts";
+import { NO_CATALOG } from "./no-bucket.ts";
 import { aCluster, aStatus } from "./rows.ts";
 import { SimCluster } from "./sim-cluster.ts";
 
@@ -89,6 +91,8 @@ export class ProjectCluster extends SimCluster {
   readonly missing = new Set<string>();
   /** By image: the ports on which its tasks listen. */
   readonly listening = new Map<string, readonly number[]>();
+  /** By the name of a volume: what the bucket has, the newest first. */
+  readonly snapshots = new Map<string, readonly ListedBackup[]>();
   readonly #ids: RngIdSource;
   readonly #seen = new Set<string>();
 
@@ -119,6 +123,7 @@ export class ProjectCluster extends SimCluster {
         progress: () => null,
         expected: () => null,
       },
+      catalog: { ...NO_CATALOG, list: async (_, name) => this.snapshots.get(name) ?? [] },
       pause: async () => undefined,
       submit: async changes => void (await this.store.submit(changes, never)),
       exclusive: (_locks, work) => work(),
@@ -140,7 +145,7 @@ export class ProjectCluster extends SimCluster {
     const volumes = names
       .filter(name => this.volumes.get(nodeId)?.has(name))
       .map(name => ({ name, containers: this.strangers.get(`${nodeId}/${name}`) ?? [] }));
-    return { volumes };
+    return { volumes, room: { bytes: 2 ** 40, files: 2 ** 20 } };
   }
 
   newId(): string {

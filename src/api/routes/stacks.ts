@@ -37,6 +37,7 @@ export const STACK_ROUTES = [
       specs: boolParam,
       takeOver: boolParam,
       interruptJobs: boolParam,
+      backup: countParam(0),
       ...PROVENANCE,
     },
     body: STACK_REQUEST_SHAPE,
@@ -45,6 +46,7 @@ export const STACK_ROUTES = [
       "them as one release. `?plan=true`: changes nothing, and with `?specs=true` returns the specs " +
       "that would change. `?takeOver=true`: also if another command " +
       "has made the stack. `?interruptJobs=true`: also while a job of the stack runs. " +
+      "`?backup=`: the `moment` of the project's backup that precedes the release. " +
       PROVENANCE_HELP,
     answer: async ({ params, query, body: request }, exchange) => {
       if (exchange.limited !== null) {
@@ -68,6 +70,7 @@ export const STACK_ROUTES = [
         commit: query.commit,
         takesOver: query.takeOver,
         interruptsJobs: query.interruptJobs,
+        backup: query.backup,
       };
       return exchange.run("stack.deploy", { ...params, ...options, id, request });
     },
@@ -105,5 +108,55 @@ export const STACK_ROUTES = [
     help:
       "Returns the stack to its previous release, or to `?to=N`. `?plan=true`: changes nothing. " +
       "`?interruptJobs=true`: also while a job of the stack runs. `?user=`: as for a deployment.",
+  }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}/data",
+    operation: "stack.data",
+    help: "Returns how far the backup of each volume of a compose project is, and its recent restores.",
+  }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}/backups",
+    operation: "stack.backups",
+    help: "Returns the backups of a compose project, the newest first.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/backups",
+    operation: "stack.backUp",
+    help: "Requests a backup of all volumes of a compose project at one moment, and returns their names.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/restore",
+    operation: "stack.restore",
+    query: {
+      at: countParam(0),
+      rollback: boolParam,
+      to: countParam(0),
+      lastRelease: countParam(0),
+      force: boolParam,
+      plan: boolParam,
+      interruptJobs: boolParam,
+      user: textParam(),
+    },
+    args: ({ params, query }, { deps }) => ({
+      ...params,
+      id: deps.ids.newId(),
+      atMs: query.at === 0 ? null : query.at,
+      to: query.rollback ? query.to : null,
+      lastRelease: query.lastRelease,
+      force: query.force,
+      isPlan: query.plan,
+      interruptsJobs: query.interruptJobs,
+      user: query.user,
+    }),
+    help:
+      "Starts to restore all volumes of a compose project from its newest backup, or the last one until " +
+      "`?at=` in epoch milliseconds. `?rollback=true`: returns to the services and the data before the " +
+      "last release instead, or to those of release `?to=N`. `?lastRelease=N`: only if that is still the " +
+      "newest. `?force=true`: also if a node that is down may still run services. `?plan=true`, " +
+      "`?interruptJobs=true` and `?user=`: as for a rollback.",
   }),
 ] as const satisfies readonly ApiRoute[];

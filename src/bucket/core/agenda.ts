@@ -51,12 +51,18 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
 }
 
 /** The fields of a backup that must start again. A user may be waiting for it. */
-export const START_AGAIN = { run: null, isRequested: true } as const;
+export const START_AGAIN = { run: null, isRequested: true, copy: null } as const;
 
 /** Whether another node has become the home of the volume, so that its job may read a stale copy. */
 export function hasMovedDuringRun(view: StateView, { id, run }: Backup): boolean {
   if (run === null || run.nodeId === "") return false;
   return homesOf(view, id).some(({ nodeId }) => nodeId !== run.nodeId);
+}
+
+/** Whether no move is working on the volume. */
+export function isAtRest(view: StateView, name: string): boolean {
+  const move = moveOf(view, name);
+  return move === undefined || isWaiting(move);
 }
 
 /** In the order in which to start them. */
@@ -65,20 +71,22 @@ export function dueWorkItems(
   backups: readonly BackupView[],
   nowMs: number,
 ): readonly WorkItem[] {
-  const free = backups.filter(({ name }) => {
-    const move = moveOf(view, name);
-    return move === undefined || isWaiting(move);
-  });
+  const free = backups.filter(({ name }) => isAtRest(view, name));
   const byName = new Map(free.map(backup => [backup.name, backup]));
   const known = new Map<string, WorkItem>();
+  const runOf = (name: string): string | undefined => backupOf(view, name)?.run?.id;
   const backUp = (first: BackupView): WorkItem => {
     const ofGroup = known.get(first.name);
     if (ofGroup !== undefined) return ofGroup;
     const place = backupSource(view, first.name);
     const isAlike = (name: string): boolean => {
       const other = byName.get(name);
+      // A job of an earlier leader keeps its volumes.
       const isSame =
-        other?.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs;
+        other !== undefined &&
+        runOf(name) === runOf(first.name) &&
+        (runOf(name) !== undefined ||
+          (other.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs));
       // Each of thousands of replicas may lead to one shared volume, which is followed once.
       return isSame && !known.has(name) && backupSource(view, name).nodeId === place.nodeId;
     };

@@ -59,6 +59,16 @@ function keptByTime<T extends Snapshot>(backups: readonly T[], keep: Retention):
   ];
 }
 
+/**
+ * Each node's volumes expire on their own, but must keep the same backups of their project. So these count
+ * by their common time, and a later backup of the day does not push out the last that was one moment.
+ */
+function keptWithProject<T extends Snapshot>(backups: readonly T[], keep: Retention): readonly T[] {
+  const dated = backups.map(one => ({ ...one, atMs: one.moment ?? one.atMs, one }));
+  const together = dated.filter(({ isTogether }) => isTogether === true);
+  return [...keptByTime(dated, keep), ...keptByTime(together, keep)].map(({ one }) => one);
+}
+
 /** The last ones before the volume shrank or got other data: all later ones may be of an empty database. */
 function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   const found = backups.filter((one, i) => {
@@ -70,6 +80,8 @@ function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
 
 export interface Retained<T extends Snapshot> {
   readonly keep: Retention;
+  /** The times of the backups that releases need. */
+  readonly pinned?: readonly number[] | undefined;
   readonly complete: readonly T[];
   /** Those whose upload has failed, or that have lost their receipt. */
   readonly unconfirmed: readonly T[];
@@ -83,17 +95,17 @@ export function expired<T extends Snapshot>(
   volumes: readonly Retained<T>[],
 ): readonly (readonly T[])[] {
   const kept = volumes.flatMap(({ complete, keep }) => {
-    return [...keptByTime(complete, keep), ...beforeBreaks(complete)];
+    return [...keptWithProject(complete, keep), ...beforeBreaks(complete)];
   });
   const moments = new Set(kept.map(({ atMs }) => atMs));
-  return volumes.map(({ complete, unconfirmed, keep }) => {
+  return volumes.map(({ complete, unconfirmed, keep, pinned = [] }) => {
     const longestMs = Math.max(keep.hours / 24, keep.days, keep.weeks * 7) * MS_PER_DAY;
     const limitMs = complete.reduce(
       (min, { atMs }) => (moments.has(atMs) ? Math.min(min, atMs) : min),
       (complete[0]?.atMs ?? 0) - longestMs,
     );
     return [
-      ...complete.filter(({ atMs }) => !moments.has(atMs)),
+      ...complete.filter(({ atMs }) => !moments.has(atMs) && !pinned.includes(atMs)),
       ...unconfirmed.filter(({ atMs }) => atMs < limitMs),
     ];
   });

@@ -24,10 +24,16 @@ export function tagsOf({
   generation,
   isLive,
   writer,
+  moment,
+  release,
+  isTogether,
 }: Omit<Snapshot, "id">): string[] {
   const tags = [`at=${atMs}`, `bytes=${bytes}`, `generation=${generation}`];
   if (length !== undefined) tags.push(`length=${length}`);
   if (writer !== undefined) tags.push(`writer=${writer}`);
+  if (moment !== undefined) tags.push(`moment=${moment}`);
+  if (release !== undefined) tags.push(`release=${release}`);
+  if (isTogether === true) tags.push("together");
   return isLive ? [...tags, "live"] : tags;
 }
 
@@ -41,9 +47,12 @@ export function snapshotsIn(all: readonly Tagged[]): readonly (Tagged & Snapshot
       generation: numberOf("generation"),
       ...(tagValues(one, "length").length > 0 && { length: numberOf("length") }),
       ...(tagValues(one, "writer").length > 0 && { writer: numberOf("writer") }),
+      ...(tagValues(one, "moment").length > 0 && { moment: numberOf("moment") }),
+      ...(tagValues(one, "release").length > 0 && { release: numberOf("release") }),
     };
     if (!Object.values(facts).every(Number.isSafeInteger)) return [];
-    return { ...one, ...facts, isLive: one.tags.includes("live") };
+    const together = one.tags.includes("together") && { isTogether: true };
+    return { ...one, ...facts, ...together, isLive: one.tags.includes("live") };
   });
 }
 

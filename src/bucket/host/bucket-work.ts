@@ -1,7 +1,8 @@
 import { basename, dirname } from "node:path";
-import type { Clock } from "../../base/clock.ts";
+import { allOf } from "../../base/async.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
 import { withDeadline } from "../../base/deadline.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import { MS_PER_HOUR } from "../../base/units.ts";
 import { flush } from "../../files/durable.ts";
 import type {
@@ -13,23 +14,26 @@ import type {
   Snapshot,
   UpkeepJob,
 } from "../../model/node/backup-work.ts";
+import { HOLD_MS } from "../../model/node/backup-work.ts";
 import type { Answerers } from "../../model/node/questions.ts";
 import type { DiskAmount } from "../../model/node/volume-work.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import { CLUSTER_PATH } from "../../recovery/repositories.ts";
-import { type Engine, isEmptyFolder } from "../../volumes/host/folders.ts";
+import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
 import { bytesOf, countFiles, lengthOf } from "../../volumes/host/measure.ts";
 import { outputOf } from "../../volumes/host/programs.ts";
-import { hasRsync } from "../../volumes/host/rsync.ts";
+import { copyFolder, hasRsync } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
 import { tagsOf } from "../core/snapshots.ts";
 import { quickly } from "../quickly.ts";
 import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
-import type { PauseDeps } from "./pause.ts";
+import { JointPart } from "./joint-part.ts";
+import { type PauseDeps, whilePaused } from "./pause.ts";
 import {
+  type AroundSnapshot,
   keepShadowCopies,
   type Moment,
   needRoom,
@@ -43,6 +47,8 @@ const ANSWER_LIMIT_MS = 12_000;
 const NO_PASSWORD = "not known here";
 /** A dump that hangs must not prevent the backups of the node's other volumes for long. */
 const BEFORE_LIMIT_MS = 3 * MS_PER_HOUR;
+/** The leader asks again for a job that has not begun. */
+const NOT_BEGUN_MS = 50;
 const WITH_HOLES = " (restic before 0.15 fills the holes of sparse files)";
 
 export interface BucketWorkOptions {
@@ -56,13 +62,23 @@ export interface BucketWorkDeps {
   readonly clock: Clock;
   /** Absent: the node has no pool. `snapshot` returns null for volumes that are not in it. */
   readonly pool?: {
-    snapshot(names: readonly string[], signal: AbortSignal): Promise<VolumeSnapshot | null>;
+    snapshot(
+      names: readonly string[],
+      signal: AbortSignal,
+      around: AroundSnapshot,
+    ): Promise<VolumeSnapshot | null>;
   };
 }
 
 /** What a node does with the bucket. It gets the keys with each order, and stores none. */
 export class BucketWork implements BucketWorker {
-  readonly answers: Answerers<"can-back-up"> = {
+  readonly answers: Answerers<"can-back-up" | "joint-backup"> = {
+    "joint-backup": async ({ id, stage, cue }, signal) => {
+      const part = this.#parts.get(id);
+      if (part !== undefined) return part.answer(stage, cue, signal);
+      await sleep(this.#deps.clock, NOT_BEGUN_MS, signal);
+      return { stage: "preparing", atMs: 0, isTogether: false };
+    },
     "can-back-up": async ({ address }, signal) => {
       await checkPrograms(signal);
       if (address === undefined) return {};
@@ -81,15 +97,30 @@ export class BucketWork implements BucketWorker {
   readonly #deps: PauseDeps & BucketWorkDeps;
   readonly #shadowCopies: ShadowCopies;
   readonly #stages: Stages;
+  readonly #runDir: string;
+  /** By the id of their job. */
+  readonly #parts = new Map<string, JointPart>();
+  /** The parts of a project's backup are copied side by side, but restic needs too much memory for that. */
+  #uploads = Promise.resolve();
 
   constructor({ runDir, cacheDir, engineSocket }: BucketWorkOptions, deps: BucketWorkDeps) {
     this.#cacheDir = cacheDir;
+    this.#runDir = runDir;
     this.#deps = { ...deps, engineSocket };
     this.#stages = new Stages(deps.engine);
     this.#shadowCopies = new ShadowCopies(runDir, this.#deps);
   }
 
-  async backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult> {
+  async backUp(job: BackupJob, signal: AbortSignal, id = ""): Promise<BackupResult> {
+    if (job.isJoint) this.#parts.set(id, new JointPart(this.#deps.clock));
+    return this.#backUp(job, this.#parts.get(id), signal).finally(() => this.#parts.delete(id));
+  }
+
+  async #backUp(
+    job: BackupJob,
+    part: JointPart | undefined,
+    signal: AbortSignal,
+  ): Promise<BackupResult> {
     const { volumes, before, writer } = job;
     await checkPrograms(signal);
     // COMPAT(0.3): such a leader creates no repositories.
@@ -102,30 +133,66 @@ export class BucketWork implements BucketWorker {
       );
     }
     const names = volumes.map(({ name }) => name);
-    const atMs = this.#deps.clock.nowMs();
-    const snapshot = await this.#deps.pool?.snapshot(names, signal);
+    const isStill = job.pauseLimitMs > 0;
+    // What is copied without a pause comes last, so that it has every file that the others refer to.
+    if (!isStill && (await part?.ready(signal))) await part?.hold(2 * HOLD_MS, signal);
+    const pausing = isStill ? part : undefined;
+    const pooled = await this.#snapshot(job, pausing, signal);
     try {
-      for (const name of snapshot ? names : []) await removeShadowCopy(this.#deps.engine, name);
-      const moment = snapshot
-        ? { folders: snapshot.folders, atMs, pauseMs: 0 }
-        : await this.#shadowCopies.take(names, job.pauseLimitMs, signal);
-      return await this.#upload(job, moment, signal);
+      for (const name of pooled ? names : []) await removeShadowCopy(this.#deps.engine, name);
+      const moment =
+        pooled ?? (await this.#shadowCopies.take(names, job.pauseLimitMs, signal, pausing));
+      const ofProject = part?.copied(moment.atMs, isStill && pooled?.isSpoiled !== true);
+      const upload = this.#uploads.then(() => this.#upload(job, moment, ofProject, signal));
+      this.#uploads = Promise.allSettled([upload]).then(() => undefined);
+      return await upload;
     } finally {
-      await snapshot?.remove();
+      await pooled?.remove();
       await this.#shadowCopies.release(names);
     }
+  }
+
+  /** Null unless the volumes are in the pool. There they are paused only to be one moment with others. */
+  async #snapshot(
+    { volumes, pauseLimitMs: limitMs }: BackupJob,
+    part: JointPart | undefined,
+    signal: AbortSignal,
+  ): Promise<(Moment & VolumeSnapshot & { readonly isSpoiled: boolean }) | null> {
+    const { pool, clock } = this.#deps;
+    const names = volumes.map(({ name }) => name);
+    const facts = { atMs: 0, pauseMs: 0, isSpoiled: false };
+    const snapshot = await pool?.snapshot(names, signal, async take => {
+      const takeNow = (inner: AbortSignal): Promise<void> => {
+        facts.atMs = clock.nowMs();
+        return take(inner);
+      };
+      if (part === undefined || !(await part.ready(signal))) return takeNow(signal);
+      const work = (inner: AbortSignal): Promise<void> =>
+        allOf([takeNow(inner), part.hold(limitMs, inner)]);
+      try {
+        facts.pauseMs = await whilePaused({ names, limitMs }, work, this.#deps, signal);
+      } catch (error) {
+        if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline_exceeded"))
+          throw error;
+        // A snapshot needs no pause to be a good backup of its own volumes.
+        facts.isSpoiled = true;
+        await takeNow(signal);
+      }
+    });
+    return snapshot ? { ...snapshot, ...facts } : null;
   }
 
   async #upload(
     { volumes, pauseLimitMs, writer }: BackupJob,
     { folders, atMs, pauseMs }: Moment,
+    ofProject: Partial<Snapshot> | undefined,
     signal: AbortSignal,
   ): Promise<BackupResult> {
     const shadowCopies: Measured[] = [];
     for (const dir of folders) shadowCopies.push(await measure(dir, signal));
     for (const [i, { name, repository, generation }] of volumes.entries()) {
       const { dir = "", bytes = 0, length, files } = shadowCopies[i] ?? {};
-      const facts = { atMs, bytes, length, generation, isLive: pauseLimitMs === 0 };
+      const facts = { ...ofProject, atMs, bytes, length, generation, isLive: pauseLimitMs === 0 };
       const tags = tagsOf(writer === undefined ? facts : { ...facts, writer });
       // By its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
@@ -140,17 +207,33 @@ export class BucketWork implements BucketWorker {
   }
 
   async restore({ stageId, volumes }: RestoreJob, signal: AbortSignal): Promise<void> {
-    for (const { name, repository, snapshot, length = 0 } of volumes) {
+    for (const { name, repository, snapshot, length = 0, copyOf } of volumes) {
       const dir = await this.#stages.open(stageId, name, signal);
       // The daemon has restarted during an earlier attempt.
       if (!(await isEmptyFolder(dir)))
         await outputOf(["find", dir, "-mindepth", "1", "-delete"], signal);
+      if (copyOf !== undefined) {
+        if (copyOf !== "") await this.#copyVolume(copyOf, dir, signal);
+        continue;
+      }
       const restic = this.#restic(repository, signal);
       // The leader has counted the disk space that the volume had.
       if (!(await restic.keepsHoles())) await needRoom(dir, length, `volume ${name}${WITH_HOLES}`);
       await restic.restore(snapshot, dir);
       await flush(dir, signal);
     }
+  }
+
+  /** The volume stays, so that a failure loses nothing. */
+  async #copyVolume(name: string, to: string, signal: AbortSignal): Promise<void> {
+    const from = await folderOf(this.#deps.engine, name, signal);
+    const files = await countFiles(from, signal);
+    await needRoom(to, await bytesOf(from, signal), `a copy of volume ${name}`);
+    await copyFolder({ from, to, runDir: this.#runDir }, "none", signal);
+    // Somebody may be removing it with Docker's own command.
+    if ((await countFiles(to, signal)) !== files)
+      throw new SwarmError("failed_precondition", `volume ${name} has changed during its copy`);
+    await flush(to, signal);
   }
 
   async download(part: BackupPart, dir: string, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { allOf } from "../../base/async.ts";
 import { isDiskFull, isSwarmError, orMissing, orNull, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
@@ -11,6 +12,7 @@ import { bytesOf } from "../../volumes/host/measure.ts";
 import { outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
+import type { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 
 /**
@@ -54,6 +56,9 @@ export interface VolumeSnapshot {
   remove(): Promise<void>;
 }
 
+/** Calls the function that takes a snapshot, for example while containers are paused. */
+export type AroundSnapshot = (take: (signal: AbortSignal) => Promise<void>) => Promise<void>;
+
 export async function removeShadowCopy(engine: Engine, name: string): Promise<void> {
   // Also after a job that was canceled.
   const docker = engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
@@ -72,10 +77,15 @@ export class ShadowCopies {
   }
 
   /** Copies all volumes at one moment. With a limit of 0, their containers are not paused. */
-  async take(names: readonly string[], limitMs: number, signal: AbortSignal): Promise<Moment> {
+  async take(
+    names: readonly string[],
+    limitMs: number,
+    signal: AbortSignal,
+    part?: JointPart,
+  ): Promise<Moment> {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.#takeOnce(names, limitMs, signal);
+        return await this.#takeOnce(names, limitMs, signal, part);
       } catch (error) {
         if (isDiskFull(error)) throw noRoomForCopy(names, error);
         // A task has started or ended meanwhile, for example in an update.
@@ -94,18 +104,26 @@ export class ShadowCopies {
     }
   }
 
-  async #takeOnce(names: readonly string[], limitMs: number, signal: AbortSignal): Promise<Moment> {
+  async #takeOnce(
+    names: readonly string[],
+    limitMs: number,
+    signal: AbortSignal,
+    part?: JointPart,
+  ): Promise<Moment> {
     const { clock } = this.#deps;
     const shadowCopies: ShadowCopy[] = [];
     let atMs = clock.nowMs();
     for (const name of names) shadowCopies.push(await this.#prepare(name, limitMs > 0, signal));
-    const finish = async (inner: AbortSignal): Promise<void> => {
+    await part?.ready(signal);
+    const copyRest = async (inner: AbortSignal): Promise<void> => {
       atMs = clock.nowMs();
       for (const { from, to, isClone, flushedAtMs } of shadowCopies) {
         if (isClone) await outputOf([...WITH_DAEMON, ...CLONE, `${from}/.`, to], inner);
         else await finishCopy({ from, to, runDir: this.#runDir }, flushedAtMs, inner);
       }
     };
+    const finish = (inner: AbortSignal): Promise<void> =>
+      allOf([copyRest(inner), ...(part ? [part.hold(limitMs, inner)] : [])]);
     const pauseMs =
       limitMs === 0 ? 0 : await whilePaused({ names, limitMs }, finish, this.#deps, signal);
     for (const { from, origin } of shadowCopies) {

@@ -6,6 +6,7 @@ import type { Change } from "../../model/state/change.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { whyRestoring } from "../../model/volumes/project-restores.ts";
 import { isKept, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { checkConflicts, locksOf } from "../core/conflicts/conflicts.ts";
@@ -78,6 +79,12 @@ function checkHandover(
         "the other. Deploy once without that dependency, and then add it",
     );
   }
+}
+
+/** A restore decides which code meets its data. */
+export function checkNotRestoring(view: StateView, stack: string): void {
+  const restoring = whyRestoring(view, stack);
+  if (restoring !== "") refusePlainly(restoring);
 }
 
 /** Runs while nothing else writes the stack, or what its services could conflict with. */

@@ -26,6 +26,7 @@ import { isStopped, sameVersion } from "../../model/service/stopping.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Provenance } from "../../model/state/release-rows.ts";
+import { releasesOf } from "../../model/state/releases.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -37,7 +38,7 @@ import { checkOperation } from "../access/rules.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
 import { resolveNetworks } from "../core/conflicts/references.ts";
 import { concerning, refusePlainly } from "../core/errors.ts";
-import { appendRelease, releasesOf, servicesOfStack } from "../core/releases/history.ts";
+import { appendRelease, servicesOfStack } from "../core/releases/history.ts";
 import { releaseProgressOf } from "../core/releases/progress.ts";
 import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, isUpdate, type Step, stepChanges } from "../core/releases/steps.ts";
@@ -47,7 +48,8 @@ import { probeRequirements } from "../ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
-import { checkedChanges, withLocks } from "./apply-steps.ts";
+import { checkedChanges, checkNotRestoring, withLocks } from "./apply-steps.ts";
+import { dataBeforeRelease, needsBackup } from "./backups.ts";
 import { backupNotes, locateKeptVolumes } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
@@ -67,6 +69,8 @@ export interface DeployArgs extends Provenance {
   readonly takesOver: boolean;
   /** Also while a job of the stack runs. */
   readonly interruptsJobs?: boolean;
+  /** The moment of the project's backup that precedes the release. 0: none. */
+  readonly backup?: number;
 }
 
 /**
@@ -102,7 +106,15 @@ export async function deployProject(
   );
   const request = { ...sent, Services };
   const ids = idsFrom(id);
-  const deployment = { stack, request, ids, isRun, provenance: args, live: ctx };
+  const deployment = {
+    stack,
+    request,
+    ids,
+    isRun,
+    provenance: args,
+    live: ctx,
+    backup: isPlan ? 0 : (args.backup ?? 0),
+  };
   const dryRun = await dryRunContext(ctx);
   const { objects, warnings } = await putObjects(dryRun, request, ids);
   const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
@@ -128,7 +140,8 @@ export async function deployProject(
   };
   if (isPlan) {
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
-    return { ...facts, ...plan, obstacles, steps: shown };
+    const isRisky = !isRun && needsBackup(ctx.view, stack, steps);
+    return { ...facts, ...plan, obstacles, steps: shown, needsBackup: isRisky };
   }
   const spareJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true
@@ -155,6 +168,7 @@ interface Deployment {
   /** The request has only a one-off job. */
   readonly isRun: boolean;
   readonly provenance: Provenance;
+  readonly backup: number;
   /** A dry run lacks the tasks that have failed. */
   readonly live: OperationContext;
 }
@@ -166,7 +180,8 @@ interface PlannedRelease {
 }
 
 async function planRelease(ctx: OperationContext, deployment: Deployment): Promise<PlannedRelease> {
-  const { stack, ids, isRun, live } = deployment;
+  const { stack, ids, isRun, live, backup } = deployment;
+  checkNotRestoring(live.view, stack);
   checkWriters(ctx.view, deployment);
   const { steps, services } = await stepsOf(ctx, deployment);
   // Deploying the old version again acknowledges a rollback, which is a problem until then.
@@ -184,6 +199,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     services,
     watched,
     changes,
+    dataBefore: backup === 0 ? undefined : dataBeforeRelease(live.view, stack, backup),
   });
   const outcome = { release: history.number, changes };
   return { outcome, steps, writes: [...writes, ...history.changes] };

@@ -1,3 +1,5 @@
+import { volumesOfProject } from "../../bucket/core/projects.ts";
+import type { ProjectData } from "../../model/answers/project-data.ts";
 import type {
   ReleaseView,
   StackHistory,
@@ -7,29 +9,34 @@ import type {
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import { type Provenance, RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
+import { currentOf, releasesOf } from "../../model/state/releases.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import type { Asked } from "../access/powers.ts";
 import { sees, shownSpec, shownText } from "../access/sight.ts";
 import type { Subject } from "../access/subjects.ts";
+import { ofVolume } from "../access/volumes.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
 import {
   appendRelease,
   changesBetween,
-  currentOf,
   outsideChanges,
-  releasesOf,
   servicesOfStack,
 } from "../core/releases/history.ts";
 import { releaseProgressOf } from "../core/releases/progress.ts";
+import { restoresOf } from "../core/releases/restore-progress.ts";
 import { runningJobs } from "../core/releases/running-jobs.ts";
 import { operation } from "../operation.ts";
+import { listProjectBackups, projectVolumes, requestProjectBackup } from "./backups.ts";
 import { deployProject } from "./deploy.ts";
 import { pathVolumesOf } from "./path-volumes.ts";
 import { provenanceFields } from "./provenance.ts";
+import { restoreProject } from "./restore.ts";
 import { rollBackStack } from "./rollback.ts";
 
 /** Nodes are asked for volumes, paths and devices. */
 const DEPLOY_TIMEOUT_MS = 60_000;
+/** The bucket is read. */
+const BUCKET_TIMEOUT_MS = 120_000;
 
 interface Named {
   readonly name: string;
@@ -37,6 +44,15 @@ interface Named {
 
 function ofStack(_asked: Asked, { name }: Named): readonly Subject[] {
   return [{ noun: "stack", ref: null, name }];
+}
+
+function ofStackData(asked: Asked, args: Named): readonly Subject[] {
+  const names = volumesOfProject(asked.view, args.name);
+  return [...ofStack(asked, args), ...names.flatMap(name => ofVolume(asked, { name }))];
+}
+
+function dataOf({ view }: OperationContext, { name }: Named): ProjectData {
+  return { volumes: projectVolumes(view, name), restores: restoresOf(view, name) };
 }
 
 function viewOf(release: Release): ReleaseView {
@@ -51,6 +67,8 @@ function viewOf(release: Release): ReleaseView {
     ...(release.commit && { commit: release.commit }),
     ...(returnsTo && { returnsTo }),
     ...(failure && { failure }),
+    ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
+    ...(release.restored && { dataAtMs: release.restored.atMs }),
   };
 }
 
@@ -178,5 +196,37 @@ export const STACK_OPERATIONS = {
     repeatable: false,
     access: { role: "operate", on: ofStack },
     run: rollBackStack,
+  }),
+  /** How far the project's backup and its restores are. */
+  "stack.data": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofStackData,
+      show: (asked, { volumes, restores }) => ({
+        volumes: volumes.map(one => ({ ...one, failure: shownText(asked, one.failure) })),
+        restores: restores.map(one => ({ ...one, text: shownText(asked, one.text) })),
+      }),
+    },
+    run: dataOf,
+  }),
+  "stack.backups": operation({
+    kind: "leader",
+    timeoutMs: BUCKET_TIMEOUT_MS,
+    access: { role: "view", on: ofStackData },
+    run: listProjectBackups,
+  }),
+  "stack.backUp": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "deploy", on: ofStackData },
+    run: requestProjectBackup,
+  }),
+  "stack.restore": operation({
+    kind: "write",
+    repeatable: false,
+    timeoutMs: BUCKET_TIMEOUT_MS,
+    access: { role: "deploy", on: ofStackData },
+    run: restoreProject,
   }),
 };

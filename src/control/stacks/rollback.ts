@@ -3,20 +3,15 @@ import { isLimited } from "../../model/access/projects.ts";
 import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Provenance, Release } from "../../model/state/release-rows.ts";
+import { currentOf, releasesOf } from "../../model/state/releases.ts";
 import { checkReturn } from "../access/services.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
-import {
-  appendRelease,
-  currentOf,
-  outsideChanges,
-  releasesOf,
-  servicesOfStack,
-} from "../core/releases/history.ts";
+import { appendRelease, outsideChanges, servicesOfStack } from "../core/releases/history.ts";
 import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
-import { checkedChanges, withLocks } from "./apply-steps.ts";
+import { checkedChanges, checkNotRestoring, withLocks } from "./apply-steps.ts";
 import { provenanceFields } from "./provenance.ts";
 
 export interface RollbackArgs extends Pick<Provenance, "user"> {
@@ -49,7 +44,11 @@ function previousOf({ view, nowMs }: OperationContext, stack: string): Release |
     );
   // A return to it starts nothing that is unproven.
   if (!isChanged && left.length === found?.watched.length) return found;
-  const newest = current.number - (isChanged ? 0 : 1);
+  // A restore has changed no service.
+  const lastChange = releases.findLast(
+    one => one.number <= current.number && one.origin !== "restore" && one.state !== "rolled back",
+  );
+  const newest = isChanged ? current.number : (lastChange ?? current).number - 1;
   return releases.findLast(({ number, state }) => number <= newest && state === "deployed");
 }
 
@@ -73,6 +72,7 @@ export async function rollBackStack(
   const target = targetOf(ctx, args);
   const returnsTo = target.number;
   const attempt = async (): Promise<RollbackOutcome> => {
+    checkNotRestoring(view, stack);
     const steps = stepsBackTo(view, target, nowMs);
     for (const { before, after } of steps) {
       if (isLimited(person)) checkReturn({ view, nowMs, person }, before?.spec, after);

@@ -9,6 +9,10 @@ export interface ReleaseView
     "number" | "origin" | "by" | "commit" | "changes" | "state" | "returnsTo" | "failure"
   > {
   readonly atMs: number;
+  /** The release whose data was saved just before this one, for `rollback --data`. */
+  readonly hasDataOf?: number;
+  /** The time of the data with which it began, if it has restored that. */
+  readonly dataAtMs?: number;
 }
 
 export interface StackHistory {
@@ -68,6 +72,8 @@ export interface DeployOutcome extends StackOutcome {
   readonly obstacles?: readonly string[];
   /** In a plan, if they were asked for: the services that change. COMPAT(0.3): absent. */
   readonly steps?: readonly ServiceStep[];
+  /** In a plan: a backup of the project should come first. COMPAT(0.4): absent. */
+  readonly needsBackup?: boolean;
 }
 
 export interface RollbackOutcome extends StackOutcome {
@@ -75,7 +81,7 @@ export interface RollbackOutcome extends StackOutcome {
 }
 
 /** `compose up`, `rollback to 3` or `changed outside`. */
-export function originText({ origin, returnsTo }: ReleaseView): string {
-  if (origin === "rollback") return `rollback to ${returnsTo}`;
+export function originText({ origin, returnsTo, dataAtMs }: ReleaseView): string {
+  if (origin === "rollback") return `rollback to ${returnsTo}${dataAtMs ? " with data" : ""}`;
   return origin === "outside" ? "changed outside" : origin;
 }

@@ -21,6 +21,8 @@ const DOCKER_TEXTS = {
   "only-labels": "only updates to Labels are allowed",
   "keeps-mode": "service mode change is not allowed",
   "job-running": "or add --interrupt-jobs",
+  "backup-outdated": "has changed since its backup",
+  "backup-running": "is still being uploaded",
 } as const;
 
 export type Refusal = keyof typeof DOCKER_TEXTS;

@@ -29,6 +29,41 @@ export interface BackupJob {
   readonly pauseLimitMs: number;
   /** For the tags, as in `Snapshot`. COMPAT(0.3): such a leader sends none, and writes no receipt. */
   readonly writer?: number;
+  /** It is a part of a project's backup, and waits for the leader's cues. */
+  readonly isJoint?: true;
+}
+
+/** How far a part of a project's backup is (docs/design/undo.md). */
+export const JOINT_STAGES = ["preparing", "ready", "paused", "copied"] as const;
+export type JointStage = (typeof JOINT_STAGES)[number];
+
+/** The longest time for which paused containers wait for those of other parts. */
+export const HOLD_MS = 3_000;
+
+export interface PauseCue {
+  readonly kind: "pause";
+  /** For the tags, as in `Snapshot`. */
+  readonly moment: number;
+  readonly release: number;
+  /** `hold`: it stays paused until the next cue. `only`: there is no other part. `apart`: one is missing. */
+  readonly way: "hold" | "only" | "apart";
+}
+
+export type Cue = PauseCue | { readonly kind: "resume"; readonly isTogether: boolean };
+
+export interface JointReport {
+  readonly stage: JointStage;
+  /** These two are set when it has copied. */
+  readonly atMs: number;
+  readonly isTogether: boolean;
+}
+
+export function decodeJointReport(value: unknown): JointReport | null {
+  const { stage: sent, atMs, isTogether } = fieldsOf(value);
+  const stage = JOINT_STAGES.find(known => known === sent);
+  return stage === undefined
+    ? null
+    : { stage, atMs: timeOf(atMs), isTogether: isTogether === true };
 }
 
 /** Some files of a backup, or all if there are no `paths`. The sizes are those of the whole backup. */
@@ -40,11 +75,12 @@ export interface BackupPart extends Pick<Snapshot, "bytes" | "length"> {
 
 export type BucketJob =
   | BackupJob
-  /** Fills the stage of each volume from a snapshot. */
+  /** Fills the stage of each volume from a snapshot, or as `copyOf` of its move says. */
   | {
       readonly action: "restore";
       readonly stageId: string;
-      readonly volumes: readonly (VolumeInBucket & Pick<BackupPart, "snapshot" | "length">)[];
+      readonly volumes: readonly (VolumeInBucket &
+        Pick<BackupPart, "snapshot" | "length"> & { readonly copyOf?: string | undefined })[];
     }
   /** Restores the newest snapshot into a stage, compares the files with it, and removes them. */
   | ({ readonly action: "verify"; readonly stageId: string } & VolumeInBucket)
@@ -91,4 +127,10 @@ export interface Snapshot {
   readonly isLive: boolean;
   /** When the cluster that wrote it got the bucket. COMPAT(0.3): its backups have none. */
   readonly writer?: number;
+  /** The same for all volumes of one backup of a project: when the leader began it. */
+  readonly moment?: number;
+  /** The release that the project had then. */
+  readonly release?: number;
+  /** All other volumes of that backup were paused at the same instant, as far as this node knows. */
+  readonly isTogether?: boolean;
 }

@@ -1,6 +1,7 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
 import { boundedText, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
+import { type Cue, decodeJointReport, type JointReport, type JointStage } from "./backup-work.ts";
 import {
   type HeardReport,
   type NetworkReport,
@@ -177,6 +178,11 @@ const KINDS = {
     timeoutMs: 15_000,
     decode: nothing,
   }),
+  /** Gives a part of a project's backup its cue. Answers when it has left that stage, or after a second. */
+  "joint-backup": kind<
+    { readonly id: string; readonly stage: JointStage; readonly cue?: Cue },
+    JointReport
+  >({ timeoutMs: 10_000, decode: decodeJointReport }),
   /** Which of these paths the host has, and which of those are not empty directories. */
   "host-paths": kind<
     { readonly paths: readonly string[]; readonly creates: boolean },

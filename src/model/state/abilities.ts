@@ -29,6 +29,8 @@ const ABILITY_FLAGS = [
   "exportsBackups",
   // Knows pools, rounds and gates.
   "keepsStandbys",
+  // Pauses for a backup together with other nodes, and restores a volume from one that was set aside.
+  "joinsBackups",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

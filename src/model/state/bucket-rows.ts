@@ -63,12 +63,25 @@ export interface Backup extends RowMeta {
   readonly run: { readonly id: string; readonly nodeId: string; readonly atMs: number } | null;
   /** A user has requested a backup that has not started. */
   readonly isRequested: boolean;
+  /** The same for a backup of the volume's whole project. */
+  readonly isProjectRequested?: boolean;
+  /** Of a project's backup: the local copy that the present job has made, or the last one. */
+  readonly copy?: LocalCopy | null;
   /** A user has requested a check that has not ended. */
   readonly isCheckRequested: boolean;
   /** The last check. `problem` is empty if it passed. */
   readonly check: { readonly atMs: number; readonly problem: string } | null;
   /** When expired backups were last removed, and why that has failed since. */
   readonly cleanUp: { readonly atMs: number; readonly problem: string };
+}
+
+export interface LocalCopy {
+  /** The `atMs` of its snapshot. */
+  readonly atMs: number;
+  /** As in `Snapshot`. */
+  readonly moment: number;
+  readonly release: number;
+  readonly isTogether: boolean;
 }
 
 export type BackupFields = Omit<Backup, "version" | "createdAtMs" | "updatedAtMs">;

@@ -17,8 +17,11 @@ export interface Release extends RowMeta {
   readonly stack: string;
   /** From 1, in each stack. */
   readonly number: number;
-  /** `outside`: other clients had made these specs, and a deployment has found them. */
-  readonly origin: "compose up" | "stack deploy" | "rollback" | "outside";
+  /**
+   * `outside`: other clients had made these specs, and a deployment has found them. `restore`: the same
+   * services with other data.
+   */
+  readonly origin: "compose up" | "stack deploy" | "rollback" | "restore" | "outside";
   /** As in `Transaction`, after the name that a user of the socket gave. */
   readonly by: string;
   /** The git commit of its files, as the client said: `3f2a9c1` or `3f2a9c1-dirty`. */
@@ -32,6 +35,31 @@ export interface Release extends RowMeta {
   /** The release that it repeats, or to which the stack has returned after its failure. */
   readonly returnsTo?: number;
   readonly failure?: ReleaseFailure;
+  /** The restore that has made it, and the time of the data with which it began. */
+  readonly restored?: { readonly id: string; readonly atMs: number };
+  readonly dataBefore?: DataBefore;
+}
+
+/** The data of a project just before a release, to which `rollback --data` returns. */
+export interface DataBefore {
+  /** The release that had this data. */
+  readonly release: number;
+  readonly atMs: number;
+  readonly isOneMoment: boolean;
+  readonly volumes: readonly (BackedUpVolume | AsideVolume)[];
+}
+
+/** `atMs` is that of its snapshot, which retention keeps as long as the release. */
+export interface BackedUpVolume {
+  readonly name: string;
+  readonly atMs: number;
+}
+
+/** A restore has set its data aside on that node. `keptAs` is empty if it had none. */
+export interface AsideVolume {
+  readonly name: string;
+  readonly nodeId: string;
+  readonly keptAs: string;
 }
 
 /** What a client says about a release. Managers of 0.3 neither pass it on nor record it. */

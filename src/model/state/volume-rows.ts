@@ -78,7 +78,20 @@ export interface VolumeMove extends RowMeta {
     readonly snapshot: string;
     readonly length?: number;
     readonly keptAs: string;
+    /** In place of a snapshot: the target's volume whose data is copied. Empty: the volume gets no data. */
+    readonly copyOf?: string;
   }[];
+  /** Set if this restore is one of several that give a whole project other data. */
+  readonly project?: ProjectRestore;
+  /**
+   * How far such a restore is: its stages are `filled`, its volumes are `installed`, or the services
+   * have `switched` to their specs too.
+   */
+  readonly step?: "filled" | "installed" | "switched";
+  /** The services that it has stopped, and starts at its end. */
+  readonly stopped?: readonly string[];
+  /** It has failed after an order to install, and its services are still stopped. */
+  readonly isTorn?: boolean;
   readonly names: readonly string[];
   /** Empty unless the kind is `move`. */
   readonly fromId: string;
@@ -100,6 +113,21 @@ export interface VolumeMove extends RowMeta {
   readonly drains?: boolean;
   /** Why the move has failed, or what it waits for. */
   readonly message: string;
+}
+
+/** An earlier release would end each move by itself, and start the services on half of the data. */
+export const PROJECT_RESTORE_FEATURE = "restores of projects";
+
+/** What the moves of one restore of a project have in common (docs/design/undo.md). */
+export interface ProjectRestore {
+  readonly id: string;
+  readonly stack: string;
+  readonly by: string;
+  /** The time of the data. */
+  readonly atMs: number;
+  /** The release whose services come with the data. Absent: the present ones stay. */
+  readonly returnsTo?: number;
+  readonly interruptsJobs: boolean;
 }
 
 export type MoveFields = Omit<VolumeMove, "version" | "createdAtMs" | "updatedAtMs">;

@@ -5,6 +5,7 @@ import { RELEASES_FEATURE } from "../state/release-rows.ts";
 import { hostnameOf, type Node } from "../state/rows.ts";
 import { fieldsFor, type StateFeature } from "../state/state-feature.ts";
 import type { StateView } from "../state/view.ts";
+import { PROJECT_RESTORE_FEATURE } from "../state/volume-rows.ts";
 
 /** An earlier release would obey everybody without asking who it is. */
 export const ACCESS_FEATURE = "access for people";
@@ -34,6 +35,7 @@ export const STATE_FEATURES: readonly StateFeature[] = [
     isIn: change => fieldsFor("cluster", change)?.encryptsAll === true,
   },
   { name: RELOCATION_FEATURE, isIn: change => Boolean(fieldsFor("tasks", change)?.relocation) },
+  { name: PROJECT_RESTORE_FEATURE, isIn: change => Boolean(fieldsFor("moves", change)?.project) },
   ...ALL_OPTIONS.flatMap(({ features }) => features),
 ];
 

@@ -53,10 +53,12 @@ export function isHolding({ phase }: VolumeMove): boolean {
   return phase === "stopping" || phase === "stopped";
 }
 
-/** The move of the volume that has not ended. */
+/** The move that has not ended, and gives the volume other data or copies from it. */
 export function moveOf(view: StateView, name: string): VolumeMove | undefined {
   const moves = view.table("moves").unordered();
-  return moves.find(move => isUnderWay(move) && isIn(move.names, name));
+  const concerns = ({ names, backups = [] }: VolumeMove): boolean =>
+    isIn(names, name) || backups.some(({ copyOf }) => copyOf === name);
+  return moves.find(move => isUnderWay(move) && concerns(move));
 }
 
 /** The refusal if one of the volumes has a move that has not ended. Else empty. */

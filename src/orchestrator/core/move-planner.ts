@@ -44,6 +44,8 @@ function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
   const move = view.table("moves").get(id);
   if (move === undefined) return EMPTY_PLAN;
   if (isUnderWay(move)) return { ...EMPTY_PLAN, changes: stepOf(view, move) };
+  // It explains why its services are stopped.
+  if (move.isTorn) return EMPTY_PLAN;
   const source = nodeOf(view, move.fromId);
   // It does not expire before, because the drain must know whether it has failed.
   if (move.drains && source) return { ...EMPTY_PLAN, changes: drainAfter(view, move, source) };
@@ -52,13 +54,18 @@ function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
   return { ...EMPTY_PLAN, changes: [{ op: "delete", table: "moves", id }] };
 }
 
-function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
+/** Which node of the move is lost, and how. Empty if none is. */
+export function lossOf(view: StateView, move: VolumeMove): string {
   const lost = [move.fromId, move.toId].find(id => id !== "" && isGone(nodeOf(view, id)));
-  if (lost !== undefined) {
-    const node = nodeOf(view, lost);
-    const why = node === undefined ? `${lost} was removed` : `${hostnameOf(node)} is down`;
-    return [patchMove(move, { phase: "failed", message: `node ${why}` })];
-  }
+  if (lost === undefined) return "";
+  const node = nodeOf(view, lost);
+  return `node ${node === undefined ? `${lost} was removed` : `${hostnameOf(node)} is down`}`;
+}
+
+function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
+  // The moves of a project fail together, by their own planner.
+  const message = move.project ? "" : lossOf(view, move);
+  if (message !== "") return [patchMove(move, { phase: "failed", message })];
   const hasStopped = move.phase === "stopping" && heldTasks(view, move).length === 0;
   return hasStopped ? [patchMove(move, { phase: "stopped" })] : [];
 }
@@ -82,7 +89,10 @@ export function withoutDrain(view: StateView, nodeId: string): readonly Change[]
 }
 
 export type MoveStep = Partial<
-  Pick<VolumeMove, "phase" | "message" | "flushedAtMs" | "asideNames" | "drains">
+  Pick<
+    VolumeMove,
+    "phase" | "message" | "flushedAtMs" | "asideNames" | "drains" | "step" | "stopped" | "isTorn"
+  >
 >;
 
 /** Fails if the move has changed meanwhile, for example because it was canceled. */

@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 import { TaskGroup } from "../../base/async.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { Turns } from "../../base/turns.ts";
-import type { VolumeSnapshot } from "../../bucket/host/shadow-copies.ts";
+import type { AroundSnapshot, VolumeSnapshot } from "../../bucket/host/shadow-copies.ts";
 import { dataFolderOf, dataPathOf } from "../../engine/pool-links.ts";
 import type { Answerers, Question } from "../../model/node/questions.ts";
 import type { PoolReport, RoundJob, StandbyJob } from "../../model/node/standby-work.ts";
@@ -138,7 +138,11 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   }
 
   /** One moment of the volumes, without a pause. Null unless one snapshot has all their files. */
-  async snapshot(names: readonly string[], signal: AbortSignal): Promise<VolumeSnapshot | null> {
+  async snapshot(
+    names: readonly string[],
+    signal: AbortSignal,
+    around?: AroundSnapshot,
+  ): Promise<VolumeSnapshot | null> {
     const volumes = await placesOf(this.#deps, names, signal);
     const source = subvolumeOf(volumes);
     if (source === undefined || volumes.length < names.length || straysOf(volumes).length > 0)
@@ -146,7 +150,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     await this.#pool.find(signal);
     for (const { volume } of volumes) await dataFolderOf(volume);
     if ((await omittedFrom(volumes, signal)) !== "") return null;
-    const subvolume = await this.#pool.snapshotForBackup(source, signal);
+    const subvolume = await this.#pool.snapshotForBackup(source, signal, around);
     const folders = names.map(name => {
       const { folder = "" } = volumes.find(({ volume }) => volume.Name === name)?.place ?? {};
       return dataPathOf({ subvolume, folder });

@@ -8,6 +8,7 @@ import type { Logger } from "../../base/logger.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { compareText } from "../../base/text.ts";
 import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
+import type { AroundSnapshot } from "../../bucket/host/shadow-copies.ts";
 import {
   isMountPoint,
   type PoolPaths,
@@ -128,11 +129,17 @@ export class Pool {
    * A snapshot of the subvolume, for one backup at a time. The caller removes it, or else the next daemon.
    * Its path is always the same, because restic finds the previous backup by that.
    */
-  async snapshotForBackup(subvolume: string, signal: AbortSignal): Promise<string> {
+  async snapshotForBackup(
+    subvolume: string,
+    signal: AbortSignal,
+    around: AroundSnapshot = take => take(signal),
+  ): Promise<string> {
     const path = join(dirname(subvolume), BACKUP_PREFIX + basename(subvolume));
     const since = `@${Math.floor((this.#deps.clock.nowMs() - WRITE_MS) / MS_PER_S)}`;
-    await removeSubvolume(path, signal);
-    await btrfs(["subvolume", "snapshot", subvolume, path], signal);
+    await around(async inner => {
+      await removeSubvolume(path, inner);
+      await btrfs(["subvolume", "snapshot", subvolume, path], inner);
+    });
     // A snapshot can have the time of a write without its data. With another ctime, the next backup reads
     // such a file again. Files that refuse this are immutable, or can only grow.
     const touch = ["-type", "f", "-newerct", since, "-exec", "touch", "-c", "-a", "{}", "+"];

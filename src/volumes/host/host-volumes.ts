@@ -36,7 +36,7 @@ const SHADOW_COPIES = "shadow-copies";
 
 /** Does the jobs that use the bucket. */
 export interface BucketWorker {
-  backUp(job: BackupJob, signal: AbortSignal): Promise<BackupResult>;
+  backUp(job: BackupJob, signal: AbortSignal, id: string): Promise<BackupResult>;
   restore(job: RestoreJob, signal: AbortSignal): Promise<void>;
   download(part: BackupPart, dir: string, signal: AbortSignal): Promise<void>;
   maintain(job: UpkeepJob, signal: AbortSignal): Promise<void>;
@@ -265,11 +265,12 @@ export class HostVolumes {
     this.#jobs.start({
       id,
       stageId: "stageId" in job ? job.stageId : usesShadowCopies ? SHADOW_COPIES : "",
+      names: job.action === "backup" ? job.volumes.map(({ name }) => name) : undefined,
       // The stage of a restore that was canceled is discarded.
       isInterruptible: job.action === "restore" || (job.action === "pool" && !job.isLast),
       result: () => result,
       run: async signal => {
-        if (job.action === "backup") result = await this.#deps.bucket.backUp(job, signal);
+        if (job.action === "backup") result = await this.#deps.bucket.backUp(job, signal, id);
         else await this.#work(job, signal);
       },
     });

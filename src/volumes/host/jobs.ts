@@ -14,6 +14,8 @@ export interface JobOrder {
   readonly id: string;
   /** Jobs of one stage run one after another. Empty if it uses none. */
   readonly stageId: string;
+  /** The volumes to which it keeps. Two such jobs without a common volume run side by side. */
+  readonly names?: readonly string[] | undefined;
   /** Whether a later job of its stage ends it. Otherwise that one waits. */
   readonly isInterruptible: boolean;
   readonly bytes?: () => number;
@@ -53,7 +55,10 @@ export class Jobs {
   /** Does nothing if a job with this id is known. */
   start(order: JobOrder): void {
     if (this.#jobs.has(order.id)) return;
-    const earlier = order.stageId === "" ? [] : this.#ofStage(order.stageId);
+    const { stageId, names } = order;
+    const isInWay = ({ order: other }: Job): boolean =>
+      names === undefined || (other.names?.some(name => names.includes(name)) ?? true);
+    const earlier = stageId === "" ? [] : this.#ofStage(stageId).filter(isInWay);
     for (const { order: other, controller } of earlier) {
       if (other.isInterruptible) controller.abort(REPLACED);
     }

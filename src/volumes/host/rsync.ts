@@ -108,11 +108,7 @@ interface LocalCopy {
 }
 
 /** Makes `to` equal to `from`, but for the gaps, while programs may be writing. */
-export async function copyFolder(
-  copy: LocalCopy,
-  gaps: Exclude<Gaps, "none">,
-  signal: AbortSignal,
-): Promise<void> {
+export async function copyFolder(copy: LocalCopy, gaps: Gaps, signal: AbortSignal): Promise<void> {
   const lists = await FileLists.of(copy.to, listOfFolder(copy.from, true, signal), signal);
   await update(copy.to, lists, gaps, { signal, env: await localSender(copy) });
   await lists.accept();

@@ -1,5 +1,5 @@
-import { releasesOf } from "../../../src/control/core/releases/history.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { releasesOf } from "../../../src/model/state/releases.ts";
 import { hostnameOf } from "../../../src/model/state/rows.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";

@@ -5,7 +5,7 @@ import {
   readVariables,
   recoveryText,
 } from "../../../cli/bucket/recovery-file.ts";
-import { dateText, parseAt } from "../../../cli/volume/backup-times.ts";
+import { dateText, parseAt } from "../../../cli/format/backup-times.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../../src/base/units.ts";
 import { checkAccess, s3PlaceOf, sftpPlaceOf } from "../../../src/bucket/core/address.ts";
 import { preferred } from "../../../src/bucket/core/moments.ts";

@@ -46,6 +46,30 @@ function failures(backups: readonly BackupView[]): readonly Problem[] {
     }));
 }
 
+/** After `swarmd restore`, this is the next step, and most other problems follow from it. */
+export function unrestoredProblems(
+  view: StateView,
+  backups: readonly BackupView[],
+): readonly Problem[] {
+  const lost = backups.filter(({ isLost, last }) => isLost && last).map(({ name }) => name);
+  if (bucketOf(view)?.isPaused !== true || lost.length === 0) return [];
+  const text = "The cluster was restored, but its volumes were not";
+  const detail = `join the other hosts first, and then restore ${listed(lost)}`;
+  const command = "swarmd bucket restore";
+  return [
+    {
+      ...NOTE,
+      key: "unrestored",
+      level: "urgent",
+      text,
+      detail,
+      command,
+      owner: "",
+      cause: "down",
+    },
+  ];
+}
+
 /** A database grows, and so does its pause. At the limit, its backups fail. */
 function longPauses(backups: readonly BackupView[]): readonly Problem[] {
   return backups.flatMap(({ name, last, pauseLimitMs, schedule, problem }): readonly Problem[] => {

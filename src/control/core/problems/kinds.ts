@@ -1,10 +1,10 @@
 import { MS_PER_MINUTE, MS_PER_S } from "../../../base/units.ts";
 import type { Problem, ProblemKind } from "../../../model/answers/problem.ts";
 import type { ToldProblem } from "../../../model/state/receiver-rows.ts";
+import { releasesOf } from "../../../model/state/releases.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
-import { releasesOf } from "../releases/history.ts";
 import { verdictOf } from "../services/verdict.ts";
 import type { ProblemFacts } from "./problems.ts";
 

@@ -3,7 +3,7 @@ import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
-import { backupProblems, withRestore } from "./backups.ts";
+import { backupProblems, unrestoredProblems, withRestore } from "./backups.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { failoverProblems } from "./failovers.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
@@ -11,7 +11,7 @@ import { linkProblems, networkProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { poolProblems } from "./pools.ts";
 import { receiverProblems } from "./receivers.ts";
-import { releaseProblems } from "./releases.ts";
+import { releaseProblems, restoreProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
 import { standbyProblems, withLiveStandby } from "./standbys.ts";
 import { oldCopyProblems } from "./volumes.ts";
@@ -40,6 +40,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     return problem.kind === "tasks" ? withRestore(problem, restorable, isOwn) : problem;
   });
   return [
+    ...unrestoredProblems(view, restorable),
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
     ...linkProblems(view),
     ...poolProblems(view),
@@ -47,6 +48,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...oldCopyProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
     ...failoverProblems(view, nowMs),
+    ...restoreProblems(view),
     ...ofServices,
     ...releaseProblems(view, nowMs),
     ...siteProblems(sites, ofServices),

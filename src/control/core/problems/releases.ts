@@ -1,7 +1,9 @@
 import { groupBy } from "../../../base/group-by.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { isUnderWay } from "../../../model/volumes/moves.ts";
 import { isWorking } from "../releases/release-planner.ts";
+import { obstacleOf } from "../releases/restore-progress.ts";
 
 /** A failed release is a problem until it works, or its stack gets the next one. */
 export function releaseProblems(view: StateView, nowMs: number): readonly Problem[] {
@@ -18,6 +20,34 @@ export function releaseProblems(view: StateView, nowMs: number): readonly Proble
       text: `Release ${number} of ${stack} ${state === "failed" ? state : "was rolled back"}`,
       detail: failure === undefined ? "" : `${failure.service}: ${failure.reason}`,
       command: `swarmd stack ps ${stack}`,
+      link: `#/stacks/${stack}`,
+      owner: stack,
+    };
+  });
+}
+
+/** A restore that has stopped the services, and does not get to start them. */
+export function restoreProblems(view: StateView): readonly Problem[] {
+  const moves = view
+    .table("moves")
+    .unordered()
+    .filter(move => move.isTorn || isUnderWay(move));
+  return [...groupBy(moves, ({ project }) => project?.stack ?? "")].flatMap(([stack, parts]) => {
+    const torn = parts.some(isUnderWay) ? undefined : parts.at(-1);
+    const detail = torn
+      ? `${torn.message}. Its volumes may not fit each other`
+      : obstacleOf(view, parts);
+    if (stack === "" || detail === "") return [];
+    const again = torn?.project?.returnsTo
+      ? `rollback --data ${torn.project.returnsTo}`
+      : "restore";
+    return {
+      key: `restore/${stack}`,
+      kind: "data",
+      level: "urgent",
+      text: `${stack} is stopped, because its restore ${torn ? "has failed half-way" : "cannot continue"}`,
+      detail,
+      command: torn ? `swarmd compose -p ${stack} ${again}` : "swarmd volume moves",
       link: `#/stacks/${stack}`,
       owner: stack,
     };

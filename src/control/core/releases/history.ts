@@ -11,7 +11,8 @@ import {
 } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
-import type { Release, ReleaseFields } from "../../../model/state/release-rows.ts";
+import type { DataBefore, Release, ReleaseFields } from "../../../model/state/release-rows.ts";
+import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -25,23 +26,6 @@ import { releaseProgressOf } from "./progress.ts";
 const KEPT_RELEASES = 5;
 /** Ids sort as strings. */
 const NUMBER_DIGITS = 10;
-
-/** The oldest first. */
-export function releasesOf(view: StateView, stack: string): readonly Release[] {
-  const found: Release[] = [];
-  for (const release of view.table("releases").after(`${stack}/`)) {
-    if (!release.id.startsWith(`${stack}/`)) break;
-    if (release.stack === stack) found.push(release);
-  }
-  return found;
-}
-
-/** The release whose specs the cluster has last given to the stack. */
-export function currentOf(releases: readonly Release[]): Release | undefined {
-  const last = releases.at(-1);
-  if (last?.state !== "rolled back") return last;
-  return releases.find(({ number }) => number === last.returnsTo);
-}
 
 /** In order of name, without one-off jobs. */
 export function servicesOfStack(view: StateView, stack: string): readonly Service[] {
@@ -172,11 +156,15 @@ export function withOutsideChanges(releases: readonly Release[], target: Release
   return { ...target, services };
 }
 
+interface AddedRelease extends Omit<NewRelease, "state" | "dataBefore"> {
+  readonly dataBefore?: Omit<DataBefore, "release"> | undefined;
+}
+
 /** Appends a release, after one for changes from outside, and forgets old ones. */
 export function appendRelease(
   moment: Moment,
   stack: string,
-  added: Omit<NewRelease, "state">,
+  { dataBefore, ...added }: AddedRelease,
 ): { readonly number: number; readonly changes: readonly Change[] } {
   const earlier = releasesOf(moment.view, stack);
   const last = earlier.at(-1);
@@ -193,7 +181,10 @@ export function appendRelease(
   // A change from outside that does not work is not part of a release that leaves its service alone.
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);
   const services = added.services.map(spec => unadopted.get(spec.Name) ?? asReleased(spec));
-  const release: NewRelease = { ...added, services, watched, state: "deploying" };
+  const before = found ? (last?.number ?? 0) + 1 : currentOf(earlier)?.number;
+  const data = dataBefore &&
+    before !== undefined && { dataBefore: { ...dataBefore, release: before } };
+  const release: NewRelease = { ...added, ...data, services, watched, state: "deploying" };
   const rows = (found ? [found.release, release] : [release]).map((fields, i): ReleaseFields => {
     const number = (last?.number ?? 0) + i + 1;
     const id = `${stack}/${String(number).padStart(NUMBER_DIGITS, "0")}`;

@@ -13,12 +13,14 @@ import {
   type PlannerCache,
 } from "../../../model/state/planner.ts";
 import type { Release, ReleaseFailure } from "../../../model/state/release-rows.ts";
+import { releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { checkReferences } from "../conflicts/references.ts";
-import { isStep, releasesOf, servicesOfStack, withOutsideChanges } from "./history.ts";
+import { isStep, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { type ReleaseProgress, releaseProgressOf } from "./progress.ts";
 import { runsOfJob } from "./running-jobs.ts";
 import { specsToRestore, stepChanges, stepsBackTo } from "./steps.ts";
@@ -51,7 +53,7 @@ export class ReleasePlanner implements Planner, PlannerCache {
     if (view.table("releases").size === 0) return [];
     if (event.table === "releases") return [event.after?.stack ?? ""];
     // A service may wait for one of another stack.
-    const isNews = ["services", "tasks", "nodes"].includes(event.table);
+    const isNews = ["services", "tasks", "nodes", "moves"].includes(event.table);
     const watched = isNews ? [...this.#watched.values()] : [];
     if (event.table !== "services") return watched;
     const isSame = event.after?.pendingDelete === false && event.after.spec === event.before?.spec;
@@ -70,7 +72,7 @@ export class ReleasePlanner implements Planner, PlannerCache {
       const changes = releases.map(({ id }): Change => ({ op: "delete", table: "releases", id }));
       return { ...EMPTY_PLAN, changes };
     }
-    if (last.state !== "deploying") return EMPTY_PLAN;
+    if (last.state !== "deploying" || stopsServices(view, stack)) return EMPTY_PLAN;
     const results = resultsOf(view, last, ctx);
     const failed = results.filter(({ state }) => state === "failed");
     // A service that waits in vain is not the cause.

@@ -20,6 +20,8 @@ import {
 import { objectNamed } from "../services/versions.ts";
 import { isStep, servicesOfStack } from "./history.ts";
 
+export const NO_RUNS = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 } } as const;
+
 /** What happens to one service. Without `before` it is new, and without `after` it is removed. */
 export interface Step {
   readonly before?: Service | undefined;
@@ -107,8 +109,7 @@ export function stepsBackTo(view: StateView, target: Release, nowMs: number): re
     }
     // A global job has no count.
     if (mode === "global-job") return [];
-    const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 } };
-    return { before, after: { ...spec, Mode } };
+    return { before, after: { ...spec, Mode: NO_RUNS } };
   });
   return [...removals, ...returns];
 }

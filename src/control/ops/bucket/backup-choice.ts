@@ -20,7 +20,10 @@ import { theBucket } from "./bucket.ts";
 /** Reads the bucket, and chooses the backups for a restore or an export. */
 
 /** The complete backups, the newest first. */
-async function backupsOf(ctx: OperationContext, name: string): Promise<readonly ListedBackup[]> {
+export async function backupsOf(
+  ctx: OperationContext,
+  name: string,
+): Promise<readonly ListedBackup[]> {
   checkName(name);
   return ctx.catalog.list(theBucket(ctx.view), name, ctx.signal).catch((error: unknown) => {
     ctx.signal.throwIfAborted();
@@ -64,7 +67,7 @@ function lackOf({ view }: OperationContext, { name, all }: History): string {
 }
 
 /** COMPAT(0.3): a backup without a receipt counts unless it provably lacks files. */
-async function isWhole(ctx: OperationContext, backup: Chosen): Promise<boolean> {
+export async function isWhole(ctx: OperationContext, backup: Chosen): Promise<boolean> {
   if (backup.writer !== undefined) return true;
   const what = `backup ${backup.id.slice(0, 8)} of ${backup.name}`;
   try {

@@ -92,22 +92,31 @@ async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<read
   return chosen;
 }
 
-async function targetOf(ctx: OperationContext, args: RestoreArgs, size: DiskAmount): Promise<Node> {
+/** The volume's home, or a node that the scheduler chooses if that is lost. */
+export async function nodeToRestoreOn(
+  ctx: OperationContext,
+  name: string,
+  size: DiskAmount,
+): Promise<Node> {
   const { view } = ctx;
-  if (args.to !== "") return findNode(view, args.to);
-  const group = groupOf(view, [args.name], name => isKept(view, name));
-  const own = liveHomes(view, [args.name]);
+  const group = groupOf(view, [name], other => isKept(view, other));
+  const own = liveHomes(view, [name]);
   const [home, other] = own.length > 0 ? own : liveHomes(view, group.names);
-  if (other !== undefined) refuse(`several nodes have volume ${args.name}: name one`);
+  if (other !== undefined) refuse(`several nodes have volume ${name}: name one`);
   if (home !== undefined) return home;
   const candidates = readyNodes(ctx).filter(({ description }) => description?.backsUp);
   // Without names: data on the target is not an obstacle, because it is kept.
   const reports = await reportsOf(ctx, candidates, [], 0);
   const node = new MoveTargets(view, "", reports).take(group, size, candidates);
-  return typeof node === "string" ? refuse(`no node can take volume ${args.name}: ${node}`) : node;
+  return typeof node === "string" ? refuse(`no node can take volume ${name}: ${node}`) : node;
 }
 
-function checkTarget(view: StateView, node: Node, report: VolumeReport, size: DiskAmount): void {
+export function checkTarget(
+  view: StateView,
+  node: Node,
+  report: VolumeReport,
+  size: DiskAmount,
+): void {
   const host = nodeHostname(view, node.id);
   if (!node.description?.backsUp) refuse(runsOlder(`node ${host}`));
   report.volumes.forEach(checkCopyable);
@@ -120,7 +129,8 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
   const chosen = await chooseAll(ctx, args);
   const names = chosen.map(({ name }) => name);
   const size = { bytes: chosen.reduce((sum, { bytes }) => sum + bytes, 0), files: 0 };
-  const node = await targetOf(ctx, args, size);
+  const node =
+    args.to === "" ? await nodeToRestoreOn(ctx, args.name, size) : findNode(view, args.to);
   return withVolumesLocked(ctx, names, async () => {
     const report = await reportOf(ctx, node, names);
     checkTarget(view, node, report, size);

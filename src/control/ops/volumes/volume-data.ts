@@ -3,6 +3,7 @@ import { askNode } from "../../../model/node/ask.ts";
 import { QUESTIONS } from "../../../model/node/questions.ts";
 import type { JobReport, MeasuredVolume } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import type { Change } from "../../../model/state/change.ts";
 import type { Node, Task } from "../../../model/state/rows.ts";
 import type { Standby } from "../../../model/state/standby-rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
@@ -95,6 +96,18 @@ export function checkSwitch(
   );
 }
 
+/** The move's row, and the end of the tasks that a node which is down may still run. */
+export function switchChanges(
+  { view, nowMs }: OperationContext,
+  node: Node,
+  row: MoveFields,
+): readonly Change[] {
+  const ends = silentTasks(view, row.names, node).map(task =>
+    givenUp(task, "its volume got another node while this one was down", nowMs),
+  );
+  return [...fenceStandbys(view, row.names), ...ends, { op: "create", table: "moves", row }];
+}
+
 /** Starts a move without a source node: the tasks stop, and start again on the node. */
 export async function startSwitch(
   ctx: OperationContext,
@@ -102,18 +115,14 @@ export async function startSwitch(
   fields: Pick<MoveFields, "id" | "kind" | "names"> & Partial<MoveFields>,
   askGuard: () => readonly Permit[] = () => [],
 ): Promise<MoveOffer & { readonly id: string }> {
-  const { view, nowMs } = ctx;
+  const { view } = ctx;
   const rest = { fromId: "", toId: node.id, bytes: 0, copiedBytes: 0, message: "" };
   const row: MoveFields = { ...rest, phase: "stopping", ...fields };
-  const ends = silentTasks(view, row.names, node).map(task =>
-    givenUp(task, "its volume got another node while this one was down", nowMs),
-  );
   // Each round of a standby writes its row, and so does a failover.
   await againIfStale(() => {
     const moving = whyMoving(view, row.names);
     if (moving !== "") refuse(moving);
-    const start = { op: "create", table: "moves", row } as const;
-    return ctx.submit(fenced(askGuard(), [...fenceStandbys(view, row.names), ...ends, start]));
+    return ctx.submit(fenced(askGuard(), switchChanges(ctx, node, row)));
   });
   for (const text of splitWarnings(view, row.names, node)) ctx.warn(text);
   return { ...offerOf(view, row), id: row.id };

@@ -6,13 +6,14 @@ import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import type { MoveFields } from "../../../model/state/volume-rows.ts";
+import type { MoveFields, VolumeMove } from "../../../model/state/volume-rows.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
 import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { isRoutine, lastCopyMs, MOVE_KINDS, moveOf } from "../../../model/volumes/moves.ts";
+import { failParts, isPastReturn, partsOf } from "../../../model/volumes/project-restores.ts";
 import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
 import { usersOf, type VolumeGroup } from "../../../model/volumes/users.ts";
-import { patchMove } from "../../../orchestrator/core/move-planner.ts";
+import { lossOf, patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import {
   MoveTargets,
@@ -213,6 +214,18 @@ function listMoves({ view }: OperationContext): readonly MoveView[] {
   });
 }
 
+/** The restore of a project waits for a node that is lost half-way, until a user gives up. */
+function cancellation(
+  { view, by }: OperationContext,
+  parts: readonly VolumeMove[],
+): readonly Change[] {
+  const isStuck = parts.some(
+    move => move.step === "filled" && (move.message !== "" || lossOf(view, move) !== ""),
+  );
+  if (isPastReturn(parts) && !isStuck) refuse("the restore is about to end");
+  return failParts(view, parts, `canceled by ${by}`);
+}
+
 /** Until its order to install, a move has changed no volume. */
 async function cancelMove(
   ctx: OperationContext,
@@ -221,6 +234,7 @@ async function cancelMove(
   // The move writes its progress into the same row.
   await againIfStale(async () => {
     const move = moveOf(ctx.view, name);
+    if (move?.project) return ctx.submit(cancellation(ctx, partsOf(ctx.view, move.project.id)));
     if (!move || !MOVE_KINDS[move.kind].cancelableIn.includes(move.phase))
       throw rpcError("not_found", `volume ${name} is not being moved`);
     if (move.asideNames !== undefined) refuse(`the move of volume ${name} is about to end`);

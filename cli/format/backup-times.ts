@@ -1,6 +1,9 @@
 import { MS_PER_MINUTE, MS_PER_S } from "../../src/base/units.ts";
+import type { BackupView } from "../../src/model/answers/bucket-views.ts";
+import { formatBytes } from "../../src/model/service/resources.ts";
 import { parseDurationMs } from "../../src/model/text/durations.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { humanDuration } from "./human.ts";
 
 /** The times of backups, on the user's clock. */
 
@@ -8,6 +11,21 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 export function dateText(atMs: number): string {
   const offsetMs = new Date(atMs).getTimezoneOffset() * MS_PER_MINUTE;
   return new Date(atMs - offsetMs).toISOString().slice(0, 19).replace("T", " ");
+}
+
+export function agoText(atMs: number, nowMs: number): string {
+  return `${humanDuration(Math.max(0, nowMs - atMs))} ago`;
+}
+
+export function whenText(atMs: number, nowMs: number): string {
+  return `${dateText(atMs)} (${agoText(atMs, nowMs).toLowerCase()})`;
+}
+
+export const pauseText = (ms: number): string => `${(ms / MS_PER_S).toFixed(2)} s`;
+
+export function backedUpText({ last }: Pick<BackupView, "last">): string {
+  const pause = last?.pauseMs ? `, with a pause of ${pauseText(last.pauseMs)}` : "";
+  return `backed up ${formatBytes(last?.bytes ?? 0)}${pause}`;
 }
 
 const TIME = /^(?:(\d{4}-\d\d-\d\d)[ T]?)?(?:(\d\d?):(\d\d)(?::(\d\d))?(Z|[+-]\d\d:\d\d)?)?$/;

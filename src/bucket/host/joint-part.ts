@@ -1,0 +1,89 @@
+import { newDeferred } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
+import { waitAtMost } from "../../base/deadline.ts";
+import {
+  type Cue,
+  HOLD_MS,
+  type JointReport,
+  type JointStage,
+  type PauseCue,
+  type Snapshot,
+} from "../../model/node/backup-work.ts";
+
+/** A question about a part is answered after this time. */
+const REPORT_AFTER_MS = 1_000;
+/** A leader that has not asked for this long is gone, and the next one gives no cues. */
+const SILENCE_MS = 15_000;
+
+/**
+ * A node's side of a project's backup (docs/design/undo.md). No wait depends on the leader alone: without
+ * its cues, the part becomes a backup of its own volumes.
+ */
+export class JointPart {
+  readonly #clock: Clock;
+  #report: JointReport = { stage: "preparing", atMs: 0, isTogether: false };
+  #changed = newDeferred<void>();
+  #askedAtMs: number;
+  #cue: PauseCue | null = null;
+  /** Null until the cue to resume. */
+  #isTogether: boolean | null = null;
+  #pauses = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#askedAtMs = clock.monoMs();
+  }
+
+  async answer(known: JointStage, cue: Cue | undefined, signal: AbortSignal): Promise<JointReport> {
+    const { stage } = this.#report;
+    this.#askedAtMs = this.#clock.monoMs();
+    if (cue?.kind === "pause" && stage === "ready") this.#cue = cue;
+    if (cue?.kind === "resume" && stage === "paused") this.#isTogether ??= cue.isTogether;
+    if (cue !== undefined) this.#tell();
+    await this.#until(() => this.#report.stage !== known, REPORT_AFTER_MS, signal);
+    return this.#report;
+  }
+
+  /** All that can be done without a pause is done. Waits for the other parts, and returns whether to hold. */
+  async ready(signal: AbortSignal): Promise<boolean> {
+    if (this.#report.stage !== "preparing") return false;
+    this.#tell({ stage: "ready" });
+    const leftMs = (): number => this.#askedAtMs + SILENCE_MS - this.#clock.monoMs();
+    while (this.#cue === null && leftMs() > 0)
+      await this.#until(() => this.#cue !== null, leftMs(), signal);
+    return this.#cue?.way === "hold";
+  }
+
+  /** The containers are paused, and stay so until this returns. Only the first pause can be a common one. */
+  async hold(limitMs: number, signal: AbortSignal): Promise<void> {
+    this.#pauses += 1;
+    if (this.#pauses > 1 || this.#cue?.way !== "hold") return;
+    this.#tell({ stage: "paused" });
+    try {
+      await this.#until(() => this.#isTogether !== null, Math.min(HOLD_MS, limitMs / 2), signal);
+    } finally {
+      this.#isTogether ??= false;
+    }
+  }
+
+  /** Returns the tags of the snapshots. `isStill`: nothing could write during the copy. */
+  copied(atMs: number, isStill: boolean): Pick<Snapshot, "moment" | "release" | "isTogether"> {
+    const wasHeld = this.#isTogether === true && this.#pauses === 1;
+    const isTogether = isStill && (wasHeld || this.#cue?.way === "only");
+    this.#tell({ stage: "copied", atMs, isTogether });
+    if (this.#cue === null) return {};
+    return { moment: this.#cue.moment, release: this.#cue.release, isTogether };
+  }
+
+  #tell(news: Partial<JointReport> = {}): void {
+    this.#report = { ...this.#report, ...news };
+    this.#changed.resolve();
+    this.#changed = newDeferred();
+  }
+
+  async #until(isSo: () => boolean, limitMs: number, signal: AbortSignal): Promise<void> {
+    const untilMs = this.#clock.monoMs() + limitMs;
+    while (!isSo() && this.#clock.monoMs() < untilMs)
+      await waitAtMost(this.#clock, untilMs - this.#clock.monoMs(), this.#changed.promise, signal);
+  }
+}

@@ -1,0 +1,110 @@
+import { newDeferred } from "../base/async.ts";
+import type { Clock } from "../base/clock.ts";
+import { waitAtMost } from "../base/deadline.ts";
+import { MS_PER_MINUTE } from "../base/units.ts";
+import {
+  type Cue,
+  HOLD_MS,
+  type JointReport,
+  type JointStage,
+  type PauseCue,
+} from "../model/node/backup-work.ts";
+import type { ProjectWork } from "./core/projects.ts";
+
+/** Parts that are ready wait this long for the others. Their containers run meanwhile. */
+const READY_MS = 2 * MS_PER_MINUTE;
+/** A node that waits is asked this often, so that it knows that its leader is there. */
+const ASK_EVERY_MS = 5_000;
+
+/** Opens when all parts have arrived, when one has left, or some time after the first has arrived. */
+class Barrier {
+  readonly #clock: Clock;
+  readonly #patienceMs: number;
+  readonly #opened = newDeferred<void>();
+  #missing: number;
+  #untilMs: number | null = null;
+  #isWhole: boolean | null = null;
+
+  constructor(parts: number, patienceMs: number, clock: Clock) {
+    this.#missing = parts;
+    this.#patienceMs = patienceMs;
+    this.#clock = clock;
+  }
+
+  /** Returns whether all have arrived in time. */
+  async pass(meanwhile: () => Promise<unknown>, signal: AbortSignal): Promise<boolean> {
+    this.#untilMs ??= this.#clock.monoMs() + this.#patienceMs;
+    this.#missing -= 1;
+    if (this.#missing === 0) this.open(true);
+    while (this.#isWhole === null) {
+      const leftMs = this.#untilMs - this.#clock.monoMs();
+      await waitAtMost(this.#clock, Math.min(leftMs, ASK_EVERY_MS), this.#opened.promise, signal);
+      if (leftMs <= ASK_EVERY_MS) this.open(false);
+      if (this.#isWhole === null) await meanwhile();
+    }
+    return this.#isWhole;
+  }
+
+  open(isWhole: boolean): void {
+    this.#isWhole ??= isWhole;
+    this.#opened.resolve();
+  }
+}
+
+/** Asks the node of a part, as the question `joint-backup` does. */
+type Ask = (stage: JointStage, cue?: Cue) => Promise<JointReport>;
+
+/**
+ * The leader's side of a project's backup (docs/design/undo.md). No part resumes its containers before all
+ * have paused theirs. So there is an instant at which nothing could write, and each copy has its data.
+ */
+export class JointBackup {
+  readonly moment: number;
+  readonly work: ProjectWork;
+  readonly #ready: Barrier;
+  readonly #paused: Barrier;
+
+  constructor(work: ProjectWork, clock: Clock) {
+    this.moment = Math.floor(clock.nowMs());
+    this.work = work;
+    this.#ready = new Barrier(work.parts.length, READY_MS, clock);
+    this.#paused = new Barrier(work.parts.length, HOLD_MS, clock);
+  }
+
+  /** Gives one part its cues, until it has its local copy. */
+  async conduct(ask: Ask, releaseNow: () => number, signal: AbortSignal): Promise<JointReport> {
+    const leave = async (stage: JointStage, cue?: Cue): Promise<JointReport> => {
+      for (;;) {
+        const report = await ask(stage, cue);
+        if (report.stage !== stage) return report;
+      }
+    };
+    let report = await leave("preparing");
+    if (report.stage === "ready") {
+      // With another stage than its own, the node answers at once.
+      const isWhole = await this.#ready.pass(() => ask("preparing"), signal);
+      const way: PauseCue["way"] =
+        this.work.parts.length === 1 ? "only" : isWhole ? "hold" : "apart";
+      report = await leave("ready", {
+        kind: "pause",
+        moment: this.moment,
+        release: releaseNow(),
+        way,
+      });
+    }
+    if (report.stage === "paused") {
+      const isTogether = await this.#paused.pass(async () => undefined, signal);
+      report = await leave("paused", { kind: "resume", isTogether });
+    }
+    // Its daemon may have restarted, so that it begins again.
+    this.leave();
+    while (report.stage !== "copied") report = await leave(report.stage);
+    return report;
+  }
+
+  /** The others do not wait for this part any more. */
+  leave(): void {
+    this.#ready.open(false);
+    this.#paused.open(false);
+  }
+}

@@ -1,0 +1,137 @@
+import { SwarmError } from "../../base/errors.ts";
+import { type Listed, projectBackups } from "../../bucket/core/project-backups.ts";
+import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../bucket/core/projects.ts";
+import type { ListedBackup } from "../../model/answers/bucket-views.ts";
+import type { ListedProjectBackup, ProjectVolume } from "../../model/answers/project-data.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { sameTasks } from "../../model/service/spec-equality.ts";
+import type { DataBefore } from "../../model/state/release-rows.ts";
+import { currentNumber, releasesOf } from "../../model/state/releases.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
+import { homesOf } from "../../model/volumes/homes.ts";
+import type { OperationContext } from "../context.ts";
+import { refusePlainly } from "../core/errors.ts";
+import { isStep, servicesOfStack } from "../core/releases/history.ts";
+import type { Step } from "../core/releases/steps.ts";
+import { backupsOf } from "../ops/bucket/backup-choice.ts";
+import { patchBackups, theBucket } from "../ops/bucket/bucket.ts";
+import { keptVolumesOf } from "./data-places.ts";
+
+/** The backups of a whole project, and the one before a release (docs/design/undo.md). */
+
+interface Named {
+  readonly name: string;
+}
+
+/** Throws unless the project has volumes that can be backed up together. */
+export function theVolumes(view: StateView, stack: string): readonly string[] {
+  theBucket(view);
+  if (servicesOfStack(view, stack).length === 0)
+    throw new SwarmError("not_found", `project ${stack} is not deployed: swarmd compose up`);
+  const names = volumesOfProject(view, stack);
+  if (names.length === 0)
+    refusePlainly(
+      `project ${stack} has no volume of its own that is backed up: see swarmd bucket status`,
+    );
+  if (names.length > PROJECT_VOLUMES_MAX) {
+    refusePlainly(
+      `project ${stack} has ${names.length} volumes, and at most ${PROJECT_VOLUMES_MAX} are backed up ` +
+        "together: use swarmd volume backup and swarmd volume restore",
+    );
+  }
+  return names;
+}
+
+export async function requestProjectBackup(
+  ctx: OperationContext,
+  { name }: Named,
+): Promise<readonly string[]> {
+  const names = theVolumes(ctx.view, name);
+  if (theBucket(ctx.view).isPaused)
+    refusePlainly("this cluster writes nothing to the bucket before swarmd bucket resume");
+  await ctx.submit(patchBackups(ctx, names, { isProjectRequested: true }));
+  return names;
+}
+
+export function projectVolumes(view: StateView, stack: string): readonly ProjectVolume[] {
+  return volumesOfProject(view, stack).map(name => {
+    const {
+      isProjectRequested,
+      run,
+      last = null,
+      copy = null,
+      failure,
+    } = backupOf(view, name) ?? {};
+    const state = isProjectRequested ? "waiting" : run ? "running" : "ended";
+    return { name, state, last, copy, failure: state === "ended" ? (failure?.message ?? "") : "" };
+  });
+}
+
+/** By the name of the volume. */
+export async function historiesOf(
+  ctx: OperationContext,
+  names: readonly string[],
+): Promise<ReadonlyMap<string, readonly ListedBackup[]>> {
+  return new Map(
+    await Promise.all(names.map(async name => [name, await backupsOf(ctx, name)] as const)),
+  );
+}
+
+export async function listProjectBackups(
+  ctx: OperationContext,
+  { name: stack }: Named,
+): Promise<readonly ListedProjectBackup[]> {
+  const backups = projectBackups(await historiesOf(ctx, theVolumes(ctx.view, stack)));
+  const releases = releasesOf(ctx.view, stack);
+  const isIn = ({ volumes }: Listed, saved: DataBefore["volumes"] = []): boolean =>
+    saved.some(
+      one =>
+        "atMs" in one && volumes.some(({ name, atMs }) => name === one.name && atMs === one.atMs),
+    );
+  return backups.map(backup => {
+    const { volumes, ...facts } = backup;
+    const precedes =
+      releases.find(({ dataBefore }) => isIn(backup, dataBefore?.volumes))?.number ?? 0;
+    return { ...facts, precedes, bytes: volumes.reduce((sum, { bytes }) => sum + bytes, 0) };
+  });
+}
+
+/** Whether a backup should precede the steps: they run a job, or give data another image. */
+export function needsBackup(view: StateView, stack: string, steps: readonly Step[]): boolean {
+  const mayChangeData = ({ before, after }: Step): boolean => {
+    if (after === undefined) return false;
+    const { isJob, schedule, image } = readService(after);
+    if (isJob) return schedule === null;
+    if (before !== undefined && isStep(view, before)) return !sameTasks(before.spec, after);
+    const hasData = keptVolumesOf(after).some(name => homesOf(view, name).length > 0);
+    return hasData && image !== readService(before?.spec).image;
+  };
+  if (bucketOf(view)?.isPaused !== false || !steps.some(mayChangeData)) return false;
+  return volumesOfProject(view, stack).length > 0;
+}
+
+/** The backup of that moment, for a new release. Throws `backup-outdated` unless it is just before that. */
+export function dataBeforeRelease(
+  view: StateView,
+  stack: string,
+  moment: number,
+): Omit<DataBefore, "release"> {
+  const release = currentNumber(view, stack);
+  const copies = projectVolumes(view, stack).map(({ name, copy, failure }) => {
+    if (copy?.moment === moment && copy.release === release && failure === "")
+      return { name, ...copy };
+    throw new SwarmError(
+      "failed_precondition",
+      `project ${stack} has changed since its backup: try again`,
+      {
+        refusal: "backup-outdated",
+      },
+    );
+  });
+  return {
+    atMs: Math.min(...copies.map(({ atMs }) => atMs)),
+    isOneMoment: copies.every(({ isTogether }) => isTogether),
+    volumes: copies.map(({ name, atMs }) => ({ name, atMs })),
+  };
+}

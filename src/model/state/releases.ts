@@ -1,0 +1,24 @@
+import type { Release } from "./release-rows.ts";
+import type { StateView } from "./view.ts";
+
+/** The oldest first. */
+export function releasesOf(view: StateView, stack: string): readonly Release[] {
+  const found: Release[] = [];
+  for (const release of view.table("releases").after(`${stack}/`)) {
+    if (!release.id.startsWith(`${stack}/`)) break;
+    if (release.stack === stack) found.push(release);
+  }
+  return found;
+}
+
+/** The release whose specs the cluster has last given to the stack. */
+export function currentOf(releases: readonly Release[]): Release | undefined {
+  const last = releases.at(-1);
+  if (last?.state !== "rolled back") return last;
+  return releases.find(({ number }) => number === last.returnsTo);
+}
+
+/** The number of the stack's current release. 0 if it has none. */
+export function currentNumber(view: StateView, stack: string): number {
+  return currentOf(releasesOf(view, stack))?.number ?? 0;
+}

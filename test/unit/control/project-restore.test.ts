@@ -1,0 +1,266 @@
+import t from "tap";
+import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
+import { pinnedBackups } from "../../../src/bucket/core/projects.ts";
+import { restoreProblems } from "../../../src/control/core/problems/releases.ts";
+import { RESTORE_PLANNERS } from "../../../src/control/core/releases/restore-planners.ts";
+import { restoresOf } from "../../../src/control/core/releases/restore-progress.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
+import type { Change } from "../../../src/model/state/change.ts";
+import { currentNumber, releasesOf } from "../../../src/model/state/releases.ts";
+import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
+import { homesOf } from "../../../src/model/volumes/homes.ts";
+import { isUnderWay } from "../../../src/model/volumes/moves.ts";
+import { type MoveStep, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
+import { mayDestroy } from "../../../src/volumes/core/guard.ts";
+import { refused } from "../../support/control-calls.ts";
+import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
+
+/** The leader's decisions in the undo of a project. The test does the work of the nodes. */
+
+const VOLUMES = ["shop_db", "shop_files"];
+const CI = { name: "ci", rights: [{ role: "deploy", project: "shop" }] } as const;
+
+const version = (n: number | string): Record<string, ServiceForm> => ({
+  db: { image: "db:1", volume: "shop_db" },
+  migrate: { image: `migrate:${n === "bad" ? 9 : n}`, isJob: true, after: "db" },
+  web: { image: `web:${n}`, volume: "shop_files", after: "migrate:completed" },
+  api: { image: `api:${n}`, after: "db" },
+});
+
+class Shop extends ProjectCluster {
+  static async deployed(): Promise<Shop> {
+    const shop = new Shop();
+    const row = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
+    shop.store.put({ op: "create", table: "bucket", row });
+    await shop.up(version(1));
+    for (const { nodeId, name } of shop.pass(20).store.view.table("volumes").unordered()) {
+      shop.volumes.set(nodeId, new Map(shop.volumes.get(nodeId)).set(name, 1));
+      shop.store.put({ op: "create", table: "backups", row: newBackup(name, 0) });
+    }
+    return shop;
+  }
+
+  get parts(): readonly VolumeMove[] {
+    return [...this.store.view.table("moves").all()].filter(isUnderWay);
+  }
+
+  get progress(): unknown {
+    return restoresOf(this.store.view, "shop").at(-1);
+  }
+
+  /** Returns the moment. */
+  backUp(): number {
+    const [atMs, release] = [this.clock.nowMs(), currentNumber(this.store.view, "shop")];
+    const copy = { atMs, moment: atMs, release, isTogether: true };
+    for (const id of VOLUMES) {
+      this.store.put({ op: "patch", table: "backups", id, fields: { copy } });
+      const facts = { id, bytes: 1, generation: 0, isLive: false, isForeign: false, writer: 1 };
+      this.snapshots.set(id, [{ ...facts, ...copy }, ...(this.snapshots.get(id) ?? [])]);
+    }
+    return atMs;
+  }
+
+  async release(n: number | string, backup = this.backUp()): Promise<void> {
+    const Services = Object.entries(version(n)).map(([name, form]) => projectSpec(name, form));
+    const options = { isPlan: false, takesOver: false, backup };
+    await this.call("stack.deploy", {
+      name: "shop",
+      id: this.newId(),
+      request: { Services },
+      ...options,
+    });
+    this.pass(40);
+  }
+
+  undo(more: { to?: number | null; name?: string; lastRelease?: number } = {}) {
+    const options = {
+      to: 0,
+      atMs: null,
+      lastRelease: 0,
+      force: true,
+      interruptsJobs: false,
+      isPlan: false,
+    };
+    return this.call("stack.restore", { name: "shop", id: this.newId(), ...options, ...more });
+  }
+
+  report(move: VolumeMove | undefined, fields: MoveStep): void {
+    if (move !== undefined) this.store.put(patchMove(move, fields));
+  }
+
+  fill(): this {
+    for (const move of this.parts) this.report(move, { step: "filled" });
+    return this.pass(5);
+  }
+
+  install(moves = this.parts): this {
+    for (const move of moves) {
+      const asideNames = move.names.map(name => `${name}.${move.id}`);
+      for (const name of asideNames) this.volumes.get(move.toId)?.set(name, 1);
+      this.report(move, { asideNames, step: "installed" });
+    }
+    return this;
+  }
+}
+
+const V1 = ["api api:1", "db db:1", "web web:1"];
+const V2 = ["api api:2", "db db:1", "web web:2"];
+
+t.test("a backup precedes a job and a new image on data, and nothing else", async t => {
+  const shop = await Shop.deployed();
+  const needs = async (more: Record<string, ServiceForm>) =>
+    (await shop.up({ ...version(1), ...more }, { isPlan: true })).needsBackup;
+  t.equal(await needs({ api: { image: "api:2" } }), false);
+  t.equal(await needs({ db: { image: "db:1", volume: "shop_db", labels: { a: "b" } } }), false);
+  t.equal(await needs({ db: { image: "db:2", volume: "shop_db" } }), true);
+  t.equal(await needs({ migrate: { image: "migrate:2", isJob: true } }), true);
+  const outdated = shop.backUp();
+  await shop.pass(1).release(2);
+  t.match(await refused(shop.release(3, outdated)), /has changed since its backup/);
+  t.equal(pinnedBackups(shop.store.view, "shop_db").length, 1);
+});
+
+t.test(
+  "nothing runs from before the first volume changes until all have, and the code",
+  async t => {
+    const shop = await Shop.deployed();
+    await shop.release(2);
+    t.match(await shop.undo(), { returnsTo: 1, isOneMoment: true });
+    t.equal(shop.parts.length, 2);
+    t.same(shop.pass(5).runs(), V2, "the services run during the download");
+    t.match(await refused(shop.up(version(3))), /is being restored/);
+    t.match(await refused(shop.rollBack()), /is being restored/);
+    t.same(shop.fill().runs(), []);
+    shop.started.length = 0;
+    shop.install(shop.parts.slice(0, 1)).changeLeader();
+    t.same(shop.pass(5).runs(), []);
+    shop.install(shop.parts.slice(1)).pass(20);
+    t.same([shop.started[0], shop.started.toSorted()], ["db:1", ["api:1", "db:1", "web:1"]]);
+    t.match(shop.progress, { state: "done", release: 3, isUndoable: true });
+    t.match((await shop.history()).at(-1), /^3 rollback, deployed/);
+
+    t.match(await shop.undo(), { returnsTo: 2 }, "the undo is undone");
+    t.match(shop.parts, [{ backups: [{ copyOf: /^shop_\w+\./ }] }]);
+    const [{ toId: node = "", backups: [{ copyOf: name = "" } = {}] = [] } = {}] = shop.parts;
+    t.match(
+      mayDestroy(shop.store.view, { action: "remove", nodeId: node, name }),
+      /is being moved/,
+    );
+    t.same(shop.fill().install().pass(20).runs(), V2);
+  },
+);
+
+t.test("a plan may be cut after the release, and after each service", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  shop.fill().install();
+  const { store, clock } = shop;
+  const ids = { newId: () => shop.newId() };
+  const nextChanges = () =>
+    RESTORE_PLANNERS.flatMap(
+      one => one.plan(store.view, "shop", { nowMs: clock.nowMs(), ids }).changes,
+    );
+  while (shop.parts.length > 0) {
+    const changes = nextChanges();
+    const isLast = (change: Change): boolean =>
+      change.op !== "taskStatus" && ["serviceSpecs", "releases"].includes(change.table);
+    const length = changes.findIndex(isLast) + 1 || changes.length;
+    store.put(...changes.slice(0, length));
+    const wanted = store.view
+      .table("services")
+      .unordered()
+      .map(({ spec }) => readService(spec));
+    t.same(
+      wanted.filter(({ replicas, isJob }) => !isJob && replicas > 0),
+      [],
+    );
+  }
+  t.same(shop.pass(20).runs(), V1);
+  t.equal(releasesOf(store.view, "shop").length, 3);
+});
+
+t.test("a migration whose work was undone runs again with the next release", async t => {
+  const shop = await Shop.deployed();
+  await shop.release("bad");
+  t.match((await shop.history()).at(-1), /^2 compose up, rolled back/);
+  await shop.undo();
+  shop.started.length = 0;
+  shop.fill().install().pass(20);
+  t.same(shop.started.toSorted(), ["api:1", "db:1", "web:1"], "no job runs in the undo");
+  await shop.release(9);
+  t.ok(shop.started.includes("migrate:9"));
+});
+
+t.test(
+  "a host that is lost before any order fails the restore, and all goes on as it was",
+  async t => {
+    const shop = await Shop.deployed();
+    await shop.release(2);
+    await shop.undo();
+    const nodeId = shop.fill().parts[0]?.toId ?? "";
+    shop.setNode(nodeId, "down", "active");
+    t.match(shop.pass(5).progress, { state: "failed", text: /is down/ });
+    shop.setNode(nodeId, "ready", "active");
+    t.same(shop.pass(20).runs(), V2);
+  },
+);
+
+t.test("after an order it waits for the host, and a user who gives up starts nothing", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  const [first, second] = shop.fill().parts;
+  const cancel = () => shop.call("move.cancel", { name: second?.names[0] ?? "" });
+  shop.install(first && [first]);
+  t.match(await refused(cancel()), /about to end/);
+  shop.setNode(second?.toId ?? "", "down", "active");
+  t.same(shop.pass(60).runs(), []);
+  t.match(restoreProblems(shop.store.view), [
+    { level: "urgent", detail: /is down.*volume cancel/ },
+  ]);
+  await cancel();
+  shop.setNode(second?.toId ?? "", "ready", "active");
+  shop.clock.advance(7_200_000);
+  t.same(shop.pass(10).runs(), []);
+  t.match(restoreProblems(shop.store.view), [
+    { command: "swarmd compose -p shop rollback --data 1" },
+  ]);
+  await shop.undo({ to: 1 });
+  t.same(shop.fill().install().pass(20).runs(), V1);
+  t.match(shop.progress, { state: "done", isUndoable: false }, "what it has replaced was torn");
+  t.same(restoreProblems(shop.store.view), []);
+});
+
+t.test("restore keeps the code, and a later rollback passes it by", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  t.match(await shop.undo({ to: null }), {
+    returnsTo: 0,
+    notes: [/stay at release 2, but this backup is from release 1.*rollback --data 1/],
+  });
+  t.same(shop.fill().install().pass(20).runs(), V2);
+  t.match(await shop.rollBack(), { returnsTo: 1 });
+});
+
+t.test("refusals change nothing", async t => {
+  const shop = await Shop.deployed();
+  t.match(await refused(shop.undo()), /was not saved before release 1/);
+  t.match(await refused(shop.undo({ to: null })), /has no backup yet/);
+  await shop.release(2);
+  t.match(await refused(shop.undo({ lastRelease: 1 })), /has got release 2 meanwhile/);
+  const run = { id: "r", nodeId: homesOf(shop.store.view, "shop_db")[0]?.nodeId ?? "", atMs: 1 };
+  shop.store.put({ op: "patch", table: "backups", id: "shop_db", fields: { run } });
+  t.match(await refused(shop.undo()), /still being uploaded/);
+  shop.store.put({ op: "patch", table: "backups", id: "shop_db", fields: { run: null } });
+  const uploaded = shop.snapshots.get("shop_db") ?? [];
+  shop.snapshots.set("shop_db", []);
+  t.match(await refused(shop.undo()), /shop_db before release 2 is not in the bucket/);
+  shop.snapshots.set("shop_db", uploaded);
+  shop.person = { ...CI, rights: [{ role: "deploy", project: "blog" }] };
+  t.match(await refused(shop.undo()), /^40[34]/);
+  t.same(shop.parts, []);
+  shop.person = CI;
+  t.match(await shop.undo(), { returnsTo: 1 });
+});
