@@ -142,5 +142,5 @@ function lackOfData(releases: readonly Release[], stack: string, to: number): st
     "only the services: swarmd compose rollback",
     "only the data: swarmd compose restore --at TIME",
   ];
-  return `the data of ${stack} was not saved ${what}. You can return to${ways.map(way => `\n  ${way}`).join("")}`;
+  return [`the data of ${stack} was not saved ${what}. You can return to`, ...ways].join("\n  ");
 }
