@@ -10,9 +10,14 @@ export function bytes(value: number): string {
 
 /** At most one digit after the point. */
 export function rounded(value: number): string {
-  return value.toLocaleString("en", { maximumFractionDigits: 1 });
+  return grouped(Math.round(value * 10) / 10);
 }
 
 export function plural(count: number, noun: string): string {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+  return `${grouped(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** With commas between thousands. The first call of `toLocaleString` would load 9 MB of ICU. */
+function grouped(value: number): string {
+  return String(value).replace(/\d+/, whole => whole.replace(/\B(?=(\d{3})+$)/g, ","));
 }
