@@ -20,7 +20,8 @@ the time is a warm-up. The second has a job every 5 s, and the last one has a re
 It prints what has grown on each host, and what that makes in a year.
 
   --minutes N  length of the run (120)
-  --heaps      write a heap snapshot of each daemon after each third, to find what has grown
+  --heaps      write a heap snapshot of each daemon after each third, to find what has grown.
+               That adds to their resident memory
   --this-node  use the running Node.js instead of the one in swarmd's packages
   --lab DIR    directory of the lab it makes and removes (${LAB_DIR}). DIR.records keeps the
                samples and the snapshots

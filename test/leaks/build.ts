@@ -13,13 +13,12 @@ const SHORT_LISTS: readonly Edit[] = [
 ];
 
 /** V8 must not add or drop code while the memory is measured. */
-const STEADY_HEAP = [
+export const STEADY_CODE = [
   "--always-sparkplug",
   "--no-opt",
   "--no-maglev",
   "--no-flush-bytecode",
   "--no-lazy-feedback-allocation",
-  "--single-threaded-gc",
 ];
 
 export async function withShortLists(edits: readonly Edit[] = []): Promise<Plugin> {
@@ -52,7 +51,8 @@ export async function findLeaks(
       format: "esm",
       plugins: [await withShortLists(edits)],
     });
-    return await runNode([...STEADY_HEAP, join(outdir, "program.js"), ...args], options);
+    const flags = [...STEADY_CODE, "--single-threaded-gc"];
+    return await runNode([...flags, join(outdir, "program.js"), ...args], options);
   } finally {
     await rm(outdir, { recursive: true });
   }

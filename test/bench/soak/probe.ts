@@ -5,7 +5,7 @@ import { PROGRAM } from "../../../scripts/bundle.ts";
 import { KIB } from "../../../src/base/units.ts";
 import type { LabHost } from "../../lab/lab.ts";
 import { run } from "../../lab/run.ts";
-import { withShortLists } from "../../leaks/build.ts";
+import { type Edit, STEADY_CODE, withShortLists } from "../../leaks/build.ts";
 import { ROOT } from "../../sim/bundle.ts";
 import { eventually } from "../../support/eventually.ts";
 import { kilobytes } from "../cluster/memory.ts";
@@ -23,17 +23,21 @@ export interface Reading {
 
 const BYTES_PER_MB = 1e6;
 
-/**
- * On SIGUSR2, the daemon answers the request in the folder of its socket. Compiled code is left out of the
- * heap, and V8 must not drop any: it would come and go by megabytes.
- */
+/** A node remembers its finished jobs on volumes for an hour. That would look like a leak for as long. */
+const SHORT_MEMORY: Edit = [
+  "src/volumes/host/jobs.ts",
+  /FORGOTTEN_AFTER_MS = [\d_]+/,
+  "FORGOTTEN_AFTER_MS = 120_000",
+];
+
+/** On SIGUSR2, the daemon answers the request in the folder of its socket. Machine code does not count. */
 const PROBED = `import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import v8 from "node:v8";
 import { runInNewContext } from "node:vm";
 if (process.argv[2] === "daemon") {
   const file = dirname(process.argv[process.argv.indexOf("--socket") + 1]) + "/probe";
-  v8.setFlagsFromString("--no-flush-bytecode");
+  v8.setFlagsFromString("${STEADY_CODE.join(" ")}");
   v8.setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
   process.on("SIGUSR2", () => {
@@ -53,7 +57,7 @@ await import((process.argv[1] = import.meta.dirname + "/dist/swarmd.js"));
 export async function buildProbed(dir: string): Promise<string> {
   await rm(dir, { recursive: true, force: true });
   await mkdir(dir);
-  const plugins = [...(PROGRAM.plugins ?? []), await withShortLists()];
+  const plugins = [...(PROGRAM.plugins ?? []), await withShortLists([SHORT_MEMORY])];
   await build({ ...PROGRAM, plugins, absWorkingDir: ROOT, outdir: join(dir, "dist") });
   await cp(join(ROOT, "package.json"), join(dir, "package.json"));
   await symlink(join(ROOT, "node_modules"), join(dir, "node_modules"));

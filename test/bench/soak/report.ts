@@ -1,4 +1,5 @@
 import { formatTable } from "../../../cli/format/table.ts";
+import { quantile } from "../cluster/samples.ts";
 import type { Reading } from "./probe.ts";
 
 export const PHASES = ["warm-up", "jobs", "releases"] as const;
@@ -22,6 +23,8 @@ interface Trend {
   readonly from: number;
   readonly to: number;
   readonly perYear: number;
+  /** A smaller growth in a year cannot be told from the scatter of the samples. */
+  readonly noise: number;
 }
 
 /**
@@ -38,7 +41,11 @@ export function trendOf(
   const count = (second[0]?.counts[cause] ?? 0) - (first[0]?.counts[cause] ?? 0);
   if (count <= 0) throw new Error(`the first half of the phase "${cause}" has had no ${cause}`);
   const [from, to] = [Math.min(...first.map(read)), Math.min(...second.map(read))];
-  return { from, to, perYear: ((to - from) / count) * PER_YEAR[cause] };
+  // Differences between neighbours, because the distance from the floor would include the growth.
+  const values = own.map(read);
+  const steps = values.slice(1).map((value, i) => Math.abs(value - (values[i] ?? value)));
+  const inYear = (change: number): number => (change / count) * PER_YEAR[cause];
+  return { from, to, perYear: inYear(to - from), noise: inYear(quantile(steps, 0.5)) };
 }
 
 export function report(samples: readonly Sample[]): string {
@@ -51,9 +58,9 @@ export function report(samples: readonly Sample[]): string {
         if (kind === "disk" && isSmall) return [];
         const text = (value: number, digits: number): string =>
           kind === "handles" ? value.toFixed(0) : `${(value / 1e6).toFixed(digits)} MB`;
-        const cells = trends.flatMap(({ from, to, perYear }) => [
+        const cells = trends.flatMap(({ from, to, perYear, noise }) => [
           `${text(from, 2)} to ${text(to, 2)}`,
-          text(perYear, 0),
+          `${text(perYear, 0)} ± ${text(noise, 0)}`,
         ]);
         return [[host, name, ...cells]];
       }),
