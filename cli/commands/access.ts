@@ -50,9 +50,12 @@ async function add(context: CliContext, name: string, flags: AddFlags): Promise<
     context.streams.stdout.write(file, error => (error ? reject(error) : resolve()));
   });
   const until = new Date(grant.expiresAtMs).toISOString().slice(0, 10);
+  const first = `docker context import ${contextName} FILE`;
+  // `import` refuses a name that exists, and `rm` switches to the machine's own Engine.
+  const replace = `docker context rm -f ${contextName} && ${first} && docker context use ${contextName}`;
   context.warn(
     `${name} has access until ${until}: ${rights}. Anyone with the file has this access: send it ` +
-      `securely.\nOn the other machine: docker context import ${contextName} FILE`,
+      `securely.\nOn the other machine: ${first}\nTo replace an earlier key there: ${replace}`,
   );
 }
 
