@@ -39,7 +39,10 @@ async function restore(
   args: readonly string[],
   toMs: number,
 ): Promise<Command> {
-  const command = await swarmd(user, ["volume", "restore", "--yes", ...args], homes(stores, null));
+  const command = await swarmd(user, ["volume", "restore", "--yes", ...args], {
+    ...homes(stores, null),
+    schema: null,
+  });
   if (!mayHaveChanged(command)) return command;
   const named = namedTimes(user.world, command.output);
   const span = {

@@ -25,7 +25,7 @@ import type {
   Runaway,
 } from "./core/history.ts";
 import { FOREIGN_RECORD, hasAction } from "./core/history.ts";
-import { type Round, roundText, type Step } from "./core/plan.ts";
+import { isUndo, type Round, roundText, type Step } from "./core/plan.ts";
 import { DATA_ACTIONS, restoreLost } from "./data-actions.ts";
 import { noteFailover } from "./failovers.ts";
 import { inject } from "./faults.ts";
@@ -36,6 +36,7 @@ import { deploy, RELEASE_ACTIONS } from "./release-actions.ts";
 import { runAway } from "./runaway.ts";
 import { readSite, Visitors } from "./site.ts";
 import { audit } from "./standby-audit.ts";
+import { playUndo } from "./undo-actions.ts";
 import { insist, NEVER, PATIENCE_MS, swarmd, type User } from "./user.ts";
 import { BUCKET_FOLDER, type World } from "./world.ts";
 
@@ -158,7 +159,8 @@ export class Life {
       round.steps.every(({ action }) => action === "replace-host");
     const steps = round.steps.slice(0, isSingle ? 1 : undefined).map(async step => {
       await pause(step.afterMs, NEVER);
-      await ACTIONS[step.action](this.#userOf(step));
+      const [{ action }, user] = [step, this.#userOf(step)];
+      await (isUndo(action) ? playUndo(user, action) : ACTIONS[action](user));
     });
     const [faulty] = await Promise.all([
       round.fault && inject(world, round.fault, nodes),
@@ -261,7 +263,8 @@ export class Life {
       if (command.startsWith("swarmd volume export "))
         await swarmd(owner, ["volume", "rm", ...(command.match(/\w+\/\S+/g) ?? [])]);
     }
-    if (problems.some(({ kind }) => kind === "release" || kind === "update")) await deploy(owner);
+    if (problems.some(({ kind }) => kind === "release" || kind === "update"))
+      await deploy(owner, "good", {}, ["--remove-orphans", "--no-backup"]);
     if (problems.some(({ kind }) => kind === "backup")) await swarmd(owner, ["bucket", "backup"]);
     if (problems.some(({ detail }) => detail.includes("swarmd bucket check")))
       await swarmd(owner, ["bucket", "check"]);

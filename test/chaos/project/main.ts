@@ -10,7 +10,7 @@ import { parseChaosArgs } from "../args.ts";
 import { formatViolations } from "../core/report.ts";
 import { Checkout } from "./checkout.ts";
 import { meetingsOf, meetingsTable } from "./core/meetings.ts";
-import { FAULTS, roundsOf, STANDBY_FAULTS } from "./core/plan.ts";
+import { FAULTS, roundsOf, STANDBY_FAULTS, withUndo } from "./core/plan.ts";
 import { violationsOf } from "./core/rules.ts";
 import { Life } from "./life.ts";
 import { DISK_MB, World } from "./world.ts";
@@ -26,6 +26,8 @@ const faults = standby ? [...FAULTS, ...STANDBY_FAULTS] : FAULTS;
 const ADDR = clientAddr(DEFAULT_NETWORK);
 /** A runaway write follows the first of so many rounds. */
 const RUNAWAY_ROUNDS = 5;
+/** The first of so many rounds has an undo. */
+const UNDO_ROUNDS = 3;
 const originMs = Date.now();
 
 function say(text: string): void {
@@ -60,7 +62,11 @@ async function live(life: Life): Promise<void> {
   );
   await life.begin(ADDR);
   const untilMs = Date.now() + minutes * 60_000;
-  for (const round of roundsOf(seed, faults)) {
+  for (const round of withUndo(
+    seed,
+    roundsOf(seed, faults),
+    number => number % UNDO_ROUNDS === 1,
+  )) {
     const isOver = rounds.length > 0 ? round.number > Math.max(...rounds) : Date.now() > untilMs;
     if (isOver || !life.isWorking) break;
     if (rounds.length > 0 && !rounds.includes(round.number)) continue;

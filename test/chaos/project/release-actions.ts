@@ -1,5 +1,6 @@
 import { DATABASES, type Edits, MOUNTS } from "./checkout.ts";
 import type { Command } from "./core/history.ts";
+import type { Action } from "./core/plan.ts";
 import { ABSENT } from "./observe.ts";
 import { insist, swarmd, type User } from "./user.ts";
 
@@ -11,6 +12,9 @@ const ANY_RELEASE = {
   mount: null,
   replicas: null,
 };
+
+/** The rounds of CI have these actions. Each backup is restored at the end, which takes long. */
+const WITHOUT_BACKUP: readonly Action[] = ["deploy-broken", "change-secret", "rename"];
 
 /** Deploys a new version of this kind. The user takes back edits that have failed. */
 export async function deploy(
@@ -24,8 +28,9 @@ export async function deploy(
   const version = `${kind}-${chance.rng.uint32()}`;
   await checkout.edit({ ...edits, version });
   const waiting = chance.pick([[], ["-d", "--wait"]]);
-  const effect = { ...checkout.edits, served: version, replicas: null };
-  const command = await swarmd(user, ["compose", "up", ...waiting, ...flags], effect);
+  const backup = WITHOUT_BACKUP.includes(user.action) ? ["--no-backup"] : [];
+  const effect = { ...checkout.edits, served: version, replicas: null, schema: null };
+  const command = await swarmd(user, ["compose", "up", ...waiting, ...backup, ...flags], effect);
   if (command.code !== 0) await checkout.edit(earlier);
   return command;
 }

@@ -1,6 +1,7 @@
 import { mayHaveChanged } from "../../chaos/project/core/check-commands.ts";
 import { type Command, STORES, type Store } from "../../chaos/project/core/history.ts";
 import type { Action } from "../../chaos/project/core/plan.ts";
+import { UNDOING, type Undoer } from "../../chaos/project/core/undo-actions.ts";
 import { listedTimes } from "./backups.ts";
 import { trueTime } from "./faults.ts";
 import { ABSENT, factsOf } from "./observe.ts";
@@ -93,6 +94,28 @@ async function replaceHost(user: User): Promise<void> {
   await scene.replace(machine);
 }
 
+/** A restore asks the user to make sure that a silent host is off. */
+async function healed({ scene }: User): Promise<void> {
+  const on = scene.machines.filter(({ isOn }) => isOn);
+  const isCutOff = (): boolean => on.some(a => on.some(b => a.isOn && b.isOn && !a.reaches(b)));
+  while (isCutOff()) await scene.sleep(1_000);
+}
+
+function undoerOf(user: User): Undoer {
+  const { scene } = user;
+  return {
+    compose: (words, effect) => user.compose(words, effect),
+    deploy: () => deploy(user),
+    versions: async () => {
+      const { version } = factsOf(scene);
+      return version === undefined ? {} : { version };
+    },
+    healed: () => healed(user),
+    trueTime: atMs => trueTime(scene, atMs),
+    restores: scene.restores,
+  };
+}
+
 /** A drill needs a second cluster, which only the lab has. */
 export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => Promise<unknown>>> =
   {
@@ -152,14 +175,14 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
       return user.run(`volume backup ${volumeOf(store)}`, { backup: "new" }, { ask });
     },
     restore: async user => {
-      // The command asks the user to make sure that a silent host is off.
-      const on = user.scene.machines.filter(({ isOn }) => isOn);
-      const isCutOff = (): boolean => on.some(a => on.some(b => a.isOn && b.isOn && !a.reaches(b)));
-      while (isCutOff()) await user.scene.sleep(1_000);
+      await healed(user);
       const stores = user.chance.pick(GROUPS);
       const atMs = user.chance.pick((await listedTimes(user.scene, stores[0])).slice(0, 2));
       const time = `${new Date(atMs).toISOString().slice(0, 19)}Z`;
       await restore(user, stores, `${stores.map(volumeOf).join()} --at ${time}`, atMs);
     },
     "replace-host": replaceHost,
+    undo: user => UNDOING.undo(undoerOf(user)),
+    "undo-twice": user => UNDOING["undo-twice"](undoerOf(user)),
+    "restore-project": user => UNDOING["restore-project"](undoerOf(user)),
   };

@@ -191,3 +191,14 @@ t.test("promise: a failover that status names works, with the home's files", asy
   t.same(broken({ audits: [{ ...audit, hasImage: false }] }), ["promise"]);
   t.same(broken({ audits: [{ ...audit, copy: "b" }] }), ["promise"]);
 });
+
+t.test("an undo leaves all stores at the one instant that it has named", async t => {
+  const visits = [1, 2, 3, 4, 30].map(n => visit(n, { target: n % 2 ? "postgres" : "uploads" }));
+  const stores = ["postgres", "uploads"] as const;
+  const restores = [{ stores, toMs: 2_000, startMs: 40_000, endMs: 41_000, isOneMoment: true }];
+  const after = (postgres: number[], uploads: number[]) =>
+    broken({ visits, restores, readings: [{ atMs: 50_000, contents: { postgres, uploads } }] });
+  t.same([after([1], [2]), after([1, 3], [2])], [[], []]);
+  t.same(after([1, 3], []), ["undo"], "a row lacks its file");
+  t.same(after([1, 3], [2, 4, 30]), ["undo"], "a store has not gone back");
+});

@@ -58,6 +58,35 @@ export function checkBackups(history: ProjectHistory): readonly Finding[] {
   });
 }
 
+/** The named time is rounded down, and the hosts pause one after the other. */
+const MOMENT_SLACK_MS = 10_000;
+
+/** After the restore of a project, all stores are as they were at one instant, which is the named one. */
+export function checkUndo(history: ProjectHistory): readonly Finding[] {
+  return history.restores.flatMap(undo => {
+    const reading = history.readings.find(({ atMs }) => atMs >= undo.endMs);
+    if (undo.isOneMoment !== true || reading === undefined) return [];
+    const others = history.restores.filter(other => other !== undo);
+    const since = { startMs: undo.toMs, endMs: reading.atMs };
+    if (others.some(other => overlap(other, since))) return [];
+    const { atMs, contents } = reading;
+    const kept = STORES.flatMap(store => {
+      const present = new Set(contents[store]);
+      return acknowledged(history, store).filter(
+        one => one.endMs < undo.startMs && present.has(one.record),
+      );
+    });
+    const late = kept.filter(({ startMs }) => startMs > undo.toMs + MOMENT_SLACK_MS);
+    if (late.length > 0) {
+      const records = listed(late.map(({ target, record }) => `${record} of ${target}`));
+      return { atMs, text: `the undo has left the later records ${records}` };
+    }
+    const momentMs = kept.reduce((latestMs, { startMs }) => Math.max(latestMs, startMs), 0);
+    const texts = losses({ ...history, restores: others }, { atMs: momentMs, contents });
+    return texts.map(text => ({ atMs, text: `the undo is not one moment: ${text}` }));
+  });
+}
+
 function overlapping<T extends Span>(spans: readonly T[]): readonly (readonly [T, T])[] {
   return spans.flatMap((a, i) =>
     spans.slice(i + 1).flatMap(b => (overlap(a, b) ? [[a, b] as const] : [])),

@@ -96,6 +96,8 @@ export interface Restore extends Span {
   readonly stores: readonly Store[];
   /** The time that it named. */
   readonly toMs: number;
+  /** Of a whole project: the command has succeeded, and has called its data one moment. */
+  readonly isOneMoment?: boolean;
 }
 
 /** The stores as they were read through the site, from `atMs` on. */

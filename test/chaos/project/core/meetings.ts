@@ -1,5 +1,5 @@
 import { overlap, type PlayedRound } from "./history.ts";
-import { ACTIONS, type Action, FAULTS, type FaultKind } from "./plan.ts";
+import { ACTIONS, type Action, FAULTS, type FaultKind, UNDO_ACTIONS } from "./plan.ts";
 
 export interface Meeting {
   readonly action: Action;
@@ -23,8 +23,9 @@ export function meetingsTable(
   kinds: readonly FaultKind[] = FAULTS,
 ): string {
   const columns = ["none", ...kinds];
-  const width = Math.max(...ACTIONS.map(({ length }) => length));
-  const rows = ACTIONS.map(action => {
+  const actions = [...ACTIONS, ...UNDO_ACTIONS];
+  const width = Math.max(...actions.map(({ length }) => length));
+  const rows = actions.map(action => {
     const own = meetings.filter(one => one.action === action);
     const cells = columns.map(name =>
       String(own.filter(({ fault }) => fault === name).length || ".").padStart(name.length),

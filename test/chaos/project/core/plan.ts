@@ -21,7 +21,14 @@ export const ACTIONS = [
   "replace-host",
   "drill",
 ] as const;
-export type Action = (typeof ACTIONS)[number];
+/** They take the first step of some rounds, so that the other rounds of a seed stay as they are. */
+export const UNDO_ACTIONS = ["undo", "undo-twice", "restore-project"] as const;
+export type UndoAction = (typeof UNDO_ACTIONS)[number];
+export type Action = (typeof ACTIONS)[number] | UndoAction;
+
+export function isUndo(action: Action): action is UndoAction {
+  return UNDO_ACTIONS.some(one => one === action);
+}
 
 export const FAULTS = [
   "kill-command",
@@ -89,6 +96,24 @@ export function* roundsOf(
     const [first, second] = chance.is(0.5) ? ([0, 1] as const) : ([1, 0] as const);
     const steps = [step(first, 0), ...(chance.is(0.5) ? [step(second, soon())] : [])];
     yield { number, steps, fault: chance.is(0.65) ? fault() : null };
+  }
+}
+
+/** Gives the first step of the chosen rounds to the undo. Nobody gives up a host while that may need it. */
+export function* withUndo(
+  seed: number,
+  rounds: Generator<Round, never>,
+  isChosen: (number: number) => boolean,
+): Generator<Round, never> {
+  const actions = deck(new Chance(new SeededRng(seed)), UNDO_ACTIONS);
+  for (;;) {
+    const round = rounds.next().value;
+    const [first, ...others] = round.steps;
+    if (first === undefined || !isChosen(round.number)) yield round;
+    else {
+      const rest = others.filter(({ action }) => action !== "replace-host");
+      yield { ...round, steps: [{ ...first, action: actions.next().value }, ...rest] };
+    }
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Violation } from "../../core/history.ts";
 import { checkExitCodes, checkReleases } from "./check-commands.ts";
-import { checkBackups, checkData, checkOneWriter } from "./check-data.ts";
+import { checkBackups, checkData, checkOneWriter, checkUndo } from "./check-data.ts";
 import { checkPromise } from "./check-promise.ts";
 import { checkSpace } from "./check-space.ts";
 import { checkRest, checkTruth } from "./check-truth.ts";
@@ -10,6 +10,7 @@ const RULES = {
   data: checkData,
   "one writer": checkOneWriter,
   backups: checkBackups,
+  undo: checkUndo,
   "exit codes": checkExitCodes,
   truth: checkTruth,
   releases: checkReleases,

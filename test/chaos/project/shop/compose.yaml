@@ -47,7 +47,8 @@ services:
       - -c
       - |
         case @version@ in slow*) sleep 15 ;; *) sleep 2 ;; esac
-        until psql -c 'CREATE TABLE IF NOT EXISTS records (n int PRIMARY KEY)'; do sleep 1; done
+        until psql -c "CREATE TABLE IF NOT EXISTS records (n int PRIMARY KEY);
+          COMMENT ON TABLE records IS '@version@'"; do sleep 1; done
     environment: *client
     depends_on: ["@database@"]
 
