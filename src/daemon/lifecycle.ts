@@ -316,7 +316,7 @@ export class Lifecycle implements NodeLifecycle {
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }
-      const exit = await this.#checkedPoolExit(signal);
+      const exit = await this.#checkedPoolExit(force, signal);
       try {
         await withDeadline(this.#deps.clock, "leaving the cluster", LEAVE_WAIT_MS, signal, limit =>
           running.node.endTasks(limit),
@@ -333,7 +333,7 @@ export class Lifecycle implements NodeLifecycle {
   }
 
   async finishLeaving(signal: AbortSignal): Promise<boolean> {
-    const exit = await this.#checkedPoolExit(signal);
+    const exit = await this.#checkedPoolExit(true, signal);
     if (exit === null) return false;
     await this.#change("leave", () => {
       this.#mustBeOut();
@@ -342,15 +342,15 @@ export class Lifecycle implements NodeLifecycle {
     return true;
   }
 
-  #checkedPoolExit(signal: AbortSignal): Promise<PoolExit | null> {
+  #checkedPoolExit(force: boolean, signal: AbortSignal): Promise<PoolExit | null> {
     const deps = { ...this.#deps, ...this.#localEngine(), ids: new RngIdSource(this.#deps.rng) };
-    return PoolExit.prepare(join(this.#runDir, "volumes"), deps, signal);
+    return PoolExit.prepare({ runDir: join(this.#runDir, "volumes"), force }, deps, signal);
   }
 
   /** Without the key, the certificate cannot be read, so the cluster is unknown. */
   async #leaveLocked(force: boolean, signal: AbortSignal): Promise<void> {
     if (!force) throw new SwarmError("unavailable", LOCKED_LEAVE);
-    const exit = await this.#checkedPoolExit(signal);
+    const exit = await this.#checkedPoolExit(force, signal);
     const node = this.#identity.lockedName;
     const { engineSocket } = this.#config;
     if (node !== null) await removeLeftContainers(node, engineSocket, signal, this.#deps);

@@ -9,6 +9,7 @@ import { errorMessage } from "../../src/base/errors.ts";
 import { PoolExit } from "../../src/standby/host/pool-exit.ts";
 import { PoolMeter } from "../../src/standby/host/pool-meter.ts";
 import { Snapshots } from "../../src/standby/host/snapshots.ts";
+import { CLUSTER_LABEL } from "../../src/worker/core/container-config.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { NEVER, PoolDisk, sh } from "../support/pool-disk.ts";
@@ -131,10 +132,15 @@ t.test("a host that leaves takes its volumes out, and keeps others' copies", { s
   t.same([await roundsOf("db", disk, other)(), await roundsOf("theirs", other, disk)()], ["", ""]);
   await disk.reboot();
 
-  const check = (): Promise<PoolExit | null> => PoolExit.prepare(disk.dir, disk.deps, NEVER);
+  const check = (force = false) => PoolExit.prepare({ runDir: disk.dir, force }, disk.deps, NEVER);
   disk.engine.start("by-hand", ["db"]);
   await t.rejects(check(), /data of db must be copied .* container by-hand uses db/);
   disk.engine.stop("by-hand");
+  disk.engine.start("db.1", ["db"]);
+  disk.engine.labels.set("db.1", { [CLUSTER_LABEL]: "c1" });
+  await t.rejects(check(), /fail over without its last writes.* swarmd volume move db/);
+  t.ok(await check(true));
+  disk.engine.stop("db.1");
   sh(
     `fallocate -l ${Math.floor(disk.freeMb) - 1}M "$1/other"; fallocate -l 150M ${dir}/more`,
     disk.top,

@@ -10,6 +10,7 @@ export class FolderEngine {
   readonly volumes = new Map<string, EngineVolume>();
   /** The volumes of running containers, by their names. */
   readonly containers = new Map<string, readonly string[]>();
+  readonly labels = new Map<string, Record<string, string>>();
   readonly paused = new Set<string>();
   /** Called before each question about containers or events. It may throw. */
   onCall: (call: string) => void = () => undefined;
@@ -99,7 +100,12 @@ export class FolderEngine {
         [...this.containers]
           .filter(([, volumes]) => filters?.volume.some(name => volumes.includes(name)) ?? true)
           .map(([Id, volumes]) => {
-            return { Id, Names: [`/${Id}`], Labels: {}, Mounts: volumes.map(Name => ({ Name })) };
+            return {
+              Id,
+              Names: [`/${Id}`],
+              Labels: this.labels.get(Id) ?? {},
+              Mounts: volumes.map(Name => ({ Name })),
+            };
           }),
       getContainer: (name: string) => ({
         inspect: async () => {

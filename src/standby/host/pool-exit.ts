@@ -35,14 +35,14 @@ export class PoolExit {
    * still be working.
    */
   static async prepare(
-    runDir: string,
+    { runDir, force }: { readonly runDir: string; readonly force: boolean },
     deps: Omit<PoolingDeps, "pool">,
     signal: AbortSignal,
   ): Promise<PoolExit | null> {
     const exit = new PoolExit(runDir, deps);
     const volumes = await exit.#volumesToTake(signal);
     if (volumes.length === 0) return null;
-    await exit.#check(volumes, signal);
+    await exit.#check(volumes, force, signal);
     return exit;
   }
 
@@ -61,14 +61,20 @@ export class PoolExit {
     }
   }
 
-  async #check(volumes: readonly PooledVolume[], signal: AbortSignal): Promise<void> {
+  async #check(
+    volumes: readonly PooledVolume[],
+    force: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { engine, pool } = this.#deps;
     const paths = await pool.mountOnly(signal);
     if (paths === null) return;
     for (const { name, labels, volumes: used } of await runningContainers(engine, signal)) {
       const volume = volumes.find(one => used.includes(one.name));
-      if (volume !== undefined && labels[CLUSTER_LABEL] === undefined)
+      if (volume === undefined) continue;
+      if (labels[CLUSTER_LABEL] === undefined)
         throw refusal(volumes, `container ${name} uses ${volume.name}: stop it first`);
+      if (!force) throw wouldFailOver(volume.name);
     }
     let bytes = 0;
     for (const { place } of volumes) bytes += await bytesOf(dataPathOf(place), signal);
@@ -117,6 +123,13 @@ async function snapshotsOf(subvolume: string, signal: AbortSignal): Promise<read
   return [...list.matchAll(/^\s+(rounds-\w+\/\w+)$/gm)].map(([, path = ""]) =>
     join(subvolume, "..", path),
   );
+}
+
+function wouldFailOver(name: string): SwarmError {
+  const text =
+    `a service writes to volume ${name} on this node, and would fail over without its last writes. ` +
+    `First run on a manager: swarmd volume move ${name}. To leave anyway, use --force`;
+  return new SwarmError("failed_precondition", text);
 }
 
 function refusal(volumes: readonly PooledVolume[], why: string): SwarmError {
