@@ -32,10 +32,16 @@ export function factsOf(scene: Scene): Facts {
         facts[`home of ${store}`] = hostnameOf(node);
     }
   }
-  const page = serverOf(scene, scene.chance.pick(scene.sound), "page");
+  const from = scene.chance.pick(scene.sound);
+  const page = serverOf(scene, from, "page");
+  // No command waits for a host that is down. It serves what it had, until it has found the leader again.
+  const isDown = view
+    .table("nodes")
+    .unordered()
+    .some(node => hostnameOf(node) === from.name && node.status.state === "down");
   // Two versions serve while an update is paused.
   const isPaused = view.serviceByName("shop_web")?.updateStatus?.state.endsWith("paused");
-  if (page !== undefined && !isPaused) facts["served"] = page.version;
+  if (page !== undefined && !isPaused && !isDown) facts["served"] = page.version;
   for (const { SecretID = "", SecretName = "" } of service("web")?.secrets ?? []) {
     facts[SecretName.includes("token") ? "token" : "password"] = atob(
       view.table("secrets").get(SecretID)?.spec.Data ?? "",
