@@ -59,10 +59,14 @@ export function hasMovedDuringRun(view: StateView, { id, run }: Backup): boolean
   return homesOf(view, id).some(({ nodeId }) => nodeId !== run.nodeId);
 }
 
-/** Whether no move is working on the volume. */
+/** Whether no move is working on the volume, and none has left it half-way. */
 export function isAtRest(view: StateView, name: string): boolean {
   const move = moveOf(view, name);
-  return move === undefined || isWaiting(move);
+  const isTorn = view
+    .table("moves")
+    .unordered()
+    .some(one => one.isTorn && one.names.includes(name));
+  return !isTorn && (move === undefined || isWaiting(move));
 }
 
 /** In the order in which to start them. */

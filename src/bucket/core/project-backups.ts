@@ -20,25 +20,29 @@ export function projectBackups(
       backups.filter(one => !one.isForeign).map(one => ({ ...one, name })),
     )
     .sort((a, b) => a.atMs - b.atMs);
-  const joint = groupBy(
-    all.filter(one => one.moment !== undefined),
-    one => one.moment,
-  );
+  const joint = [
+    ...groupBy(
+      all.filter(one => one.moment !== undefined),
+      one => one.moment,
+    ).values(),
+  ].map(volumes => [...volumes]);
   const loose: Chosen[][] = [];
   for (const volumes of groupBy(
     all.filter(one => one.moment === undefined),
     one => one.atMs,
   ).values()) {
-    const open = loose.at(-1) ?? [];
-    const isNear = (volumes[0]?.atMs ?? 0) - (open[0]?.atMs ?? -NEAR_MS) < NEAR_MS;
-    const isNew = volumes.every(({ name }) => open.every(one => one.name !== name));
-    if (open.length > 0 && isNear && isNew) open.push(...volumes);
-    else loose.push(volumes);
+    const fits = (open: readonly Chosen[]): boolean =>
+      Math.abs((volumes[0]?.atMs ?? 0) - (open[0]?.atMs ?? 0)) < NEAR_MS &&
+      volumes.every(({ name }) => open.every(one => one.name !== name));
+    // During an upgrade, the other nodes' parts of the same backup have a moment.
+    const open = joint.find(fits) ?? loose.slice(-1).find(fits);
+    if (open === undefined) loose.push(volumes);
+    else open.push(...volumes);
   }
   const firstOf = new Map(all.toReversed().map(({ name, atMs }) => [name, atMs]));
   const existingAt = (atMs: number): readonly string[] =>
     [...firstOf].flatMap(([name, sinceMs]) => (sinceMs <= atMs ? name : []));
-  return [...joint.values(), ...loose]
+  return [...joint, ...loose]
     .map(volumes => backupOf(volumes, existingAt(volumes[0]?.atMs ?? 0)))
     .sort((a, b) => b.atMs - a.atMs);
 }

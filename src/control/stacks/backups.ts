@@ -10,6 +10,7 @@ import { currentNumber, releasesOf } from "../../model/state/releases.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
+import { whyTorn } from "../../model/volumes/project-restores.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
 import { isStep, servicesOfStack } from "../core/releases/history.ts";
@@ -50,6 +51,8 @@ export async function requestProjectBackup(
   const names = theVolumes(ctx.view, name);
   if (theBucket(ctx.view).isPaused)
     refusePlainly("this cluster writes nothing to the bucket before swarmd bucket resume");
+  const torn = whyTorn(ctx.view, name);
+  if (torn !== "") refusePlainly(torn);
   await ctx.submit(patchBackups(ctx, names, { isProjectRequested: true }));
   return names;
 }

@@ -48,7 +48,7 @@ import { probeRequirements } from "../ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
-import { checkedChanges, checkNotRestoring, withLocks } from "./apply-steps.ts";
+import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
 import { dataBeforeRelease, needsBackup } from "./backups.ts";
 import { backupNotes, locateKeptVolumes } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
@@ -181,7 +181,7 @@ interface PlannedRelease {
 
 async function planRelease(ctx: OperationContext, deployment: Deployment): Promise<PlannedRelease> {
   const { stack, ids, isRun, live, backup } = deployment;
-  checkNotRestoring(live.view, stack);
+  checkDataIsWhole(live.view, stack);
   checkWriters(ctx.view, deployment);
   const { steps, services } = await stepsOf(ctx, deployment);
   // Deploying the old version again acknowledges a rollback, which is a problem until then.

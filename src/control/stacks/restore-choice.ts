@@ -10,6 +10,7 @@ import type {
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
+import { tornRestoreOf } from "../../model/volumes/project-restores.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
 import { isWhole } from "../ops/bucket/backup-choice.ts";
@@ -81,7 +82,11 @@ export async function chooseByRelease(
 ): Promise<Choice> {
   theBucket(ctx.view);
   const releases = releasesOf(ctx.view, stack);
-  const undone = to === 0 ? releases.at(-1) : releases.find(one => one.dataBefore?.release === to);
+  const endsOfTarget = releases.filter(one => one.dataBefore?.release === to);
+  // An undo that has failed half-way is repeated with the same data.
+  const tornMs = tornRestoreOf(ctx.view, stack)?.atMs;
+  const named = endsOfTarget.find(one => one.dataBefore?.atMs === tornMs) ?? endsOfTarget[0];
+  const undone = to === 0 ? releases.at(-1) : named;
   const data = undone?.dataBefore;
   const target = releases.find(({ number }) => number === data?.release);
   if (undone === undefined || data === undefined || target === undefined)

@@ -200,12 +200,13 @@ async function partsFor(
 async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]): Promise<Part> {
   const { view } = ctx;
   const host = nodeHostname(view, node.id);
+  // COMPAT(0.4): such a node discards its stages when it restarts, or while they wait for other nodes.
+  if (!node.description?.joinsBackups) refusePlainly(runsOlder(`node ${host}`));
   const all = own.flatMap(volumesOf);
   const report = await reportOf(ctx, node, all, all.length > own.length ? MEASURE_WAIT_MS : 0);
   const foundOf = (name: string) => report.volumes.find(one => one.name === name);
   const sources = own.map(source => {
     if (!("keptAs" in source)) return source;
-    if (!node.description?.joinsBackups) refusePlainly(runsOlder(`node ${host}`));
     const aside = foundOf(source.keptAs);
     if (source.keptAs !== "" && aside?.isEmpty !== false)
       refusePlainly(

@@ -11,7 +11,7 @@ import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
-import { checkedChanges, checkNotRestoring, withLocks } from "./apply-steps.ts";
+import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
 import { provenanceFields } from "./provenance.ts";
 
 export interface RollbackArgs extends Pick<Provenance, "user"> {
@@ -72,7 +72,7 @@ export async function rollBackStack(
   const target = targetOf(ctx, args);
   const returnsTo = target.number;
   const attempt = async (): Promise<RollbackOutcome> => {
-    checkNotRestoring(view, stack);
+    checkDataIsWhole(view, stack);
     const steps = stepsBackTo(view, target, nowMs);
     for (const { before, after } of steps) {
       if (isLimited(person)) checkReturn({ view, nowMs, person }, before?.spec, after);

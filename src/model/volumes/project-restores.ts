@@ -1,6 +1,6 @@
 import { type Change, patchOf } from "../state/change.ts";
 import type { StateView } from "../state/view.ts";
-import type { VolumeMove } from "../state/volume-rows.ts";
+import type { ProjectRestore, VolumeMove } from "../state/volume-rows.ts";
 import { isUnderWay } from "./moves.ts";
 
 /** The restore of a project has a move for each node. They end together (docs/design/undo.md). */
@@ -34,6 +34,29 @@ export function stopsServices(view: StateView, stack: string): boolean {
 /** The services that restores have stopped, and have not started after their failure. */
 export function leftStopped(view: StateView, stack: string): readonly string[] {
   return restoreMovesOf(view, stack).flatMap(move => (move.isTorn && move.stopped) || []);
+}
+
+/** The restore that has left the stack's volumes half replaced, if there is one. */
+export function tornRestoreOf(view: StateView, stack: string): ProjectRestore | undefined {
+  return restoreMovesOf(view, stack).findLast(({ isTorn }) => isTorn)?.project;
+}
+
+/** The command that repeats a restore with the same data. */
+export function commandToRepeat({ stack, returnsTo, atMs }: ProjectRestore): string {
+  // biome-ignore lint/style/noRestrictedGlobals: this formats a stored time, and reads no clock.
+  const at = `${new Date(atMs).toISOString().slice(0, -".000Z".length)}Z`;
+  const words = returnsTo ? `rollback --data ${returnsTo}` : `restore --at ${at}`;
+  return `swarmd compose -p ${stack} ${words}`;
+}
+
+/** The refusal of what would run code on half replaced volumes, or back them up. Else empty. */
+export function whyTorn(view: StateView, stack: string): string {
+  const torn = tornRestoreOf(view, stack);
+  if (torn === undefined) return "";
+  return (
+    `a restore of ${stack} has failed half-way, so its volumes may not fit each other. ` +
+    `Finish it: ${commandToRepeat(torn)}. Or accept the data as it is: swarmd compose -p ${stack} start`
+  );
 }
 
 /** From the first order to install on, the volumes may not fit each other until all have their data. */

@@ -170,3 +170,17 @@ t.test("retention keeps a release's backup, and the last one moment of a day", a
     [21],
   );
 });
+
+t.test("the part of a node of release 0.4 belongs to the backup of the others", async t => {
+  const hours = [2, 1].map(hour => hour * MS_PER_HOUR);
+  const backups = projectBackups(
+    new Map([
+      ["db", hours.map(atMs => ({ ...snapshot(atMs), moment: atMs, isTogether: true }))],
+      ["files", hours.map(atMs => snapshot(atMs + 4_000))],
+    ]),
+  );
+  t.same(
+    backups.map(({ atMs, lacks, isOneMoment }) => [atMs, lacks, isOneMoment]),
+    hours.map(atMs => [atMs, [], false]),
+  );
+});

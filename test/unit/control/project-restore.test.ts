@@ -1,4 +1,5 @@
 import t from "tap";
+import { isAtRest } from "../../../src/bucket/core/agenda.ts";
 import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { pinnedBackups } from "../../../src/bucket/core/projects.ts";
 import { restoreProblems } from "../../../src/control/core/problems/releases.ts";
@@ -8,9 +9,10 @@ import { readService } from "../../../src/model/service/read-service.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { currentNumber, releasesOf } from "../../../src/model/state/releases.ts";
-import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
+import type { ProjectRestore, VolumeMove } from "../../../src/model/state/volume-rows.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
+import { commandToRepeat } from "../../../src/model/volumes/project-restores.ts";
 import { type MoveStep, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
 import { mayDestroy } from "../../../src/volumes/core/guard.ts";
 import { refused } from "../../support/control-calls.ts";
@@ -61,7 +63,7 @@ class Shop extends ProjectCluster {
     return atMs;
   }
 
-  async release(n: number | string, backup = this.backUp()): Promise<void> {
+  async release(n: number | string, backup = this.backUp(), seconds = 40): Promise<void> {
     const Services = Object.entries(version(n)).map(([name, form]) => projectSpec(name, form));
     const options = { isPlan: false, takesOver: false, backup };
     await this.call("stack.deploy", {
@@ -70,7 +72,7 @@ class Shop extends ProjectCluster {
       request: { Services },
       ...options,
     });
-    this.pass(40);
+    this.pass(seconds);
   }
 
   undo(more: { to?: number | null; name?: string; lastRelease?: number } = {}) {
@@ -227,6 +229,9 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   t.match(restoreProblems(shop.store.view), [
     { command: "swarmd compose -p shop rollback --data 1" },
   ]);
+  t.match(await refused(shop.up(version(2))), /failed half-way.*rollback --data 1/);
+  t.match(await refused(shop.rollBack()), /failed half-way/);
+  t.notOk(isAtRest(shop.store.view, "shop_db"), "such data gets no backup");
   await shop.undo({ to: 1 });
   t.same(shop.fill().install().pass(20).runs(), V1);
   t.match(shop.progress, { state: "done", isUndoable: false }, "what it has replaced was torn");
@@ -263,4 +268,33 @@ t.test("refusals change nothing", async t => {
   t.same(shop.parts, []);
   shop.person = CI;
   t.match(await shop.undo(), { returnsTo: 1 });
+});
+
+t.test("the advice after a failure half-way names the same data", async t => {
+  const shop = await Shop.deployed();
+  await shop.release("bad");
+  await shop.release(2);
+  const { atMs } = await shop.undo();
+  const [first, second] = shop.fill().parts;
+  shop.install(first && [first]).setNode(second?.toId ?? "", "down", "active");
+  await shop.pass(60).call("move.cancel", { name: second?.names[0] ?? "" });
+  shop.setNode(second?.toId ?? "", "ready", "active");
+  t.match(await shop.pass(10).undo({ to: 1 }), { atMs }, "not the data from before release 2");
+  const restore = { ...first?.project, stack: "shop", returnsTo: undefined, atMs: 1_500 };
+  t.equal(
+    commandToRepeat(restore as unknown as ProjectRestore),
+    "swarmd compose -p shop restore --at 1970-01-01T00:00:01Z",
+  );
+});
+
+t.test("a release that fails does not return to one that was undone", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  shop.fill().install().pass(20);
+  const id = releasesOf(shop.store.view, "shop").at(-1)?.id ?? "";
+  await shop.release("bad", shop.backUp(), 0);
+  shop.store.put({ op: "patch", table: "releases", id, fields: { state: "failed" } });
+  shop.pass(40);
+  t.match((await shop.history()).at(-1), /^4 compose up, failed/);
 });

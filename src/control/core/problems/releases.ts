@@ -2,6 +2,7 @@ import { groupBy } from "../../../base/group-by.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
+import { commandToRepeat } from "../../../model/volumes/project-restores.ts";
 import { isWorking } from "../releases/release-planner.ts";
 import { obstacleOf } from "../releases/restore-progress.ts";
 
@@ -38,16 +39,13 @@ export function restoreProblems(view: StateView): readonly Problem[] {
       ? `${torn.message}. Its volumes may not fit each other`
       : obstacleOf(view, parts);
     if (stack === "" || detail === "") return [];
-    const again = torn?.project?.returnsTo
-      ? `rollback --data ${torn.project.returnsTo}`
-      : "restore";
     return {
       key: `restore/${stack}`,
       kind: "data",
       level: "urgent",
       text: `${stack} is stopped, because its restore ${torn ? "has failed half-way" : "cannot continue"}`,
       detail,
-      command: torn ? `swarmd compose -p ${stack} ${again}` : "swarmd volume moves",
+      command: torn?.project ? commandToRepeat(torn.project) : "swarmd volume moves",
       link: `#/stacks/${stack}`,
       owner: stack,
     };

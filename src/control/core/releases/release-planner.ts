@@ -147,7 +147,11 @@ function planFailure(
   { nowMs, ids }: PlanContext,
 ): Plan {
   const [last] = releases.slice(-1);
-  const target = releases.findLast(({ state }) => state === "deployed");
+  // A release from before an undo does not fit the data any more.
+  const isUndo = ({ restored, origin }: Release): boolean =>
+    restored !== undefined && origin === "rollback";
+  const sinceUndo = releases.slice(Math.max(0, releases.findLastIndex(isUndo)));
+  const target = sinceUndo.findLast(({ state }) => state === "deployed");
   if (last === undefined) return EMPTY_PLAN;
   const stays = (reason: string): Plan => ({
     ...EMPTY_PLAN,

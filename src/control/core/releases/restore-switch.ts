@@ -6,6 +6,7 @@ import type { Change } from "../../../model/state/change.ts";
 import type { PlanContext } from "../../../model/state/planner.ts";
 import type { AsideVolume, DataBefore, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { ProjectRestore, VolumeMove } from "../../../model/state/volume-rows.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
@@ -27,7 +28,7 @@ import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { updateServiceChanges } from "../services/service-rows.ts";
 import { appendRelease, isStep, servicesOfStack } from "./history.ts";
-import { runningJobs } from "./running-jobs.ts";
+import { runningJobs, runsOfJob } from "./running-jobs.ts";
 import { changeLines, type Step, stepChanges } from "./steps.ts";
 import { stepsWithData } from "./undo-steps.ts";
 
@@ -90,8 +91,19 @@ function awaitedJob({ view, parts, stack, interruptsJobs }: Restore): string | u
   if (interruptsJobs) return undefined;
   const held = parts.flatMap(move => heldTasks(view, move));
   return (
-    runningJobs(view, stack)[0] ?? held.find(task => task.desiredState === "complete")?.serviceName
+    runningJobs(view, stack)[0] ??
+    runningOneOff(view, stack) ??
+    held.find(task => task.desiredState === "complete")?.serviceName
   );
+}
+
+/** `compose run` has the present code, and reaches the database also without a volume. */
+function runningOneOff(view: StateView, stack: string): string | undefined {
+  return view
+    .table("services")
+    .unordered()
+    .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff !== null)
+    .find(service => runsOfJob(view, service).length > 0)?.spec.Name;
 }
 
 /** A job ends by itself, and a companion with its main service. */
