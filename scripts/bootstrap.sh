@@ -6,9 +6,10 @@
 #   sh scripts/bootstrap.sh                  lab and node; goes on without the lab where it cannot be had,
 #                                            unless CI=true
 #
-#   lab    Debian packages for hosts with Engines of their own; only root can install them
-#   kernel the same, and what the tests with virtual machines need
-#   node   Node.js, and node_modules as package-lock.json says
+#   lab      Debian packages for hosts with Engines of their own; only root can install them
+#   kernel   the same, and what the tests with virtual machines need
+#   visitor  the same as lab, and resolvers and Firefox
+#   node     Node.js, and node_modules as package-lock.json says
 set -eu
 
 NODE_MIN_MAJOR=20
@@ -69,6 +70,9 @@ LIST
     echo chromium-headless-shell chromium-headless-shell
   fi
   if [ "$part" = kernel ]; then printf '%s\n' "qemu-system-x86_64 qemu-system-x86" "qemu-img qemu-utils"; fi
+  if [ "$part" = visitor ]; then
+    printf '%s\n' "unbound unbound" "named bind9" "dig bind9-dnsutils" "firefox-esr firefox-esr"
+  fi
   # For the test of the alert rules, which others leave out: the package has 100 MB.
   if [ "${CI:-}" = true ]; then echo promtool prometheus; fi
 }
@@ -186,6 +190,7 @@ prepare_lab() {
 }
 
 prepare_kernel() { prepare_lab; }
+prepare_visitor() { prepare_lab; }
 
 check_node() {
   wanted="Node.js $NODE_MIN_MAJOR.$NODE_MIN_MINOR or newer with npm"
@@ -227,8 +232,8 @@ if [ $# -eq 0 ]; then
 fi
 for part in "$@"; do
   case $part in
-    lab | kernel | node) ;;
-    *) say "unknown part '$part': lab, kernel or node"; exit 2 ;;
+    lab | kernel | visitor | node) ;;
+    *) say "unknown part '$part': lab, kernel, visitor or node"; exit 2 ;;
   esac
 done
 for part in "$@"; do "prepare_$part"; done

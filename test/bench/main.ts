@@ -137,6 +137,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchSoak(process.argv.slice(3));
     },
   },
+  visitor: {
+    what: "three managers and real browsers: how long visitors cannot write after a power cut",
+    load: async () => {
+      const { benchVisitor } = await import("./visitor.ts");
+      process.exitCode = await benchVisitor(process.argv.slice(3));
+    },
+  },
   snapshot: {
     what: "three members with 200 MB of state: how long a snapshot holds the event loop",
     load: () => import("./snapshot.ts"),

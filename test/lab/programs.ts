@@ -48,6 +48,12 @@ const PROGRAMS = {
     packages: ["etcd-server", "etcd-client"],
     changes: [`CMD ["etcd"]`],
   },
+  gdnsd: {
+    packages: ["gdnsd", "iproute2"],
+    // It stands for Debian's image after the installation, which a host of the lab cannot download.
+    setup: "echo '#!/bin/sh' >usr/bin/apt-get; chmod +x usr/bin/apt-get; mkdir -p var/lib",
+    changes: [],
+  },
   haproxy: { packages: ["haproxy"], changes: [] },
   lego: { packages: ["lego", "libstdc++6"], changes: [] },
   mariadb: { packages: ["mariadb-server-core", "mariadb-client"], changes: [] },

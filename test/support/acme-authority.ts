@@ -45,10 +45,10 @@ export class AcmeAuthority {
     this.issuingRoot = join(this.#dir, "root.pem");
   }
 
-  /** For pebble, all names lead to `edgeAddr`, whatever the hosts' own files say. */
+  /** For pebble, all names lead to `edgeAddr`, whatever the hosts' own files say, unless it has a resolver. */
   static async start(
     place: AuthorityPlace,
-    edgeAddr: string,
+    edgeAddr: string | { readonly resolver: string },
     needsBinding = false,
   ): Promise<AcmeAuthority> {
     const authority = new AcmeAuthority(place, "pebble");
@@ -68,15 +68,18 @@ export class AcmeAuthority {
       flag,
       "",
     ]);
-    authority.#run(
-      "pebble-challtestsrv",
-      "-defaultIPv4",
-      edgeAddr,
-      "-dns01",
-      `:${DNS_PORT}`,
-      ...unused,
-    );
-    authority.#run("pebble", "-config", config, "-dnsserver", `127.0.0.1:${DNS_PORT}`);
+    let resolver = `127.0.0.1:${DNS_PORT}`;
+    if (typeof edgeAddr === "string") {
+      authority.#run(
+        "pebble-challtestsrv",
+        "-defaultIPv4",
+        edgeAddr,
+        "-dns01",
+        `:${DNS_PORT}`,
+        ...unused,
+      );
+    } else resolver = `${edgeAddr.resolver}:53`;
+    authority.#run("pebble", "-config", config, "-dnsserver", resolver);
     await authority.#untilReady();
     await writeFile(authority.issuingRoot, await authority.#get(`https://${PEBBLE_ADMIN}/roots/0`));
     return authority;
