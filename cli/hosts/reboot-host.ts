@@ -20,6 +20,8 @@ import type { RemoteHost } from "./remote-host.ts";
 import { withHost } from "./routes.ts";
 
 const POLL_MS = 1_000;
+/** `examples/dns` needs 7 s for its checks, and resolvers keep its answer for 10 s. */
+const VISITORS_LEAVE_MS = 30_000;
 const AGAIN = "The reboot has stopped. Run the command again to continue";
 
 /** A system container shares the kernel's id with its host, so the start of its first process counts too. */
@@ -109,11 +111,30 @@ async function vacate(
       return waiting.length === 0 ? "" : `${waiting.join(", ")} must run on another node`;
     });
     await become("drain");
+    const drainedAtMs = context.nowMs();
     await untilEmpty(context, node, replicas, timeout, AGAIN);
+    await untilVisitorsLeft(context, node, drainedAtMs);
   } catch (error) {
     await endTurn(context, node, turn, [REBOOT_LABEL]);
     throw error;
   }
+}
+
+/** The reverse proxy of a drained host still serves, but fails the checks of balancers and name servers. */
+export async function untilVisitorsLeft(
+  context: CliContext,
+  node: ApiNode,
+  drainedAtMs: number,
+): Promise<void> {
+  const { isOn, sites, nodes } = await patiently(context, () =>
+    context.client().own("GET /swarmd/v1/edge"),
+  );
+  const isOneOfSeveral =
+    nodes.length > 1 && nodes.some(({ hostname }) => hostname === nameOf(node));
+  if (!isOn || sites.length === 0 || !isOneOfSeveral) return;
+  await waitFor(context, {}, async () =>
+    context.nowMs() >= drainedAtMs + VISITORS_LEAVE_MS ? "" : "new visitors must go to other hosts",
+  );
 }
 
 async function endTurn(

@@ -1,5 +1,7 @@
 import t, { type Test } from "tap";
+import { untilVisitorsLeft } from "../../../cli/hosts/reboot-host.ts";
 import { addCommands } from "../../../cli/program.ts";
+import type { ApiNode } from "../../../cli/types.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const DUE = "swarmd.reboot.due";
@@ -47,4 +49,24 @@ t.test("a command takes no host from an earlier one", async t => {
 
 t.test("the turn of a node that a user has made active is over", async t => {
   t.equal((await reboot(t, "w2", TURN)).first, "w2");
+});
+
+t.test("a host that serves sites beside others reboots 30 s after its drain", async t => {
+  const node = { ID: "n1", Spec: {}, Description: { Hostname: "w1" } } as ApiNode;
+  for (const [hosts, sites, expectedMs] of [
+    [["w1", "w2"], [{}], 30_000],
+    [["w1", "w2"], [], 0],
+    [["w1"], [{}], 0],
+    [["w2", "w3"], [{}], 0],
+  ] as const) {
+    const edge = { isOn: true, sites, nodes: hosts.map(hostname => ({ hostname })) };
+    const { socket } = await fakeDaemon(t, { "GET /swarmd/v1/edge": edge });
+    const { out } = await runProgram(socket, [], (program, context) => {
+      program.action(async () => {
+        await untilVisitorsLeft(context, node, 0);
+        context.out(`${context.nowMs()}`);
+      });
+    });
+    t.equal(Number(out), expectedMs, `${sites.length} sites on ${hosts}`);
+  }
 });

@@ -63,6 +63,7 @@ const rotation = (RootRotationInProgress: boolean): object => ({
 
 /** The answers that do not depend on how far the work is. */
 const ALWAYS = {
+  "GET /swarmd/v1/edge": { isOn: false, sites: [], nodes: [] },
   "GET /info": { Swarm: { NodeID: "m1", ControlAvailable: true, LocalNodeState: "active" } },
   "GET /nodes": [NODE, MANAGER],
   "GET /swarm": { Spec: {} },
