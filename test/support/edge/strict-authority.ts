@@ -4,7 +4,6 @@ import { createServer, type IncomingHttpHeaders, type RequestListener } from "no
 import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import type { Test } from "tap";
 import { signLeaf } from "../../../src/pki/ca.ts";
 import { TestCa, testRng } from "../test-ca.ts";
 import {
@@ -69,6 +68,8 @@ export class StrictAuthority {
   /** The checks fail with this reason, and the order gets this status. step-ca leaves it pending. */
   checkProblem: { readonly detail: string; readonly status: "invalid" | "pending" } | null = null;
   issued = 0;
+  /** The time of the last certificate. */
+  issuedAtMs = 0;
   readonly ca: TestCa;
   #url = "";
   readonly #nonces = new Set<string>();
@@ -79,7 +80,11 @@ export class StrictAuthority {
     this.ca = ca;
   }
 
-  static async start(t: Test, tls?: { key: string; cert: string }): Promise<StrictAuthority> {
+  static async start(
+    t: { teardown(end: () => void): void },
+    tls?: { key: string; cert: string },
+    place = { addr: "127.0.0.1", port: 0 },
+  ): Promise<StrictAuthority> {
     const authority = new StrictAuthority(await TestCa.create());
     const listener: RequestListener = async (request, response) => {
       const { method = "", url = "", headers } = request;
@@ -91,10 +96,10 @@ export class StrictAuthority {
       response.end(typeof body === "string" ? body : JSON.stringify(body));
     };
     const server = tls ? createSecureServer(tls, listener) : createServer(listener);
-    await once(server.listen(0, "127.0.0.1"), "listening");
+    await once(server.listen(place.port, place.addr), "listening");
     t.teardown(() => server.close());
     const { port } = server.address() as AddressInfo;
-    authority.#url = `${tls ? "https" : "http"}://127.0.0.1:${port}`;
+    authority.#url = `${tls ? "https" : "http"}://${place.addr}:${port}`;
     return authority;
   }
 
@@ -246,6 +251,7 @@ export class StrictAuthority {
     demand(key, "the order is not finalized");
     this.issued += 1;
     const notBeforeMs = Date.now();
+    this.issuedAtMs = notBeforeMs;
     const validity = { notBeforeMs, notAfterMs: notBeforeMs + LIFE_MS };
     const request = {
       publicKey: this.otherKey ?? key,
