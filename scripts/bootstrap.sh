@@ -59,6 +59,7 @@ pebble-challtestsrv pebble
 caddy caddy
 lego lego
 tcpdump tcpdump
+faketime faketime
 wirefilter vde-wirefilter
 vde_plug vdeplug
 git git
