@@ -43,8 +43,13 @@ export function tornRestoreOf(view: StateView, stack: string): ProjectRestore | 
 
 /** The command that repeats a restore with the same data. */
 export function commandToRepeat({ stack, returnsTo, atMs }: ProjectRestore): string {
-  // biome-ignore lint/style/noRestrictedGlobals: this formats a stored time, and reads no clock.
-  const at = `${new Date(atMs).toISOString().slice(0, -".000Z".length)}Z`;
+  // Swedish dates are those of ISO 8601.
+  const format = new Intl.DateTimeFormat("sv", {
+    timeZone: "UTC",
+    dateStyle: "short",
+    timeStyle: "medium",
+  });
+  const at = `${format.format(atMs).replace(" ", "T")}Z`;
   const words = returnsTo ? `rollback --data ${returnsTo}` : `restore --at ${at}`;
   return `swarmd compose -p ${stack} ${words}`;
 }

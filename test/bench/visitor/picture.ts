@@ -26,6 +26,7 @@ export function pictureOf(rows: ReadonlyMap<string, readonly Visit[]>, cutMs: nu
   const size = `width="${xOf(UNTIL_S) + 2 * LEFT}" height="${bottom + 16}"`;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" ${size} font-family="sans-serif" font-size="13">`,
+    "<title>The writes of new visitors during a failover</title>",
     `<rect ${size} fill="white"/>`,
     `<path d="M${xOf(0)} 8V${bottom - 12}" stroke="black" stroke-dasharray="3"/>`,
     label(

@@ -4,7 +4,8 @@ const net = require("node:net");
 const http = require("node:http");
 
 const TIMEOUT_MS = 2_000;
-const INSERT = "CREATE TABLE IF NOT EXISTS orders (at timestamptz); INSERT INTO orders VALUES (now())\0";
+const INSERT =
+  "CREATE TABLE IF NOT EXISTS orders (at timestamptz); INSERT INTO orders VALUES (now())\0";
 const idle = [];
 
 function message(head, body) {

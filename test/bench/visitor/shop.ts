@@ -63,18 +63,20 @@ export async function deployShop(
   const file = join(await writeFiles(lab), "../compose.yaml");
   const common = { volumes: ["./files:/shop:ro"], restart: "always", pull_policy: "never" };
   const web = {
-    ...{ ...common, image: "nodejs", command: WEB, init: true, environment: { DATABASE: "db" } },
+    ...common,
+    image: "nodejs",
+    command: WEB,
+    init: true,
+    environment: { DATABASE: "db" },
     labels: { "swarmd.host": [...NEW_NAMES, ...OPEN_NAMES].join(",") },
     deploy: { replicas: 3 },
   };
   const db = {
-    ...{
-      ...common,
-      image: "postgres",
-      command: DATABASE,
-      user: "postgres",
-      environment: { POSTGRES_PASSWORD: "x" },
-    },
+    ...common,
+    image: "postgres",
+    command: DATABASE,
+    user: "postgres",
+    environment: { POSTGRES_PASSWORD: "x" },
     volumes: [...common.volumes, "db:/var/lib/postgresql/data"],
     labels: { "swarmd.data": "standby" },
     deploy: { placement: { constraints: [`node.labels.${project}==db`] } },
