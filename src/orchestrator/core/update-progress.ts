@@ -194,10 +194,9 @@ export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | unde
 }
 
 function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePolicy): SlotResult {
-  const startableMs = startableAtMs(draft, slot, task);
+  // A time from a clock that was ahead makes the deadline later, never earlier.
   const stuckAtMs =
-    (Number.isFinite(startableMs) ? draft.watchedFromMs(startableMs) : startableMs) +
-    policy.deadlineMs;
+    Math.max(startableAtMs(draft, slot, task), draft.watchedFromMs(0)) + policy.deadlineMs;
   const { runningSinceMs, endedAtMs } = task;
   const settled = (settledAtMs: number, failure: SlotResult["failure"]): SlotResult => {
     const nodeId = task.status.state === "running" ? task.nodeId : "";
