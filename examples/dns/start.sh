@@ -12,6 +12,7 @@ matches "$name" '[a-z0-9-]+(\.[a-z0-9-]+){2,}' ||
 # The name servers are edge-1.example.com and so on. Outside the zone, they need no glue records.
 server() { echo "${name%%.*}-$1.${name#*.}."; }
 
+byte='(25[0-5]|2[0-4][0-9]|1?[0-9]?[0-9])'
 v4='' v6='' sources='' servers='' records='' count=0
 for host in $DNS_HOSTS; do
   count=$((count + 1))
@@ -19,8 +20,10 @@ for host in $DNS_HOSTS; do
 @ NS $(server $count)"
   records="$records
   $name. NS $(server $count)"
+  ! matches "$host" '.*\..*,.*\..*' ||
+    fail "\"$host\" in DNS_HOSTS has two IPv4 addresses: put a space between hosts"
   for address in $(echo "$host" | tr , ' '); do
-    if matches "$address" '[0-9]{1,3}(\.[0-9]{1,3}){3}'; then
+    if matches "$address" "$byte(\\.$byte){3}"; then
       type=A v4="$v4 \"$address\""
     elif matches "$address" '[0-9a-fA-F]*(:[0-9a-fA-F]*){2,7}'; then
       type=AAAA v6="$v6 \"$address\""
@@ -57,7 +60,7 @@ plugins => {
 END
 cat >"/etc/gdnsd/zones/$name" <<END
 \$TTL 3600
-@ SOA $(server 1) hostmaster.${name#*.}. 1 7200 1800 259200 60$servers
+@ 60 SOA $(server 1) hostmaster.${name#*.}. 1 7200 1800 259200 60$servers
 @ 10/10 DYNA multifo!hosts
 END
 

@@ -103,6 +103,14 @@ t.test("name servers on the hosts", { skip }, async t => {
     const { code, stdout, stderr } = await m1.tryExec(up, { timeoutMs: 600_000 });
     t.equal(code, 1);
     t.match(stdout + stderr, '"m1" in DNS_HOSTS is not an IP address');
+    for (const [hosts, error] of [
+      ["10.77.0.1,10.77.0.2", /put a space between hosts/],
+      ["10.77.0.256", /is not an IP address/],
+    ] as const) {
+      const env = ["env", `DNS_NAME=${DELEGATED}`, `DNS_HOSTS=${hosts}`];
+      const script = join(lab.dir, "dns/start.sh");
+      t.match(await m1.tryExec([...env, "sh", script]), { code: 1, stderr: error });
+    }
     await untilRunning(m1, "dns_server", 3);
     for (const { addr } of all) await untilAnswer(addr, all);
   });

@@ -93,7 +93,7 @@ export async function deployDns(lab: Lab, hosts: string): Promise<string> {
   await writeFile(join(project, ".env"), `DNS_NAME=${DELEGATED}\nDNS_HOSTS=${hosts}\n`);
   const compose = ["compose", "-f", join(project, "compose.yaml")];
   await m1.swarmd([...compose, "up"], LONG);
-  const log = await m1.swarmd([...compose, "logs"], LONG);
+  const log = await m1.swarmd([...compose, "logs", "--tail", "100"], LONG);
   return [...new Set(log.match(/\S+\. (NS|A|AAAA) \S+/g))].join("\n");
 }
 
