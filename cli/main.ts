@@ -11,7 +11,7 @@ const EXIT_INTERRUPTED = 130;
 
 /**
  * Prints the error and returns the exit code. After Ctrl-C, or without a reader, streams break off.
- * That is no news, but refusals of the daemon still are.
+ * That is not news, but refusals of the daemon still are.
  */
 function exitCodeOf(error: unknown, { signal, interrupt }: CliContext): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
@@ -59,7 +59,7 @@ async function exit(): Promise<never> {
 }
 
 /**
- * `swarmd node ls | head -1` closes the pipe early. This is no failure. Commands that only print,
+ * `swarmd node ls | head -1` closes the pipe early. This is not a failure. Commands that only print,
  * such as a followed log, end then. A command that changes something continues to its end.
  */
 function withoutReader(): AbortSignal {

@@ -40,7 +40,7 @@ export interface ReadFile {
   readonly locate: Locate;
 }
 
-/** Throws invalid_argument with docker's error for the first file that is no YAML. */
+/** Throws invalid_argument with docker's error for the first file that is not YAML. */
 export function readYamlFiles(texts: readonly TextFile[], deps: ReadDeps): readonly ReadFile[] {
   return texts.map(text => (texts.length === 1 ? parse : readYamlFile)(text, deps));
 }

@@ -46,7 +46,7 @@ function oneOfFields(fields: readonly string[]): typeof anyCase {
 }
 
 /**
- * Compiles the argument of `--format`. Throws CliError (exit code 2) if it is no template. With
+ * Compiles the argument of `--format`. Throws CliError (exit code 2) if it is not a template. With
  * `fields`, the result throws one for any other field.
  */
 export function compileTemplate(

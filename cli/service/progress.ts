@@ -7,7 +7,7 @@ import { visibleCell } from "../format/visible.ts";
 import { ServiceWatch } from "./service-watch.ts";
 
 export interface WaitOptions extends WaitFlags {
-  /** The user requested a rollback, so a completed one is no failure. */
+  /** The user requested a rollback, so a completed one is not a failure. */
   readonly rollback?: boolean;
 }
 

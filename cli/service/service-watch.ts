@@ -34,7 +34,7 @@ export class ServiceWatch {
   #verdicts: readonly NamedVerdict[] | null = [];
   #convergedSinceMs: number | null = null;
 
-  /** `wantsRollback`: the user requested a rollback, so a completed one is no failure. */
+  /** `wantsRollback`: the user requested a rollback, so a completed one is not a failure. */
   constructor(context: CliContext, id: string, wantsRollback: boolean) {
     this.#context = context;
     this.#id = id;

@@ -243,7 +243,7 @@ class Top {
       if (action === "logs") await printLogs(this.#context, ref, flags);
       else await execInTask(this.#context, ref, ["sh"], { tty: true, interactive: true });
     } catch (error) {
-      // An exit code of the shell is no error of this program.
+      // An exit code of the shell is not an error of this program.
       isRead = error instanceof ExitCode;
       if (!isRead) this.#context.warn(errorMessage(error));
     }

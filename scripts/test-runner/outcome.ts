@@ -49,7 +49,7 @@ export function outcomeOfFile(file: string, code: number, output: string): Outco
 
 /**
  * The environment variable with the test files that one process runs, separated by spaces. They are
- * no arguments, because tap names folders after these.
+ * not arguments, because tap names folders after these.
  */
 export const FILES_VARIABLE = "SWARMD_TEST_FILES";
 

@@ -105,7 +105,7 @@ export interface ApiCredentials {
 
 export interface ApiCredentialsSource {
   /**
-   * The same object until the certificate is replaced. Null while this node is no manager, or nobody
+   * The same object until the certificate is replaced. Null while this node is not a manager, or nobody
    * on other machines has access.
    */
   current(): ApiCredentials | null;
@@ -183,6 +183,6 @@ export interface LocalNode {
   /** Null outside a cluster, and while the node starts. */
   readonly worker: () => WorkerParts | null;
   readonly credentials: ApiCredentialsSource;
-  /** The cluster's events. There are none while this node is no manager. */
+  /** The cluster's events. There are none while this node is not a manager. */
   readonly events: SwarmEventFeed;
 }

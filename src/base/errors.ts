@@ -1,5 +1,5 @@
 /**
- * Errors that a caller can expect and handle. A broken invariant is no such error: it fails an
+ * Errors that a caller can expect and handle. A broken invariant is not one of them: it fails an
  * `assert` and ends the process. docs/design/errors.md has the gRPC and HTTP status of each code, and
  * advice.
  */

@@ -151,7 +151,7 @@ function newMetricsServer(
 async function serve(settings: RunningSettings, sockets: PassedSockets): Promise<void> {
   const config = settings.current;
   const logger = newLogger({ level: () => settings.current.logLevel });
-  // Many calls listen to this signal, so a large number is no leak.
+  // Many calls listen to this signal, so a large number is not a leak.
   setMaxListeners(0);
   const stopped = newDeferred<string>();
   for (const signal of ["SIGTERM", "SIGINT"] as const) {

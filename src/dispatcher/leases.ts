@@ -107,7 +107,7 @@ export class Leases {
     throw new SwarmError("resource_exhausted", text);
   }
 
-  /** Releases only addresses of this node. An address that is free already is no error. */
+  /** Releases only addresses of this node. An address that is free already is not an error. */
   async release(nodeId: string, taskId: string, signal: AbortSignal): Promise<void> {
     const task = this.#deps.store.view.table("tasks").get(taskId);
     if (task === undefined) return;

@@ -22,7 +22,7 @@ interface Probe {
 
 export interface WitnessesDeps {
   readonly clock: Clock;
-  /** Node id of this manager. It is no witness: its own link may be the broken one. */
+  /** Node id of this manager. It is not a witness: its own link may be the broken one. */
   readonly self: string;
   /** Open sessions by node id. */
   readonly sessions: ReadonlyMap<string, Session>;

@@ -31,7 +31,7 @@ export class RetryingWorker {
   /** Error of the last run; empty if it succeeded. */
   #error = "";
   /**
-   * Why the work cannot be done; empty if it is done or under way. A single failure is no problem:
+   * Why the work cannot be done; empty if it is done or under way. A single failure is not a problem:
    * another change at the same moment may be the cause, and the next run follows at once.
    */
   problem = "";

@@ -181,7 +181,7 @@ export function issuerPemOf({ certPem, crossSignedPem = "" }: SigningRoot): stri
   return crossSignedPem || certPem;
 }
 
-/** Signs a certificate for `subject`, in PEM. It is no CA. */
+/** Signs a certificate for `subject`, in PEM. It is not a CA. */
 export function signLeaf(
   request: {
     readonly publicKey: KeyObject;

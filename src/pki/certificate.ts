@@ -47,7 +47,7 @@ export function isIssuedBy(cert: X509Certificate, root: X509Certificate, nowMs: 
   return isValid && cert.checkIssued(root) && cert.verify(root.publicKey);
 }
 
-/** The node in the certificate. Null if the subject is no node. */
+/** The node in the certificate. Null if the subject is not a node. */
 export function nodeNameOfCertificate(cert: X509Certificate): NodeName | null {
   return nodeNameOf(cert.toLegacyObject().subject ?? {});
 }

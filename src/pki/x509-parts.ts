@@ -80,7 +80,7 @@ function authorityKey(keyId: Uint8Array | null): readonly Asn1[] {
   return [extension(EXTENSION.authorityKeyId, false, der.sequence(der.implicit(0, keyId)))];
 }
 
-/** The extensions of a certificate that is no CA. */
+/** The extensions of a certificate that is not a CA. */
 export function leafExtensions(options: {
   readonly keyId: Uint8Array;
   readonly issuerKeyId: Uint8Array | null;

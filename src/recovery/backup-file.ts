@@ -94,7 +94,7 @@ export interface OpenedBackup {
 }
 
 /**
- * Throws invalid_argument for a file that is no backup or of a newer format, and for a missing or
+ * Throws invalid_argument for a file that is not a backup or of a newer format, and for a missing or
  * wrong passphrase. Throws data_loss for damage.
  */
 export async function openBackup(

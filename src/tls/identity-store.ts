@@ -229,7 +229,7 @@ async function currentGeneration(dir: string): Promise<string | null> {
   throw new SwarmError("data_loss", `${path} does not lead to a generation of credentials`);
 }
 
-/** Returns null if nothing exists at the path, and "" if it is no link. */
+/** Returns null if nothing exists at the path, and "" if it is not a link. */
 async function linkTarget(path: string): Promise<string | null> {
   return orMissing(lstat(path).then(stat => (stat.isSymbolicLink() ? readlink(path) : "")));
 }

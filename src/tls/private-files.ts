@@ -15,7 +15,7 @@ const MODE_BITS = 0o777;
 
 /**
  * Creates the folder with mode 0700, or checks an existing one. Throws failed_precondition with the
- * path if it is no folder, belongs to another user, or is open to others.
+ * path if it is not a folder, belongs to another user, or is open to others.
  */
 export async function ensurePrivateDir(path: string): Promise<void> {
   await attempt(path, () => mkdir(path, { recursive: true, mode: DIR_MODE }));

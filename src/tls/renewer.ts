@@ -63,7 +63,7 @@ export class Renewer {
   #asked = false;
   #problem = "";
   #last: Promise<void> = Promise.resolve();
-  /** Before this monotonic time, the dates of the certificate are no reason to renew it. */
+  /** Before this monotonic time, the dates of the certificate are not a reason to renew it. */
   #againMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RenewerDeps) {

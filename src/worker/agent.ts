@@ -112,7 +112,7 @@ export class Agent implements AgentPort {
   async run(signal: AbortSignal): Promise<void> {
     await this.#load();
     const group = new TaskGroup(signal);
-    // Each task and each call to the Engine adds a listener, so a large number is no leak.
+    // Each task and each call to the Engine adds a listener, so a large number is not a leak.
     setMaxListeners(0, group.signal);
     this.#group = group;
     for (const runner of this.#runners.values()) runner.report();

@@ -50,7 +50,7 @@ export class TaskPairs {
     this.#part(mainTaskId);
   }
 
-  /** The main task, as the companion sees it. Null for a task that is no companion. */
+  /** The main task, as the companion sees it. Null for a task that is not a companion. */
   mainOf({ assigned: { task, spec }, status }: TaskRecord): MainTask | null {
     const { mainTaskId, slot } = task;
     if (mainTaskId === undefined) return null;

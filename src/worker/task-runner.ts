@@ -434,7 +434,7 @@ export class TaskRunner implements Partner {
     }
     const durationMs = Math.round(this.#deps.clock.monoMs() - startedMs);
     this.#deps.logger.debug("task step done", { step: kind, durationMs });
-    // The inspection after a failed step is no success of that step.
+    // The inspection after a failed step is not a success of that step.
     if (kind !== "inspect" || this.#failure?.step === "inspect") {
       this.#backoff.reset();
       this.#failure = null;

@@ -44,7 +44,7 @@ async function loadWith(cluster: PageCluster, readers: number): Promise<number> 
       answer.resume();
     }).end(),
   );
-  // The snapshots are no part of this.
+  // The snapshots are not part of this.
   await sleep(realClock, MS_PER_S, never);
   const before = process.cpuUsage();
   const sinceMs = performance.now();

@@ -262,7 +262,7 @@ http2.createSecureServer({ cert, key }, (_, answer) => answer.end("hi"))
   .listen(3006, () => console.log("ready"));
 `;
 
-/** Starts programs that are no managers on a host. */
+/** Starts programs that are not managers on a host. */
 async function startStrangers(host: LabHost): Promise<Strangers> {
   const { TestCa } = await import("../support/test-ca.ts");
   const { certPem: cert, keyPem: key } = await (await TestCa.create()).identity("manager");

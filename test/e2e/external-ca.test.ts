@@ -128,7 +128,7 @@ t.test("an external CA", { skip }, async t => {
     const refused = await joinAs(lab, "w2", "worker");
     t.not(refused.code, 0);
     t.match(refused.stderr, /external CA at https:.* issued no certificate/);
-    t.equal((await nodesOf(m1)).length, 3, "a host without a certificate is no node");
+    t.equal((await nodesOf(m1)).length, 3, "a host without a certificate is not a node");
     t.match(
       await swarmd(m1, ["update", "--external-ca", "protocol=cfssl,url=https://10.77.0.1:1"]),
       {

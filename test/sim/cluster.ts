@@ -237,7 +237,7 @@ export class Cluster {
   /** Whether the host of another worker answers, which does not need swarmd. */
   #reaches(worker: WorkerHost, addr: string): boolean {
     const other = this.workers.find(one => one.addr === addr);
-    if (other === undefined) throw new SwarmError("invalid_argument", `${addr} is no worker`);
+    if (other === undefined) throw new SwarmError("invalid_argument", `${addr} is not a worker`);
     const { network } = this;
     const reached = !network.isCut(worker.id, other.id) && !network.isCut(other.id, worker.id);
     this.reports.add(other.nodeId, reached);

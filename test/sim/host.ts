@@ -27,7 +27,7 @@ const STOP_TIMEOUT_MS = 10_000;
 const DISK_REFUSES = /cannot open the data directory.*(EIO|ENOSPC)/;
 
 export type HostState =
-  /** The host is no member of the cluster and stores nothing. */
+  /** The host is not a member of the cluster and stores nothing. */
   | "empty"
   | "up"
   | "down"
@@ -229,7 +229,7 @@ export class ManagerHost {
     });
   }
 
-  /** From now on, this machine is no manager. */
+  /** From now on, this machine is not a manager. */
   retire(): void {
     this.crash("kill");
     this.state = "empty";

@@ -258,7 +258,7 @@ export class AgingShop {
     return advice === undefined && (isWhole ? code === 0 : /m3/.test(stdout)) ? "" : stdout;
   }
 
-  /** She still reaches the cluster by its name, may open a shell in her project, and is no admin. */
+  /** She still reaches the cluster by its name, may open a shell in her project, and is not an admin. */
   async #keyFault(): Promise<string> {
     const script = `docker context inspect shop | grep ${API_NAME}:
       swarmd exec shop_db.1 true

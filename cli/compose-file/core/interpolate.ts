@@ -20,7 +20,7 @@ export interface Variables {
 }
 
 interface Filling extends Variables {
-  /** Throws docker's error for a part that is no variable, or for a missing one. */
+  /** Throws docker's error for a part that is not a variable, or for a missing one. */
   refuse(template: string): never;
   /** Throws the error for a required variable without a value. */
   miss(message: string): never;
@@ -134,7 +134,7 @@ function toFloat(text: string): number {
   throw composeError(`strconv.ParseFloat: parsing ${quoted(text)}: invalid syntax`);
 }
 
-/** Null for a text that is no boolean. */
+/** Null for a text that is not a boolean. */
 export function booleanOf(text: string): boolean | null {
   const word = text.toLowerCase();
   if (["y", "yes", "true", "on"].includes(word)) return true;

@@ -161,7 +161,7 @@ export class PeoplePort {
 
   #onConnection(socket: TLSSocket): boolean {
     if (socket.getPeerX509Certificate() === undefined) {
-      // Anybody can come here, so it is no news.
+      // Anybody can come here, so it is not news.
       this.#refuse(socket, NO_CERTIFICATE);
       return false;
     }

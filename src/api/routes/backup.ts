@@ -10,7 +10,7 @@ const FILE_TYPE = "application/octet-stream";
 
 async function backup(exchange: Exchange): Promise<void> {
   const { response, signal, deps } = exchange;
-  // Throws Docker's error on a node that is no manager.
+  // Throws Docker's error on a node that is not a manager.
   exchange.control();
   const file = await deps.lifecycle.backup(passphraseOf(exchange), signal);
   response.writeHead(200, { "Content-Type": FILE_TYPE });

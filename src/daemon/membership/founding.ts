@@ -188,7 +188,7 @@ const READY_WAIT_MS = 5_000;
 
 /**
  * Waits until the first node is ready, so that a service created right after `init` finds it.
- * Returns normally if that takes too long, because a missing Engine is no reason to fail.
+ * Returns normally if that takes too long, because a missing Engine is not a reason to fail.
  */
 async function founderReady(
   store: StateStore,

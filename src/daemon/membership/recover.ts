@@ -47,7 +47,7 @@ export interface PreparedGroup {
 
 /**
  * Throws failed_precondition unless the quorum is lost: this is the only manager, or the managers
- * that answer, this one included, are no majority.
+ * that answer, this one included, are not a majority.
  */
 export async function checkQuorumLost(
   manager: Manager,

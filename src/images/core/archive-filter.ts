@@ -4,7 +4,7 @@ const TYPE_AT = 156;
 const NAME_BYTES = 100;
 const SIZE_AT = 124;
 const SIZE_BYTES = 12;
-/** Set in the first byte of a size that is no octal text. */
+/** Set in the first byte of a size that is not octal text. */
 const BINARY = 0x80;
 /** The size's last bytes, as far as a number can have them. */
 const BINARY_BYTES = 6;

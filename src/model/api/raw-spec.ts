@@ -29,7 +29,7 @@ export function withRawPlatforms(spec: Fields, platforms: readonly PlatformSpec[
 
 /**
  * The `Platforms` of `GET /distribution/NAME/json` as those of a placement. "arm" stands for several
- * kinds of processors, so it is no constraint.
+ * kinds of processors, so it is not a constraint.
  */
 export function platformsOf(said: unknown): PlatformSpec[] {
   return (Array.isArray(said) ? said : []).map(fieldsOf).map(({ architecture = "", os }) => ({

@@ -9,7 +9,7 @@ import { readService } from "./read-service.ts";
 /**
  * Compares the meaning of specs. Docker's clients read a spec, change one field and send all of it
  * back. This adds or removes empty values (`null`, `[]`, `""`, Go's zero values) and words for
- * defaults. Such differences are no change.
+ * defaults. Such differences are not a change.
  */
 
 function isNothing(shape: Shape | undefined, value: unknown): boolean {

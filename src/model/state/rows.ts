@@ -424,7 +424,7 @@ export interface Task extends RowMeta {
    * (empty) on any that meets its affinity. Null or absent: it stays.
    */
   readonly relocation?: { readonly nodeId: string; readonly sinceMs: number } | null;
-  /** The execution to which the task belongs. 0 if the service is no job and has no schedule. */
+  /** The execution to which the task belongs. 0 if the service is not a job and has no schedule. */
   readonly jobIteration: number;
   readonly assignedGeneric: readonly GenericResourceSpec[];
   readonly networks: readonly NetworkAttachment[];

@@ -67,7 +67,7 @@ export const INTERRUPTED_TEXT = "the Docker Engine or the host was restarted";
 export const ENGINE_STOPPED_TEXT = "the Docker Engine has stopped";
 
 /**
- * Whether the task's container ended with the Engine or the host. That is no failure of the task.
+ * Whether the task's container ended with the Engine or the host. That is not a failure of the task.
  * The text tells, because nodes of all versions report it.
  */
 export function wasInterrupted(status: {

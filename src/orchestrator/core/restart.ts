@@ -230,7 +230,7 @@ function successorOf(draft: ServiceDraft, task: Task, slot: Slot): NewInSlot {
 
 /**
  * The live tasks that can take the place of a task. With start-first, the old version serves until
- * the new one runs, so an unproven task that does not run is no successor of an old one.
+ * the new one runs, so an unproven task that does not run is not a successor of an old one.
  */
 function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
   const others = wantedOf(slot).filter(({ id }) => id !== task.id);

@@ -51,7 +51,7 @@ export function hostMac(index: number): string {
   return `02:53:00:00:${hexByte(Math.floor(index / BYTE))}:${hexByte(index % BYTE)}`;
 }
 
-/** The host with this MAC address; null if it is no tunnel device. */
+/** The host with this MAC address; null if it is not a tunnel device. */
 export function indexOfMac(mac: string): number | null {
   const match = /^02:53:00:00:([0-9a-f]{2}):([0-9a-f]{2})$/i.exec(mac);
   if (match === null) return null;

@@ -115,7 +115,7 @@ export class Membership {
     if (!same) await this.#change("update", peer, signal);
   }
 
-  /** Refuses the removal if the remaining members that can be reached are no quorum. */
+  /** Refuses the removal if the remaining members that can be reached are not a quorum. */
   #checkRemoval(raftId: RaftId): void {
     const { conf } = this.#context.core.status();
     if (conf.learners.includes(raftId)) return;

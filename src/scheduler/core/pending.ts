@@ -92,7 +92,7 @@ export class PendingServices {
 
   #observeTask(before: Task | null, after: Task | null): boolean {
     if (after !== null && awaitsScheduler(after)) {
-      // A new explanation of a task is no reason to plan it again.
+      // A new explanation of a task is not a reason to plan it again.
       const onlyText =
         before !== null &&
         awaitsScheduler(before) &&

@@ -165,7 +165,7 @@ function urlDecode(text: string): string {
 
 const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/;
 
-/** Converts RFC 3339 to nanoseconds since 1970. Null if the text is no time. */
+/** Converts RFC 3339 to nanoseconds since 1970. Null if the text is not a time. */
 export function parseTimestampNs(text: string): string | null {
   const match = RFC3339.exec(text);
   if (match === null) return null;

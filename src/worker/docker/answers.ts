@@ -121,7 +121,7 @@ export function containerView(answer: InspectAnswer): ContainerView {
   };
 }
 
-/** 0 for the Engine's "never" (the year 1), and for a text that is no time. */
+/** 0 for the Engine's "never" (the year 1), and for a text that is not a time. */
 export function epochMs(text: string): number {
   return Math.max(0, Number(BigInt(parseTimestampNs(text) ?? "0") / BIG_NS_PER_MS));
 }

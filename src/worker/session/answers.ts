@@ -40,7 +40,7 @@ export class Answers {
   constructor(source: AnswerSource, deps: { readonly clock: Clock }) {
     this.#source = source;
     this.#clock = deps.clock;
-    // Each question adds a listener, so a large number is no leak.
+    // Each question adds a listener, so a large number is not a leak.
     setMaxListeners(0, this.#ended.signal);
   }
 

@@ -1,7 +1,7 @@
 import { largestAccepted, type WorkByPart, workOf } from "../../support/leader-work.ts";
 import { KEPT_VOLUMES, longLists, SHARED_AND_OWN_VOLUMES } from "../../support/long-lists.ts";
 
-/** Parts of `workOf` that are no planners. */
+/** Parts of `workOf` that are not planners. */
 const NO_PLAN = /: (request|state|caches|dispatcher|feed|problems|backups|proxy|volume search)$/;
 const REPLICAS = [3, 100];
 

@@ -362,7 +362,7 @@ t.test("the filter is-task selects containers of tasks", async t => {
   t.equal(
     asked,
     'filters={"is-task":["false"]}&limit=0&all=1',
-    "the limit counts only containers that are no tasks",
+    "the limit counts only containers that are not tasks",
   );
 });
 

@@ -159,7 +159,7 @@ t.test("names of users cannot control a terminal or fake a row", async t => {
   t.equal(read.Description.Hostname, evil, "JSON contains the name as it is");
 });
 
-t.test("a closed pipe is no failure", async t => {
+t.test("a closed pipe is not a failure", async t => {
   const main = resolve(import.meta.dirname, "../../../cli/main.ts");
   const child = spawn(process.execPath, ["--import=tsx", main, "completion", "bash"], {
     stdio: ["ignore", "pipe", "pipe"],
@@ -607,7 +607,7 @@ t.test("a missing file is named in docker's words", async t => {
   t.match(error?.message, /: open \/nonexistent\/file: no such file or directory$/);
 });
 
-t.test("an error inside a stream of logs is no line of a log", async t => {
+t.test("an error inside a stream of logs is not a line of a log", async t => {
   const parts = [
     [1, "a line\n"],
     [3, "Error grabbing logs: node n2 is not available\n"],

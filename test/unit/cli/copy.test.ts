@@ -156,7 +156,7 @@ t.test("nothing is written through a link of the archive", async t => {
   t.equal((await cp("web.1:/etc", own)).error, null, "an ordinary archive is accepted");
 });
 
-t.test("a new folder, the content of a folder, and things that are no files", async t => {
+t.test("a new folder, the content of a folder, and things that are not files", async t => {
   const { root, own, cp } = await copier(t);
   mkdirSync(join(own, "site/css"), { recursive: true });
   writeFileSync(join(own, "site/css/a"), "a");

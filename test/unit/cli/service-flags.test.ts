@@ -150,7 +150,7 @@ t.test("each flag of service create and update changes the request", async t => 
         t.match(
           changed,
           /replicated-job/,
-          "--max-concurrent is refused for services that are no jobs",
+          "--max-concurrent is refused for services that are not jobs",
         );
         continue;
       }

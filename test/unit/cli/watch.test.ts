@@ -179,7 +179,7 @@ t.test("each step of a task is an event with a reason", async t => {
   t.equal(
     said(task("t1", { desired: "shutdown", message: "x" })),
     "",
-    "a new message alone is no event",
+    "a new message alone is not an event",
   );
   const scaled = service("web", { replicas: 5 });
   const change = one.apply({ kind: "put", type: "service", object: scaled, atMs: NOW });

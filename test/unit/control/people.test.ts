@@ -51,7 +51,7 @@ t.test("a key gives the rights of all entries with its name", async t => {
   t.equal(
     await client.call("access.self", {}, never),
     null,
-    "a user of the local socket is no person of the list",
+    "a user of the local socket is not a person of the list",
   );
 });
 
@@ -95,7 +95,7 @@ t.test("a person's request reaches only a leader that asks who it is", async t =
   t.same(asked, [null, "a", "a"]);
 });
 
-t.test("the admin of a project is no admin of the cluster", async t => {
+t.test("the admin of a project is not an admin of the cluster", async t => {
   const rig = controlRig();
   rig.store.put(entry("a", "ada", "admin"), entry("b", "bob", "admin", { project: "shop" }));
   await create(rig, aSpec("web"));
@@ -148,7 +148,7 @@ t.test("a person gets a certificate for a key, and may have several", async t =>
   t.same(projects(), ["", "shop"], "an expired entry goes with its successor, and no other");
   t.ok(apiNames(store.view).includes("shop.example.com"));
   await add("ada", { project: "shop" });
-  t.same(projects(), ["", "shop", "shop"], "a lower role is no successor");
+  t.same(projects(), ["", "shop", "shop"], "a lower role is not a successor");
   await add("ada", more);
   t.same(projects(), ["", "shop", "shop"]);
   await client.call("access.remove", { name: "ada" }, never);

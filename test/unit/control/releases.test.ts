@@ -424,7 +424,7 @@ t.test("a project gives a user no right that its services alone would not", asyn
   t.match(await cluster.up({ web: { image: "app:2" } }), { release: 3 });
 });
 
-t.test("a one-off job waits for its client, is no release, and is removed later", async t => {
+t.test("a one-off job waits for its client, is not a release, and is removed later", async t => {
   const cluster = await deployed();
   const job = (phase: string) => ({
     run: { image: "run:1", isJob: true as const, labels: { "swarmd.run": phase } },

@@ -66,7 +66,7 @@ t.test("restart, stop and pull use up no release, and a rollback does not undo t
   t.equal((await cluster.history()).length, 3);
 });
 
-t.test("a stopped project is no problem, and up starts it in order", async t => {
+t.test("a stopped project is not a problem, and up starts it in order", async t => {
   const cluster = await deployed("1");
   for (const name of ["web", "worker", "db"]) await edit(cluster, name, stopped);
   cluster.pass(200).changeLeader();

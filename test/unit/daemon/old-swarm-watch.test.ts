@@ -35,7 +35,7 @@ t.test("what happens in the old swarm becomes a problem", async t => {
   };
   const waits = "note old-swarm/switched";
   services = [{ ID: "a", Version: { Index: 9 }, Spec: { NewField: null, Name: "web" } }];
-  t.same(await problems(), [waits], "an election or an upgrade of the Engine is no deployment");
+  t.same(await problems(), [waits], "an election or an upgrade of the Engine is not a deployment");
   services = [{ ID: "a", Spec: { Name: "web", Labels: { version: "2" } } }];
   t.same(await problems(), [waits, "warning old-swarm/deployed"]);
   Availability = "";

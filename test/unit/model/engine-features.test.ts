@@ -216,7 +216,7 @@ t.test("a container that was made in the dark finds its files when it starts", a
   t.equal(found, "key");
 });
 
-t.test("a container made from an image of a task's container is no task", async t => {
+t.test("a container made from an image of a task's container is not a task", async t => {
   const { engine, executor } = await anExecutor(t);
   // `docker commit` keeps the labels, and `docker run` takes them from the image.
   const Labels = {

@@ -32,7 +32,7 @@ function stored(json: object): ServiceSpec | null {
   }
 }
 
-t.test("a spec that a client reads and sends back is no change", async t => {
+t.test("a spec that a client reads and sends back is not a change", async t => {
   const specs = fc
     .sample(SPECS, 200)
     .flatMap(partsOf)

@@ -5,7 +5,7 @@ import { CONTAINER_SPEC, TASK_SPEC } from "../../../src/model/api/api-shapes.ts"
 import type { RestartPolicy, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { sameSpec, sameTasks } from "../../../src/model/service/spec-equality.ts";
 
-t.test("fields that a client adds on the way are no change", async t => {
+t.test("fields that a client adds on the way are not a change", async t => {
   const created = { ContainerSpec: { Image: "a:1" } };
   const returned = {
     ContainerSpec: { Image: "a:1", Isolation: "default", Mounts: [], Env: null, TTY: false },

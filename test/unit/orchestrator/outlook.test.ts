@@ -45,7 +45,7 @@ t.test("a service with a replica that nobody will start again is told apart", as
   t.equal(
     told(withPolicy("on-failure", {}), [FAILED]),
     null,
-    "a task that will be tried again is no reason to give up",
+    "a task that will be tried again is not a reason to give up",
   );
   const twice = [FAILED, { ...FAILED, slot: 1, createdAtMs: 1 }];
   t.equal(
@@ -56,7 +56,7 @@ t.test("a service with a replica that nobody will start again is told apart", as
   t.equal(
     told(withPolicy("on-failure"), [{ state: "complete" }]),
     null,
-    "a task that has done its work is no failure",
+    "a task that has done its work is not a failure",
   );
   t.equal(told(withPolicy("none"), []), null, "a service without tasks has no message");
 });
@@ -107,13 +107,13 @@ t.test("a service waits in vain for a job that has failed", async t => {
   t.equal(
     message(),
     undefined,
-    "the missing service is no reason to give up, because it may be about to be created",
+    "the missing service is not a reason to give up, because it may be about to be created",
   );
   store.put(...createService(aService({ id: "m", spec: migrate })));
   const place = { serviceId: "m", serviceName: "migrate", slot: 0, nodeId: "n1" };
   const row = aTask({ id: "t", ...place, desiredState: "complete", status: aStatus("running") });
   store.put({ op: "create", table: "tasks", row });
-  t.equal(message(), undefined, "a job that still runs is no reason to give up");
+  t.equal(message(), undefined, "a job that still runs is not a reason to give up");
   const status = aStatus("failed", { err: "task: non-zero exit (1)" });
   store.put({ op: "taskStatus", id: "t", status });
   const fields = { desiredState: "shutdown" } as const;

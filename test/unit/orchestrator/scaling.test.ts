@@ -144,7 +144,7 @@ t.test("replicas that fail their check are scaled up, and never down", async t =
   t.same(await rig.steps(1), [6]);
 });
 
-t.test("a start-up is no load", async t => {
+t.test("a start-up is not load", async t => {
   const rig = new Rig(t, WEB);
   Object.assign(rig, { load: 2, isStarting: true });
   t.same(await rig.steps(6), [2]);

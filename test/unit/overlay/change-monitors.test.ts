@@ -145,7 +145,7 @@ t.test("a monitor that has printed much is replaced", async t => {
   t.not(programs.of("netns/a", "nft"), before);
 });
 
-t.test("neighbours that the kernel finds by itself are no change", async t => {
+t.test("neighbours that the kernel finds by itself are not a change", async t => {
   const { programs, ask } = world();
   await ask("a", FIRST_READS);
   const { onOutput } = programs.of("netns/a", "ip monitor");

@@ -165,7 +165,7 @@ t.test("the Engine's firewall rules are missed after two audits", async t => {
   t.same(
     program.warnings,
     [],
-    "a missing chain of the Engine is no warning yet, because the Engine may be restarting",
+    "a missing chain of the Engine is not a warning yet, because the Engine may be restarting",
   );
   await program.audit();
   t.match(program.warnings, [/iptables -F/]);

@@ -147,7 +147,7 @@ t.test("a node with a single key can join after a change of keys", async t => {
   const joined = { ...old, publicKey: key("old") };
   const hosts = hostsOf(hostOf(1, [2]), joined, hostOf(3, [2]));
   const config = meshConfig({ generation: 2, privateKey: "s", psk: "p" }, "n1", hosts);
-  t.notMatch(config, /oldA/, "the host without a key of this generation is no peer");
+  t.notMatch(config, /oldA/, "the host without a key of this generation is not a peer");
   const ways = chooseRoutes(new Map(), [2], "n1", hosts, () => true);
   t.same([...ways.keys()], [3], "there is no route to the host without a key");
   t.same(

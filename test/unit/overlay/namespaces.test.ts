@@ -21,7 +21,7 @@ class RoutingRules implements Commands {
   }
 }
 
-t.test("a routing rule that could not be added is no rule that exists already", async t => {
+t.test("a routing rule that could not be added is not a rule that exists already", async t => {
   const commands = new RoutingRules();
   const namespaces = new Namespaces({ commands, logger: silentLogger });
   const lines = [10_002, 10_003].map(table => `rule add pref ${table} fwmark 1 lookup ${table}`);

@@ -132,6 +132,6 @@ t.test("the path of a socket is found in the kernel's table", t => {
   ].join("\n");
   t.equal(socketPathOf("4711", table), "/run/my app/api.sock");
   t.equal(socketPathOf("47112", table), null, "a socket without a name has no path");
-  t.equal(socketPathOf("", table), null, "a file that is no Unix socket has no path");
+  t.equal(socketPathOf("", table), null, "a file that is not a Unix socket has no path");
   t.end();
 });

@@ -195,7 +195,7 @@ t.test("a network that cannot be made here does not delay others", async t => {
       isConfirmed = true;
     });
     await eventually(() => isConfirmed, { what: `without ${refused}` });
-    t.same(overlay.troubles(), [], "a change that failed once is no trouble yet");
+    t.same(overlay.troubles(), [], "a change that failed once is not trouble yet");
     const isTold = (): boolean => {
       clock.advance(RETRY_MS);
       return overlay.troubles().length > 0;

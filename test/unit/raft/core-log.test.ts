@@ -231,7 +231,7 @@ t.test("a round of heartbeats confirms all earlier reads, and no later ones", as
   const round = reads.startRound(1);
   t.notOk(reads.roundDue);
   reads.add({ from: 1, context: "c" }, 7);
-  t.same(reads.takeConfirmed(VOTER_SET), [], "the leader's own confirmation is no quorum");
+  t.same(reads.takeConfirmed(VOTER_SET), [], "the leader's own confirmation is not a quorum");
   reads.acknowledge(3, "nonsense");
   t.same(reads.takeConfirmed(VOTER_SET), []);
   reads.acknowledge(3, round);

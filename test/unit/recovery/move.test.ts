@@ -56,7 +56,12 @@ t.test("the advertised address can follow the host", async t => {
     ["nothing is known of how it came about", null, "eth0", "10.0.0.5:2377"],
     ["nothing is set and nothing known", null, "", "10.0.0.4:2377"],
     ["it was found, and is gone", found, "", "10.0.0.5:2377"],
-    ["init named one that is no interface's", { setting: "", asked: true }, "", "10.0.0.4:2377"],
+    [
+      "init named one that is not an interface's",
+      { setting: "", asked: true },
+      "",
+      "10.0.0.4:2377",
+    ],
     ["the setting is gone", configured, "", "10.0.0.4:2377"],
   ];
   for (const [what, advertised, setting, expected] of cases) {

@@ -544,7 +544,7 @@ async function listening(test: Test, server: Server): Promise<string> {
   return `127.0.0.1:${typeof bound === "object" ? bound?.port : ""}`;
 }
 
-t.test("the error says what answers at the address if it is no manager", async t => {
+t.test("the error says what answers at the address if it is not a manager", async t => {
   const { clients } = await world(t, {}, {}, { connectTimeoutMs: 300, handshakeTimeoutMs: 300 });
   const call = (addr: string): Promise<string> =>
     clients.unary(EchoService.unary, addr, "-", { signal });

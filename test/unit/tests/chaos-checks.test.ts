@@ -139,7 +139,7 @@ t.test("reads are linearizable", async t => {
   ];
   const final = { "service/app": "w2" };
   t.same(broken(after("w2"), final), []);
-  t.same(broken(after(undefined), final), [], "a read without an answer is no violation");
+  t.same(broken(after(undefined), final), [], "a read without an answer is not a violation");
   t.match(broken(after("w1"), final), [{ rule: READ_RULE, text: /through m3 gave "w1"/ }]);
   t.match(broken(after(null), final), [{ rule: READ_RULE, text: /gave absent/ }]);
 });
@@ -165,12 +165,12 @@ t.test("a minority refuses writes promptly", async t => {
   t.same(
     rules([write("config/p", "w1", { ...inside, endMs: 20_500 })]),
     [],
-    "a write that ends after the heal is no violation",
+    "a write that ends after the heal is not a violation",
   );
   t.same(
     rules([write("config/p", "w1", { ...inside, startMs: 9_000 })]),
     [],
-    "a write that began before the loss is no violation",
+    "a write that began before the loss is not a violation",
   );
   const slow = { ...refused, endMs: inside.startMs + PROMPT_MS + 1 };
   t.match(rules([write("config/p", "w1", slow)]), [/answered after 12001 ms/]);
@@ -192,7 +192,11 @@ t.test("a minority refuses writes promptly", async t => {
   const busy = { requests: [write("config/p", "w1", slow)], faults: [LOSS] };
   const lag = (atMs: number) => history({ ...busy, lags: [{ atMs, lateMs: 1_500 }] });
   t.same(checkQuorumLoss(lag(12_000)), [], "an answer is not late if the machine stood still");
-  t.equal(checkQuorumLoss(lag(1_000)).length, 1, "a standstill before the request is no excuse");
+  t.equal(
+    checkQuorumLoss(lag(1_000)).length,
+    1,
+    "a standstill before the request is not an excuse",
+  );
   t.ok(PROMPT_RULE.startsWith("G8"));
 });
 
@@ -234,7 +238,7 @@ t.test("ends of containers", async t => {
     t.same(causes([container()]), [], "a container that runs needs no cause");
   });
 
-  await t.test("the failure of a leader is no reason to stop a container", async t => {
+  await t.test("the failure of a leader is not a reason to stop a container", async t => {
     const faults = [fault("leader-kill", [{ kind: "kill", host: "m1" }], 20_000, 40_000)];
     t.same(causes([container({ end: stopped(30_000) })], { faults }), [null]);
   });
@@ -247,7 +251,7 @@ t.test("ends of containers", async t => {
     t.same(
       causes([early], { requests: [CREATED, removal] }),
       [null],
-      "a request after the end is no cause",
+      "a request after the end is not a cause",
     );
     const refused = { ...removal, outcome: "refused" } as const;
     t.same(causes([container({ end })], { requests: [CREATED, refused] }), [null]);
@@ -273,7 +277,7 @@ t.test("ends of containers", async t => {
     t.same(
       causes([container({ end: stopped(30_000) })], relabelled),
       [null],
-      "a change of labels is no cause",
+      "a change of labels is not a cause",
     );
   });
 
@@ -288,10 +292,14 @@ t.test("ends of containers", async t => {
     t.same(
       causes([container({ end: stopped(20_000) })], { requests }),
       [null],
-      "a request after the end is no cause",
+      "a request after the end is not a cause",
     );
     const up = write("service/app", "w3", { startMs: 29_500, shape: { ...SHAPE, replicas: 4 } });
-    t.same(causes([one, two], { requests: [CREATED, up] }), [null, null], "scaling up is no cause");
+    t.same(
+      causes([one, two], { requests: [CREATED, up] }),
+      [null, null],
+      "scaling up is not a cause",
+    );
   });
 
   await t.test("an unknown scaling may have stopped tasks", async t => {
@@ -307,9 +315,13 @@ t.test("ends of containers", async t => {
     const unseen = { fromMs: 28_000, toMs: 33_000, exitCode: null, asked: false };
     t.same(causes([container({ end: unseen })], { faults: [off] }), ["engine or host down"]);
     const elsewhere = container({ host: "w2", end: unseen });
-    t.same(causes([elsewhere], { faults: [off] }), [null], "the fault of another host is no cause");
+    t.same(
+      causes([elsewhere], { faults: [off] }),
+      [null],
+      "the fault of another host is not a cause",
+    );
     const late = container({ end: stopped(60_000) });
-    t.same(causes([late], { faults: [off] }), [null], "a fault long before the end is no cause");
+    t.same(causes([late], { faults: [off] }), [null], "a fault long before the end is not a cause");
     const engine = fault(
       "worker-engine-restart",
       [{ kind: "engine-restart", host: "w1" }],
@@ -333,17 +345,17 @@ t.test("ends of containers", async t => {
       t.same(
         causes([container({ end })], { ...lost(40_000), downs: [] }),
         [null],
-        "the loss of a node that was never marked as down is no cause",
+        "the loss of a node that was never marked as down is not a cause",
       );
       t.same(
         causes([container({ end })], { ...lost(40_000), faults: [] }),
         [null],
-        "a node that is marked as down without a fault is no cause",
+        "a node that is marked as down without a fault is not a cause",
       );
       t.same(
         causes([container({ end })], lost(24_000, 24_000)),
         [null],
-        "a fault that is too short is no cause",
+        "a fault that is too short is not a cause",
       );
       t.same(
         causes([container({ end })], lost(24_000, 24_000, "cut")),
@@ -353,12 +365,12 @@ t.test("ends of containers", async t => {
       t.same(
         causes([container({ end })], lost(24_000, 22_000, "cut")),
         [null],
-        "a node that was marked as down too early is no cause",
+        "a node that was marked as down too early is not a cause",
       );
       t.same(
         causes([container({ end })], lost(40_000, 22_000)),
         [null],
-        "a node that was marked as down too early is no cause",
+        "a node that was marked as down too early is not a cause",
       );
       t.same(
         causes([container({ end })], lost(40_000, 42_000)),
@@ -366,7 +378,7 @@ t.test("ends of containers", async t => {
         "an end before the node was marked as down has no cause",
       );
       const other = container({ host: "w2", end });
-      t.same(causes([other], lost(40_000)), [null], "the loss of another node is no cause");
+      t.same(causes([other], lost(40_000)), [null], "the loss of another node is not a cause");
       const fresh = container({ startedMs: 47_000, end: stopped(48_000) });
       t.same(
         causes([fresh], lost(40_000)),
@@ -390,15 +402,15 @@ t.test("ends of containers", async t => {
     t.same(
       causes([container({ end: stopped(19_000) })], { requests }),
       [null],
-      "a drain after the end is no cause",
+      "a drain after the end is not a cause",
     );
     t.same(
       causes([container({ end: stopped(90_000) })], { requests }),
       [null],
-      "a drain long before the end is no cause",
+      "a drain long before the end is not a cause",
     );
     const other = container({ host: "w2", end: stopped(21_000) });
-    t.same(causes([other], { requests }), [null], "the drain of another node is no cause");
+    t.same(causes([other], { requests }), [null], "the drain of another node is not a cause");
     const refused = [CREATED, { ...drain, outcome: "refused" } as const];
     t.same(causes([container({ end: stopped(21_000) })], { requests: refused }), [null]);
     const open = [CREATED, drain, { ...active, outcome: "unknown" } as const];
@@ -414,7 +426,7 @@ t.test("ends of containers", async t => {
     const given = { requests: [scheduled], faults: [cut] };
     t.same(causes([first, second], given), ["ended by itself", "completed elsewhere"]);
     t.same(causes([first, second], { ...given, faults: [] }), ["ended by itself", null]);
-    t.same(causes([first, second], { faults: [cut] }), [null, null], "the service is no job");
+    t.same(causes([first, second], { faults: [cut] }), [null, null], "the service is not a job");
   });
 
   await t.test("a container of a job ends by itself", async t => {
@@ -449,7 +461,7 @@ t.test("copies of a slot", async t => {
   t.same(
     copies([first, one(30_100, null, { host: "w2" })]),
     [],
-    "two tasks that follow each other are no violation",
+    "two tasks that follow each other are not a violation",
   );
   t.same(copies([first, one(25_000, null, { host: "w2" })]), [COPIES_RULE]);
   t.same(
@@ -460,7 +472,7 @@ t.test("copies of a slot", async t => {
   t.same(
     copies([first, one(25_000, null, { name: "app.2.x" })]),
     [],
-    "tasks of different slots are no violation",
+    "tasks of different slots are not a violation",
   );
 
   const lost = (toMs: number, downMs = 22_000) => ({

@@ -22,7 +22,7 @@ t.test("writers of the kept volume on two hosts", async t => {
   t.same(broken({ host: "w2" }), [WRITERS_RULE]);
   const faults = [fault("worker-cut", [{ kind: "cut", host: "w1" }], 5_000, 29_000)];
   const downs = [{ host: "w1", atMs: 15_000 }];
-  t.same(broken({ host: "w2" }, { faults, downs }), [WRITERS_RULE], "a lost node is no excuse");
+  t.same(broken({ host: "w2" }, { faults, downs }), [WRITERS_RULE], "a lost node is not an excuse");
 });
 
 t.test("the kept volume has each line that has a receipt", async t => {

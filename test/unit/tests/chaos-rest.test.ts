@@ -75,7 +75,7 @@ t.test("the state after a run", async t => {
   t.same(
     unrest(seen({ tasks: history, containers: left }), HOSTS),
     [],
-    "ended tasks and their containers are no unrest",
+    "ended tasks and their containers are not unrest",
   );
 });
 

@@ -157,7 +157,7 @@ t.test("a cluster is whole when every host is a ready node in its role", async t
   t.equal(clusterFault([m1, w1], hosts), null);
   t.match(clusterFault([m1], hosts), /w1 is not in the cluster/);
   t.match(clusterFault([m1, { ...w1, Status: { State: "down" } }], hosts), /w1 is down/);
-  t.match(clusterFault([{ ...m1, ManagerStatus: null }, w1], hosts), /m1 is no manager/);
+  t.match(clusterFault([{ ...m1, ManagerStatus: null }, w1], hosts), /m1 is not a manager/);
   const lost = { ...m1, ManagerStatus: { Reachability: "unreachable" } };
   t.match(clusterFault([lost, w1], hosts), /manager m1 is unreachable/);
   t.match(clusterFault([m1, w1, { ...w1, ID: "c" }], hosts), /3 nodes for 2 hosts/);

@@ -59,7 +59,7 @@ t.test("a node that is marked down too early", async t => {
   beatUntil(35_000);
   t.equal(silences.hasty(events), "", "a heartbeat after the decision changes nothing");
   beatUntil(50_000);
-  t.match(silences.hasty(events), /too early/, "an earlier silence is no reason");
+  t.match(silences.hasty(events), /too early/, "an earlier silence is not a reason");
 });
 
 t.test("two containers of one slot", async t => {

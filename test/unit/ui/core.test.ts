@@ -368,7 +368,7 @@ t.test("differences of two specs compare variables by name", async t => {
   ]);
 });
 
-t.test("values that the cluster adds are no differences", t => {
+t.test("values that the cluster adds are not differences", t => {
   const Labels = { "com.docker.stack.image": "a:1" };
   const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
   t.same(specChanges({ Labels, Mode }, { Labels: {}, Mode: { ReplicatedJob: {} } }), []);

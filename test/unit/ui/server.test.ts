@@ -202,7 +202,7 @@ function linesUntil(socket: WebSocket, wanted: RegExp): Promise<string[]> {
   });
 }
 
-t.test("a node that is no manager refuses to serve the page, and says what to do", async t => {
+t.test("a node that is not a manager refuses to serve the page, and says what to do", async t => {
   const cluster = await PageCluster.start({ hosts: 1, tasks: 0 });
   t.teardown(() => cluster.close());
   for (const [state, advice] of [

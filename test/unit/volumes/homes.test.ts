@@ -64,7 +64,7 @@ t.test("a task with a volume says for which service it waits", async t => {
   t.match(sim.where("app"), /^waits for service db/);
 });
 
-t.test("a home is no reason to refuse a task without a label", async t => {
+t.test("a home is not a reason to refuse a task without a label", async t => {
   const full = withDb({ cpus: 3 });
   full.deploy("db", { replicas: 0 }).rest().deploy("big", { volumes: [], host: "==n2", cpus: 2 });
   t.match(full.rest().deploy("db", { cpus: 3 }).where("db"), /^n1: .* n2 \(cannot run it\)$/);

@@ -323,7 +323,7 @@ t.test("tasks fail if the Engine ended their containers", async t => {
   await node.stop();
 });
 
-t.test("a loss of power is no failure of a container", async t => {
+t.test("a loss of power is not a failure of a container", async t => {
   const clock = new VirtualClock();
   const outage = new EngineOutage({ bootedAtMs: clock.nowMs() - 1_000 }, { clock });
   const endedNow = (exitCode: number) => ({ finishedAtMs: clock.nowMs(), exitCode });

@@ -125,7 +125,7 @@ t.test("a progress bar of a terminal never ends its line", async t => {
   t.equal(decoder.end().length, 1);
 });
 
-t.test("the Engine's own error is no output of the program", async t => {
+t.test("the Engine's own error is not output of the program", async t => {
   const text = "Error grabbing logs: unexpected EOF\n";
   const error = {
     code: "data_loss",

@@ -426,7 +426,7 @@ t.test("nodes of a large cluster connect to a new leader one after the other", a
   );
   const [rig] = rigs;
   t.equal(rig?.dialled.at(-1), "m3:2377");
-  // A redirect without a welcome is no reason to wait.
+  // A redirect without a welcome is not a reason to wait.
   rig?.stream.say({ $case: "redirect", value: { leaderAddr: "m1:2377" } });
   await settle();
   t.equal(rig?.dialled.at(-1), "m1:2377");

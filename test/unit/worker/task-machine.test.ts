@@ -537,7 +537,7 @@ const anyInput: fc.Arbitrary<MachineInput> = fc.record({
   damage: fc.constantFrom(undefined, undefined, "torn"),
 });
 
-/** Null: the task is no companion. */
+/** Null: the task is not a companion. */
 const anyMain: fc.Arbitrary<MainTask | null> = fc.constantFrom(
   null,
   ...(["waits", "runs", "ends"] as const).map(phase => ({ phase, waitsText: WAITS_TEXT })),

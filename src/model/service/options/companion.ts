@@ -12,7 +12,7 @@ import { type CheckedService, labelsWith, NOTHING_ELSE, type ServiceOption } fro
 export const WITH_LABEL = "swarmd.with";
 
 /**
- * The full name of the main service; null for a service that is no companion. In a stack the label
+ * The full name of the main service; null for a service that is not a companion. In a stack the label
  * has the name from the stack's file.
  */
 export function mainNameOf(labels: Labels): string | null {

@@ -61,13 +61,13 @@ function parseRoute(entry: string): HostRoute | null {
   return host === null || path === null || target > PORT_MAX ? null : { host, path, target };
 }
 
-/** The form in which paths are stored and compared; null if the text is no path. */
+/** The form in which paths are stored and compared; null if the text is not a path. */
 export function routePath(text: string): string | null {
   const path = text.replace(/\/$/, "");
   return PATH.test(path) && !/\/\.\.?(\/|$)/.test(path) ? path : null;
 }
 
-/** The form in which names are stored and compared; null if the text is no host name. */
+/** The form in which names are stored and compared; null if the text is not a host name. */
 export function hostName(text: string): string | null {
   const name = text.toLowerCase().replace(/\.$/, "");
   const parts = name.split(".");

@@ -104,7 +104,7 @@ function printNumber({ verb, precision, flags }: Directive, value: number): stri
   if (verb === "U" && Number.isInteger(value)) {
     return `U+${size.toString(16).toUpperCase().padStart(4, "0")}`;
   }
-  // In Go, an integer is no float64.
+  // In Go, an integer is not a float64.
   if (Number.isInteger(value)) return null;
   if (verb === "f" || verb === "F") return sign + size.toFixed(precision ?? 6);
   if (verb === "g")

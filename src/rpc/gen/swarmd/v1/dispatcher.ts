@@ -1765,7 +1765,7 @@ export const DispatcherService = {
     responseSerialize: (value: PublishLogsResponse): Buffer => Buffer.from(PublishLogsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PublishLogsResponse => PublishLogsResponse.decode(value),
   },
-  /** Reserves an address on an attachable network for a container that is no task. */
+  /** Reserves an address on an attachable network for a container that is not a task. */
   leaseAddress: {
     path: "/swarmd.v1.Dispatcher/LeaseAddress" as const,
     requestStream: false as const,
@@ -1791,7 +1791,7 @@ export interface DispatcherServer extends UntypedServiceImplementation {
   session: handleBidiStreamingCall<NodeMessage, ManagerMessage>;
   /** Sends the lines of one log subscription, from the node that has the containers. */
   publishLogs: handleClientStreamingCall<LogChunk, PublishLogsResponse>;
-  /** Reserves an address on an attachable network for a container that is no task. */
+  /** Reserves an address on an attachable network for a container that is not a task. */
   leaseAddress: handleUnaryCall<LeaseRequest, Lease>;
   releaseAddress: handleUnaryCall<Lease, ReleaseResponse>;
 }
@@ -1818,7 +1818,7 @@ export interface DispatcherClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PublishLogsResponse) => void,
   ): ClientWritableStream<LogChunk>;
-  /** Reserves an address on an attachable network for a container that is no task. */
+  /** Reserves an address on an attachable network for a container that is not a task. */
   leaseAddress(request: LeaseRequest, callback: (error: ServiceError | null, response: Lease) => void): ClientUnaryCall;
   leaseAddress(
     request: LeaseRequest,

@@ -32,8 +32,8 @@ export interface AskGroupRequest {
 export interface AskGroupResponse {
   /**
    * "member".
-   * "retired": the caller is no member, and this manager's state is as new as the caller's.
-   * "unknown": the caller is no member, but this manager's state may be old.
+   * "retired": the caller is not a member, and this manager's state is as new as the caller's.
+   * "unknown": the caller is not a member, but this manager's state may be old.
    */
   verdict: string;
   /** Whether this manager knows a leader at the moment. */
