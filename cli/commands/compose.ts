@@ -151,7 +151,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     });
   group
     .command("backup")
-    .description("Back up all volumes of the project at one moment")
+    .description("Back up all volumes of the project as one consistent snapshot")
     .option("--list", "list its backups instead, with their releases")
     .addOption(timeoutFlag())
     .action(async (flags: BackupFlags) => (await load()).backup(context, project(), flags));

@@ -125,7 +125,7 @@ export const STACK_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/backups",
     operation: "stack.backUp",
-    help: "Requests a backup of all volumes of a compose project at one moment, and returns their names.",
+    help: "Requests one consistent backup of all volumes of a compose project, and returns their names.",
   }),
   operationRoute({
     method: "POST",
