@@ -8,16 +8,23 @@ import { importProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { quantile } from "./cluster/samples.ts";
+import { measureUndo } from "./compose-undo.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-compose-bench");
-const HELP = `usage: npm run bench -- compose [--peer] [--rounds N] [--lab DIR]
+const HELP = `usage: npm run bench -- compose [--only deploy|undo] [--peer] [--mb N] [--rounds N] [--lab DIR]
 
-Three managers and a laptop on this machine, as root. The laptop deploys examples/shop with a task of
-web on each host and without a monitor period: unchanged, and with one changed source file.
+Three managers and a laptop on this machine, as root.
 
-  --peer      in turn with docker compose up -d --build --wait on the laptop. $DOCKER_COMPOSE names
-              its program (docker-compose)
-  --rounds N  deployments of each kind (5)
+deploy: the laptop deploys examples/shop with a task of web on each host and without a monitor period:
+unchanged, and with one changed source file.
+
+undo: a project has PostgreSQL with a standby, and uploads on another host. It measures how long a release
+waits for its backup, and rollback --data after a migration has dropped a table. The bucket is a directory.
+
+  --peer      in turn with docker compose, and restic, on the laptop. $DOCKER_COMPOSE names its
+              program (docker-compose)
+  --mb N      size of the database (1000)
+  --rounds N  measurements of each kind (5)
   --lab DIR   directory of the lab it makes and removes (${LAB_DIR})
 `;
 const SHOP = join(import.meta.dirname, "../../examples/shop");
@@ -45,6 +52,8 @@ export async function benchCompose(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
+      only: { type: "string" },
+      mb: { type: "string", default: "1000" },
       peer: { type: "boolean", default: false },
       rounds: { type: "string", default: "5" },
       lab: { type: "string", default: LAB_DIR },
@@ -55,32 +64,42 @@ export async function benchCompose(argv: readonly string[]): Promise<number> {
     console.log(HELP);
     return 0;
   }
-  const lab = Lab.open(values.lab);
-  await lab.down();
-  try {
-    await lab.up({ managers: 3, workers: 1, swarmdBin: await buildSwarmd() });
-    console.log(`${Object.values(await readMachine("of the lab")).join("; ")}; ${loadNow()}`);
-    await compare(lab, values.peer, Number(values.rounds));
-  } finally {
+  const parts = ["deploy", "undo"].filter(part => part === (values.only ?? part));
+  if (parts.length === 0) throw new Error("--only takes deploy or undo");
+  const [lab, rounds] = [Lab.open(values.lab), Number(values.rounds)];
+  const peer = values.peer ? (process.env["DOCKER_COMPOSE"] ?? "docker-compose") : null;
+  for (const part of parts) {
     await lab.down();
+    try {
+      await lab.up({ managers: 3, workers: 1, swarmdBin: await buildSwarmd() });
+      console.log(`${Object.values(await readMachine("of the lab")).join("; ")}; ${loadNow()}`);
+      await lab.host("w1").exec(["swarmd", "leave"]);
+      if (part === "deploy") await compare(lab, peer, rounds);
+      else {
+        const figures = await measureUndo(lab, { mb: Number(values.mb), rounds, peer });
+        for (const [name, seconds] of figures) console.log(`${name}: ${summary(seconds)}`);
+      }
+      console.log(loadNow());
+    } finally {
+      await lab.down();
+    }
   }
   return 0;
 }
 
-async function compare(lab: Lab, withPeer: boolean, rounds: number): Promise<void> {
+async function compare(lab: Lab, program: string | null, rounds: number): Promise<void> {
   const laptop = lab.host("w1");
   const managers = lab.hosts().filter(({ role }) => role === "manager");
-  await laptop.exec(["swarmd", "leave"]);
   await importProgram("postgres", [laptop], ["postgres:15"]);
   const cwd = join(lab.dir, "shop");
   await cp(SHOP, cwd, { recursive: true });
   await writeFile(join(cwd, "cluster.yaml"), ON_THREE_HOSTS);
   const files = ["-f", "compose.yaml", "-f", "cluster.yaml"];
   const own = ["swarmd", "-H", `unix://${lab.host("m1").socketPath}`, "compose", ...files, "up"];
-  const peer = [process.env["DOCKER_COMPOSE"] ?? "docker-compose", "up", "-d", "--build", "--wait"];
+  const peer = [program ?? "", "up", "-d", "--build", "--wait"];
   const contenders = [
     { name: "swarmd compose", command: own, hosts: managers },
-    ...(withPeer ? [{ name: "docker compose", command: peer, hosts: [laptop] }] : []),
+    ...(program !== null ? [{ name: "docker compose", command: peer, hosts: [laptop] }] : []),
   ].map((one): Contender => ({ ...one, times: { same: [], changed: [] } }));
   const env = { ...laptop.loginEnv(), DOCKER_HOST: `unix://${laptop.dockerSocketPath}` };
   const deploy = async ({ name, command, hosts }: Contender, text: string): Promise<number> => {

@@ -1,0 +1,127 @@
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { MS_PER_S } from "../../src/base/units.ts";
+import type { ProjectData } from "../../src/model/answers/project-data.ts";
+import type { Lab, LabHost } from "../lab/lab.ts";
+import { importProgram } from "../lab/programs.ts";
+import { eventually } from "../support/eventually.ts";
+import { untilStandby } from "../support/standbys.ts";
+import { CREATE_ORDERS, writeUndoShop } from "../support/undo-shop.ts";
+import { call } from "./cluster/api.ts";
+
+/** The part `undo` of `npm run bench -- compose`. All times are in seconds. */
+
+const WAIT = { timeoutMs: 1_800_000, everyMs: 50 };
+const DROP = "DROP TABLE orders";
+
+export interface UndoOptions {
+  readonly mb: number;
+  readonly rounds: number;
+  /** The program of docker compose. Null: no comparison. */
+  readonly peer: string | null;
+}
+
+/** By the name of a figure. */
+export type Figures = Map<string, number[]>;
+
+/** Rows of 1 kB that are stored in place, and compress by half. */
+function filling(mb: number): string {
+  const text = "(SELECT string_agg(md5(n || '.' || i), '') FROM generate_series(1, 30) i)";
+  // Without a log, the volume has the size of the table.
+  return `CREATE UNLOGGED TABLE ballast AS SELECT n, ${text} FROM generate_series(1, ${mb * 1_000}) n; CHECKPOINT`;
+}
+
+export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): Promise<Figures> {
+  const figures: Figures = new Map();
+  const timed = async (name: string, work: () => Promise<unknown>): Promise<void> => {
+    const startMs = performance.now();
+    await work();
+    figures.set(name, [...(figures.get(name) ?? []), (performance.now() - startMs) / MS_PER_S]);
+  };
+  const [m3, laptop] = [lab.host("m3"), lab.host("w1")];
+  const dir = join(lab.dir, "undo");
+  const edit = (version: string, sql: string): Promise<void> =>
+    writeUndoShop(dir, { version, sql, data: "standby" });
+  const compose = (...args: string[]) =>
+    m3.exec(["env", "-C", dir, "swarmd", "compose", ...args], WAIT);
+  const byHand = (script: string): Promise<string> => {
+    const env = `export RESTIC_REPOSITORY=${lab.dir}/by-hand RESTIC_PASSWORD=hand XDG_CACHE_HOME=${lab.dir}/cache
+      export DOCKER_HOST=unix://${laptop.dockerSocketPath}; volumes=${laptop.paths.docker}/volumes; cd ${dir}`;
+    return laptop.exec(["sh", "-ec", `${env}; compose() { ${peer} "$@"; }; ${script}`], WAIT);
+  };
+  const untilServed = ({ addr }: LabHost): Promise<boolean> => {
+    const ask = async (): Promise<boolean> =>
+      /^v1 1\n/.test(
+        (await lab.asClient(["curl", "-s", `http://${addr}:8080/cgi-bin/order?rows`])).stdout,
+      );
+    return eventually(ask, { what: "the old code serves the old rows", ...WAIT });
+  };
+  const untilIdle = async (): Promise<void> => {
+    const isIdle = async (): Promise<boolean> => {
+      const { volumes } = await call<ProjectData>(
+        m3.socketPath,
+        "GET",
+        "/swarmd/v1/stacks/shop/data",
+      );
+      return volumes.every(({ state }) => state === "ended");
+    };
+    await eventually(isIdle, { what: "the end of the upload", ...WAIT, everyMs: 500 });
+  };
+  const untilCopied = async (): Promise<void> => {
+    await call(m3.socketPath, "POST", "/swarmd/v1/stacks/shop/backups");
+    const isCopied = async (): Promise<boolean> => {
+      const { volumes } = await call<ProjectData>(
+        m3.socketPath,
+        "GET",
+        "/swarmd/v1/stacks/shop/data",
+      );
+      return volumes.every(({ state, copy }) => state !== "waiting" && copy !== null);
+    };
+    await eventually(isCopied, { what: "the local copies", ...WAIT });
+  };
+
+  await importProgram("postgres", lab.hosts(), ["postgres:15"]);
+  const first = `${CREATE_ORDERS}; INSERT INTO orders VALUES (1) ON CONFLICT DO NOTHING`;
+  await edit("v1", first);
+  await compose("up");
+  await compose("exec", "-T", "db", "psql", "-U", "postgres", "-c", filling(mb));
+  await mkdir(join(lab.dir, "bucket"));
+  await m3.swarmd(
+    ["bucket", "set", join(lab.dir, "bucket"), "--recovery-file", join(lab.dir, "recovery")],
+    WAIT,
+  );
+  if (peer !== null) {
+    await byHand("compose up -d");
+    await untilServed(laptop);
+    await byHand(`compose exec -T db psql -U postgres -c "${filling(mb)}"; compose stop; restic -q init
+      (cd $volumes; restic -q backup shop_db/_data shop_uploads/_data)`);
+  }
+  for (let round = 0; round < rounds; round += 1) {
+    await untilStandby(lab, m3, "shop_db", () => true);
+    // The backup that follows a restore must not run during a measurement.
+    await compose("backup");
+    await timed("the backup before a release", untilCopied);
+    await untilIdle();
+    await edit(`v2-${round}`, DROP);
+    await compose("up");
+    await untilIdle();
+    const undone = timed("swarmd compose rollback --data, until it exits", () =>
+      compose("rollback", "--data", "--yes"),
+    );
+    await Promise.all([undone, timed("swarmd, until the site answers", () => untilServed(m3))]);
+    await compose("backup");
+    if (peer === null) continue;
+    await byHand("compose up -d");
+    await edit("v1", first);
+    // Like swarmd, it keeps the present data, and fetches the old one while the site runs.
+    await timed("restic and docker compose by hand, until the site answers", async () => {
+      await byHand(`restic -q restore latest --target $volumes/../new; sync -f $volumes; compose down
+        for name in shop_db shop_uploads; do
+          mv $volumes/$name/_data $volumes/$name/old; mv $volumes/../new/$name/_data $volumes/$name/
+        done; compose up -d`);
+      await untilServed(laptop);
+    });
+    await byHand("compose stop; rm -r $volumes/*/old $volumes/../new");
+  }
+  return figures;
+}
