@@ -1,20 +1,15 @@
-import { groupBy } from "../../base/group-by.ts";
-import { projectOf } from "../../bucket/core/projects.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { ProjectRestoreView } from "../../model/answers/project-data.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Provenance } from "../../model/state/release-rows.ts";
 import { releasesOf } from "../../model/state/releases.ts";
-import type { Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type MoveFields, PROJECT_RESTORE_FEATURE } from "../../model/state/volume-rows.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
-import { whyMoving } from "../../model/volumes/moves.ts";
-import { groupOf, isKept, usersOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
-import { fenced, type Permit } from "../../volumes/core/guard.ts";
+import { fenced } from "../../volumes/core/guard.ts";
 import { checkReturn } from "../access/services.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
@@ -23,15 +18,13 @@ import { servicesOfStack } from "../core/releases/history.ts";
 import { changeLines, type Step } from "../core/releases/steps.ts";
 import { stepsWithData } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
-import { checkTarget, nodeToRestoreOn } from "../ops/bucket/volume-restore.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
-import { permitOf } from "../ops/volumes/permits.ts";
-import { checkSwitch, switchChanges } from "../ops/volumes/volume-data.ts";
-import { reportOf } from "../ops/volumes/volume-reports.ts";
+import { switchChanges } from "../ops/volumes/volume-data.ts";
 import { checkedChanges, checkNotRestoring } from "./apply-steps.ts";
 import { keptVolumesOf } from "./data-places.ts";
 import { provenanceFields } from "./provenance.ts";
-import { type Choice, chooseByRelease, chooseByTime, type Source } from "./restore-choice.ts";
+import { type Choice, chooseByRelease, chooseByTime } from "./restore-choice.ts";
+import { type Part, partsFor, volumesOf } from "./restore-parts.ts";
 
 /** Checks the restore of a project, and starts a move for each of its nodes (docs/design/undo.md). */
 
@@ -49,16 +42,6 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly force: boolean;
   readonly interruptsJobs: boolean;
   readonly isPlan: boolean;
-}
-
-/** For the size of data that was set aside. The node checks its room again before it copies. */
-const MEASURE_WAIT_MS = 3_000;
-
-/** What one node gets. */
-interface Part {
-  readonly node: Node;
-  readonly sources: readonly (Source & { readonly bytes: number })[];
-  readonly askGuard: () => readonly Permit[];
 }
 
 export async function restoreProject(
@@ -116,11 +99,6 @@ function checkUnchanged(view: StateView, stack: string, lastRelease: number): vo
     refusePlainly(`${stack} has got release ${number} meanwhile: see swarmd compose history`);
 }
 
-/** The volume, and the one from which it is copied. */
-function volumesOf(source: Source): readonly string[] {
-  return "keptAs" in source && source.keptAs !== "" ? [source.name, source.keptAs] : [source.name];
-}
-
 /** All services stop, so the user needs the right to each of them. */
 async function checkedSteps(
   ctx: OperationContext,
@@ -156,80 +134,6 @@ function dataNotes(view: StateView, stack: string, { sources, target }: Choice):
         `${name} was copied without a pause: a database in it is damaged, so load its dump.`,
     ),
   ];
-}
-
-/** A backup returns to the home of its volume. Data that was set aside is on one node only. */
-async function partsFor(
-  ctx: OperationContext,
-  stack: string,
-  sources: readonly Source[],
-): Promise<readonly Part[]> {
-  const { view } = ctx;
-  const nodes = new Map<string, Node>();
-  for (const source of sources) {
-    const { name } = source;
-    if (usersOf(view, name).length > 0 && projectOf(view, name) !== stack)
-      refusePlainly(`a service outside ${stack} uses volume ${name} now`);
-    if ("keptAs" in source) {
-      const node = nodeOf(view, source.nodeId);
-      if (node === undefined || isGone(node))
-        refusePlainly(
-          `node ${nodeHostname(view, source.nodeId)} has the earlier data of ${name}, and is down or removed`,
-        );
-      nodes.set(name, node);
-      continue;
-    }
-    // Lost volumes that belong together go to one node.
-    const group = groupOf(view, [name], other => isKept(view, other)).names;
-    const bytes = sources.reduce(
-      (sum, one) => sum + ("bytes" in one && group.includes(one.name) ? one.bytes : 0),
-      0,
-    );
-    const [chosen] = group.flatMap(other => nodes.get(other) ?? []);
-    nodes.set(name, chosen ?? (await nodeToRestoreOn(ctx, name, { bytes, files: 0 })));
-  }
-  const byNode = groupBy(sources, ({ name }) => nodes.get(name)?.id);
-  return Promise.all(
-    [...byNode.values()].flatMap(own => {
-      const node = nodes.get(own[0]?.name ?? "");
-      return node === undefined ? [] : partFor(ctx, node, own);
-    }),
-  );
-}
-
-async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]): Promise<Part> {
-  const { view } = ctx;
-  const host = nodeHostname(view, node.id);
-  // COMPAT(0.4): such a node discards its stages when it restarts, or while they wait for other nodes.
-  if (!node.description?.joinsBackups) refusePlainly(runsOlder(`node ${host}`));
-  const all = own.flatMap(volumesOf);
-  const report = await reportOf(ctx, node, all, all.length > own.length ? MEASURE_WAIT_MS : 0);
-  const foundOf = (name: string) => report.volumes.find(one => one.name === name);
-  const sources = own.map(source => {
-    if (!("keptAs" in source)) return source;
-    const aside = foundOf(source.keptAs);
-    if (source.keptAs !== "" && aside?.isEmpty !== false)
-      refusePlainly(
-        `the earlier data of ${source.name} was in volume ${host}/${source.keptAs}, which was removed`,
-      );
-    if (aside?.containers[0] !== undefined)
-      refusePlainly(`container ${aside.containers[0]} uses volume ${source.keptAs}: stop it first`);
-    return { ...source, bytes: aside?.size?.bytes ?? 0 };
-  });
-  checkTarget(view, node, report, {
-    bytes: sources.reduce((sum, { bytes }) => sum + bytes, 0),
-    files: 0,
-  });
-  const names = own.map(({ name }) => name);
-  const askGuard = (): readonly Permit[] => {
-    const moving = whyMoving(view, all);
-    if (moving !== "") refusePlainly(moving);
-    const request = { action: "replace", force: true, nodeId: node.id } as const;
-    return names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
-  };
-  askGuard();
-  checkSwitch(view, node, names, true);
-  return { node, sources, askGuard };
 }
 
 function startChanges(
