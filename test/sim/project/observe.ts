@@ -1,6 +1,7 @@
 import { readService } from "../../../src/model/service/read-service.ts";
 import { releasesOf } from "../../../src/model/state/releases.ts";
 import { hostnameOf } from "../../../src/model/state/rows.ts";
+import type { StateView } from "../../../src/model/state/view.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
 import { isUpdating } from "../../../src/orchestrator/core/update.ts";
@@ -10,6 +11,18 @@ import { DATABASES, volumeOf } from "./shop.ts";
 import { serverOf } from "./visitors.ts";
 
 export const ABSENT = "absent";
+
+/**
+ * Two versions serve while an update is paused. No command waits for a host that is down: it serves what it
+ * had, until it has found the leader again.
+ */
+export function mustServeRelease(view: StateView, host: string): boolean {
+  const isDown = view
+    .table("nodes")
+    .unordered()
+    .some(node => hostnameOf(node) === host && node.status.state === "down");
+  return !isDown && !view.serviceByName("shop_web")?.updateStatus?.state.endsWith("paused");
+}
 
 /** None while there is no leader. */
 export function factsOf(scene: Scene): Facts {
@@ -34,14 +47,7 @@ export function factsOf(scene: Scene): Facts {
   }
   const from = scene.chance.pick(scene.sound);
   const page = serverOf(scene, from, "page");
-  // No command waits for a host that is down. It serves what it had, until it has found the leader again.
-  const isDown = view
-    .table("nodes")
-    .unordered()
-    .some(node => hostnameOf(node) === from.name && node.status.state === "down");
-  // Two versions serve while an update is paused.
-  const isPaused = view.serviceByName("shop_web")?.updateStatus?.state.endsWith("paused");
-  if (page !== undefined && !isPaused && !isDown) facts["served"] = page.version;
+  if (page !== undefined && mustServeRelease(view, from.name)) facts["served"] = page.version;
   for (const { SecretID = "", SecretName = "" } of service("web")?.secrets ?? []) {
     facts[SecretName.includes("token") ? "token" : "password"] = atob(
       view.table("secrets").get(SecretID)?.spec.Data ?? "",

@@ -4,9 +4,10 @@ import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import type { Planner } from "../../../src/model/state/planner.ts";
-import type { Task } from "../../../src/model/state/rows.ts";
+import { hostnameOf, type Task } from "../../../src/model/state/rows.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { PlannerLoop } from "../../../src/orchestrator/loop.ts";
+import { mustServeRelease } from "../../sim/project/observe.ts";
 import { simulate } from "../../sim/run.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -124,3 +125,18 @@ t.test("links that lose every message at first do not fail the founding", async 
   t.equal(violation, null);
   t.ok(simulatedMs > 120_000, "it was founded only when the links worked");
 });
+
+t.test(
+  "after exit code 0, only hosts that the leader has heard must serve the release",
+  async t => {
+    const store = new MemoryStore(new VirtualClock());
+    const row = aNode({ id: "n1" });
+    store.put({ op: "create", table: "nodes", row });
+    const [host = ""] = store.view.table("nodes").unordered().map(hostnameOf);
+    t.equal(mustServeRelease(store.view, host), true);
+    const status = { ...row.status, state: "down" } as const;
+    store.put({ op: "patch", table: "nodes", id: "n1", fields: { status } });
+    t.equal(mustServeRelease(store.view, host), false);
+    t.equal(mustServeRelease(store.view, "another"), true);
+  },
+);
