@@ -47,6 +47,10 @@ async function containersOf(
   { index }: IndexFlags,
 ): Promise<readonly [PlacedTask, ...PlacedTask[]]> {
   const { stack, chosen } = await openDeployed(context, project, [service]);
+  if (index !== undefined && chosen.some(({ Mode }) => Mode?.Global !== undefined)) {
+    const text = `${service} is a global service, and its containers have no numbers`;
+    throw new CliError(`${text}: leave out --index`, EXIT_USAGE);
+  }
   const names = chosen.map(({ Name }) => Name);
   const tasks = (await placedTasks(context, stack, names)).filter(
     ({ Slot }) => index === undefined || String(Slot) === index,

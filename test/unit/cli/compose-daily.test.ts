@@ -100,6 +100,12 @@ t.test("a wrong name, number or flag changes nothing", async t => {
   t.same(updates, [{ ...WEB, Mode: { Replicated: { Replicas: 3 } } }]);
 });
 
+t.test("--index is refused for a global service", async t => {
+  const specs = [spec("db", { Mode: { Global: {} } })];
+  const { error } = await compose(t, "compose exec --index 1 db true", specs);
+  t.match(error?.message, /db is a global service.*leave out --index/);
+});
+
 t.test("a host that is down is named, and the rest is done", async t => {
   const tasks = { "GET /tasks": [task("db", "n3"), task("web", "n1")] };
   const down = /host m3 is down. It had tasks of db/;
