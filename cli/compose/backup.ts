@@ -3,7 +3,7 @@ import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
+import { CliError, faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { agoText, backedUpText, dateText } from "../format/backup-times.ts";
 import { formatTable } from "../format/table.ts";
@@ -112,6 +112,27 @@ export async function afterBackup<T>(
     }
   }
   throw fail([`it was interrupted ${ATTEMPTS_MAX} times`]);
+}
+
+/** A release does not wait for the upload of its backup, which may fail meanwhile. */
+export async function warnOfLostBackup(
+  context: CliContext,
+  name: string,
+  { release, moment }: { readonly release: number; readonly moment: number },
+): Promise<void> {
+  const what = `The backup before release ${release}`;
+  const params = { name };
+  try {
+    const { volumes } = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
+    if (volumes.every(({ copy, failure }) => copy?.moment === moment && failure === "")) return;
+    const all = await context.client().own("GET /swarmd/v1/stacks/{name}/backups", { params });
+    if (all.some(({ precedes, lacks }) => precedes === release && lacks.length === 0)) return;
+    context.warn(
+      `${what} has not reached the bucket, so swarmd compose rollback --data cannot undo it`,
+    );
+  } catch (error) {
+    context.warn(`${what} may not have reached the bucket: ${faultText(error)}`);
+  }
 }
 
 function noteOf({ precedes, lacks, isOneMoment: isOne }: ListedProjectBackup): string {

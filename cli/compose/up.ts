@@ -7,7 +7,7 @@ import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
 import { parseScale } from "../service/write.ts";
 import { printAddresses } from "./addresses.ts";
-import { afterBackup } from "./backup.ts";
+import { afterBackup, warnOfLostBackup } from "./backup.ts";
 import { projectPlanText, unchangedText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
@@ -118,9 +118,13 @@ export async function up(
     interruptJobs: flags.interruptJobs === true,
     ...provenance,
   };
+  let moment = 0;
   const withBackup = async (): Promise<DeployOutcome> => {
     await waitForJobs(context, name, flags);
-    return afterBackup(context, name, flags, backup => deploy(sent, { ...query, backup }));
+    return afterBackup(context, name, flags, backup => {
+      moment = backup;
+      return deploy(sent, { ...query, backup });
+    });
   };
   const needsBackup = outcome.needsBackup === true && flags.backup !== false;
   const { release } = await afterJobs(
@@ -137,7 +141,10 @@ export async function up(
     await recreate(context, { stack: name, chosen, isNamed }, flags);
   }
   if (flags.detach === true && flags.wait !== true) return;
-  await waitForRelease(context, name, release, flags);
+  await waitForRelease(context, name, release, flags).finally(async () => {
+    if (moment > 0 && release > 0 && !context.interrupt.aborted)
+      await warnOfLostBackup(context, name, { release, moment });
+  });
   await printAddresses(context, name, flags);
 }
 

@@ -100,8 +100,22 @@ export async function listProjectBackups(
   });
 }
 
-/** Whether a backup should precede the steps: they run a job, or give data another image. */
-export function needsBackup(view: StateView, stack: string, steps: readonly Step[]): boolean {
+/** For the plan of a release. A cluster that was restored, as for a drill, writes nothing to the bucket. */
+export function backupPlan(
+  view: StateView,
+  stack: string,
+  steps: readonly Step[],
+): { readonly needsBackup: boolean; readonly notes: readonly string[] } {
+  const bucket = bucketOf(view);
+  if (bucket === undefined || !putsDataAtRisk(view, stack, steps))
+    return { needsBackup: false, notes: [] };
+  const paused =
+    "no backup precedes this release, because backups are paused: see swarmd bucket status";
+  return { needsBackup: !bucket.isPaused, notes: bucket.isPaused ? [paused] : [] };
+}
+
+/** Whether the steps run a job, or give data another image. */
+function putsDataAtRisk(view: StateView, stack: string, steps: readonly Step[]): boolean {
   const mayChangeData = ({ before, after }: Step): boolean => {
     if (after === undefined) return false;
     const { isJob, schedule, image } = readService(after);
@@ -110,8 +124,7 @@ export function needsBackup(view: StateView, stack: string, steps: readonly Step
     const hasData = keptVolumesOf(after).some(name => homesOf(view, name).length > 0);
     return hasData && image !== readService(before?.spec).image;
   };
-  if (bucketOf(view)?.isPaused !== false || !steps.some(mayChangeData)) return false;
-  return volumesOfProject(view, stack).length > 0;
+  return steps.some(mayChangeData) && volumesOfProject(view, stack).length > 0;
 }
 
 /** The backup of that moment, for a new release. Throws `backup-outdated` unless it is just before that. */

@@ -49,7 +49,7 @@ import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
-import { dataBeforeRelease, needsBackup } from "./backups.ts";
+import { backupPlan, dataBeforeRelease } from "./backups.ts";
 import { backupNotes, locateKeptVolumes } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
@@ -140,8 +140,9 @@ export async function deployProject(
   };
   if (isPlan) {
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
-    const isRisky = !isRun && needsBackup(ctx.view, stack, steps);
-    return { ...facts, ...plan, obstacles, steps: shown, needsBackup: isRisky };
+    const { needsBackup, notes } = backupPlan(ctx.view, stack, isRun ? [] : steps);
+    const warnings = [...facts.warnings, ...notes];
+    return { ...facts, ...plan, warnings, obstacles, steps: shown, needsBackup };
   }
   const spareJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true

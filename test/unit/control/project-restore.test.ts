@@ -249,6 +249,39 @@ t.test("restore keeps the code, and a later rollback passes it by", async t => {
   t.match(await shop.rollBack(), { returnsTo: 1 });
 });
 
+t.test("a plan says so if paused backups leave a release without one", async t => {
+  const shop = await Shop.deployed();
+  shop.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: true } });
+  const plan = await shop.up(version(2), { isPlan: true });
+  t.equal(plan.needsBackup, false);
+  t.match(plan.warnings.join(), /no backup precedes this release/);
+  t.notMatch((await shop.up(version(1), { isPlan: true })).warnings.join(), /no backup precedes/);
+});
+
+t.test("the services run until a command of compose run has ended", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  shop.busy.add("slow:1");
+  await shop.up({ run: { image: "slow:1", isJob: true, labels: { "swarmd.run": "started" } } });
+  await shop.pass(5).undo();
+  t.match(shop.fill().pass(20).progress, { state: "running", text: /shop_run/ });
+  t.same(shop.runs(), ["api api:2", "db db:1", "run slow:1", "web web:2"]);
+  shop.busy.clear();
+  t.same(shop.pass(20).runs(), []);
+});
+
+t.test("a node of 0.4 gets no part of a restore", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  const id = homesOf(shop.store.view, "shop_db")[0]?.nodeId ?? "";
+  const now = shop.store.view.table("nodes").get(id)?.description;
+  if (!now) throw new Error("the database has no home");
+  const { joinsBackups: _, ...description } = now;
+  shop.store.put({ op: "patch", table: "nodes", id, fields: { description } });
+  t.match(await refused(shop.undo()), /node \S+ runs an older/);
+  t.same(shop.parts, []);
+});
+
 t.test("refusals change nothing", async t => {
   const shop = await Shop.deployed();
   t.match(await refused(shop.undo()), /was not saved before release 1/);
