@@ -4,17 +4,28 @@ export interface Timer {
   cancel(): void;
 }
 
+/**
+ * A `routine` timer may fire up to a second early. It is for work that repeats at rest, and that is safe
+ * to do sooner. Waking a process costs more than such work, so the real clock lets it share one wake-up.
+ */
+export type Timing = "exact" | "routine";
+
 export interface Clock {
   /** Wall clock in milliseconds since 1970. Only for timestamps and certificates. */
   nowMs(): number;
   /** Milliseconds that never go back, from an arbitrary start. For time-outs and intervals. */
   monoMs(): number;
   /** Calls `fn` once after `delayMs`. `name` appears in diagnostics. */
-  setTimer(name: string, delayMs: number, fn: () => void): Timer;
+  setTimer(name: string, delayMs: number, fn: () => void, timing?: Timing): Timer;
 }
 
 /** Resolves after `delayMs`. Rejects with the signal's reason if the signal aborts first. */
-export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+export function sleep(
+  clock: Clock,
+  delayMs: number,
+  signal?: AbortSignal,
+  timing?: Timing,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) {
       reject(signal.reason);
@@ -24,10 +35,11 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
       timer.cancel();
       reject(signal?.reason);
     };
-    const timer = clock.setTimer("sleep", delayMs, () => {
+    const onTime = (): void => {
       signal?.removeEventListener("abort", onAbort);
       resolve();
-    });
+    };
+    const timer = clock.setTimer("sleep", delayMs, onTime, timing);
     signal?.addEventListener("abort", onAbort, { once: true });
   });
 }

@@ -68,7 +68,8 @@ export class NodePresence {
       this.#check();
       const quietMs = this.#liveness.quietMs(this.#deps.clock.monoMs());
       const delayMs = Math.max(LIVENESS_CHECK_MS, Math.min(quietMs, LONGEST_CHECK_MS));
-      this.#timer = this.#deps.clock.setTimer("dispatcher-liveness", delayMs, check);
+      const timing = delayMs === LONGEST_CHECK_MS ? "routine" : "exact";
+      this.#timer = this.#deps.clock.setTimer("dispatcher-liveness", delayMs, check, timing);
     };
     check();
   }

@@ -135,8 +135,9 @@ export class Standbys {
       trouble = error?.message ?? "";
       // A failed round is repeated soon, so that the lease need not end for it.
       const waitMs = error === null ? everyMs - (clock.monoMs() - startMs) : everyMs / 4;
+      const timing = error === null && everyMs < ROUND_MS ? "routine" : "exact";
       // It rejects only if the signal aborts, which ends the loop.
-      await sleep(clock, Math.max(0, waitMs), signal).catch(() => undefined);
+      await sleep(clock, Math.max(0, waitMs), signal, timing).catch(() => undefined);
     }
   }
 

@@ -8,11 +8,12 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
 import { US_PER_MS } from "../base/units.ts";
+import { toFullSecond } from "./real.ts";
 
 /** While the process works. */
 const BUSY_SAMPLE_MS = 50;
-/** At rest. Each sample wakes the process, and a resting daemon must cost next to nothing. */
-const QUIET_SAMPLE_MS = 250;
+/** At rest, when the process wakes anyway. A delay that is long enough for an election is still seen. */
+const QUIET_SAMPLE_MS = 1_000;
 /** The process works if its event loop was active for this share of the time. */
 const BUSY_SHARE = 0.1;
 /** The process rests after this time without work. */
@@ -98,7 +99,10 @@ export class LoopMonitor {
     const { utilization } = performance.eventLoopUtilization(this.#utilization);
     this.#utilization = performance.eventLoopUtilization();
     if (utilization >= BUSY_SHARE) this.#busyAtMs = nowMs;
-    const waitMs = nowMs - this.#busyAtMs < QUIET_AFTER_MS ? BUSY_SAMPLE_MS : QUIET_SAMPLE_MS;
+    const isQuiet = nowMs - this.#busyAtMs >= QUIET_AFTER_MS;
+    const waitMs = isQuiet
+      ? toFullSecond(QUIET_SAMPLE_MS, this.#deps.clock.nowMs())
+      : BUSY_SAMPLE_MS;
     const dueMs = nowMs + waitMs;
     this.#timer = this.#deps.clock.setTimer("loop monitor", waitMs, () => this.#sample(dueMs));
   }

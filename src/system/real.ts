@@ -1,19 +1,32 @@
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock, Timer, Timing } from "../base/clock.ts";
+import { MS_PER_S } from "../base/units.ts";
 
 /** Node.js changes a longer delay to 1 ms (nodejs.org/api/timers.html). */
 const LONGEST_TIMEOUT_MS = 2 ** 31 - 1;
+/** A timer may fire a little before its second. The next one must not aim at that second again. */
+const TOLERANCE_MS = 5;
+
+/**
+ * Shortens a delay so that it ends on a full second of the wall clock. Hosts agree on those, so the
+ * heartbeats of all nodes also wake the leader only once.
+ */
+export function toFullSecond(delayMs: number, nowMs: number): number {
+  const latestMs = delayMs + TOLERANCE_MS;
+  const shortenedMs = latestMs - ((nowMs + latestMs) % MS_PER_S);
+  return shortenedMs > TOLERANCE_MS ? shortenedMs : delayMs;
+}
 
 /** No other code uses the clock and timers of the process. */
 export const realClock: Clock = {
   nowMs: () => Date.now(),
   monoMs: () => performance.now(),
-  setTimer: (_name: string, delayMs: number, fn: () => void): Timer => {
+  setTimer: (_name: string, delayMs: number, fn: () => void, timing?: Timing): Timer => {
     let handle: NodeJS.Timeout;
     const wait = (leftMs: number): void => {
       const partMs = Math.min(leftMs, LONGEST_TIMEOUT_MS);
       handle = setTimeout(() => (leftMs > partMs ? wait(leftMs - partMs) : fn()), partMs);
     };
-    wait(delayMs);
+    wait(timing === "routine" ? toFullSecond(delayMs, Date.now()) : delayMs);
     return { cancel: () => clearTimeout(handle) };
   },
 };

@@ -63,7 +63,7 @@ export class DataPathAuditor {
 
   async run(signal: AbortSignal): Promise<void> {
     for (let count = 1; !signal.aborted; count += 1) {
-      await sleep(this.#deps.clock, AUDIT_INTERVAL_MS, signal);
+      await sleep(this.#deps.clock, AUDIT_INTERVAL_MS, signal, "routine");
       if (count % AUDITS_PER_FULL === 0) {
         await this.#deps.monitors.distrust();
         this.#deps.flows.retry();

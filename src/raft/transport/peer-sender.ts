@@ -237,8 +237,7 @@ export class PeerSender {
   #armPing(connection: Connection): void {
     const { clock } = this.#deps;
     const dueMs = clock.monoMs() + PING_EVERY_MS;
-    this.#timer?.cancel();
-    this.#timer = clock.setTimer("raft ping", PING_EVERY_MS, () => {
+    const ping = (): void => {
       const nowMs = clock.monoMs();
       if (nowMs - dueMs > PAUSED_AFTER_MS) {
         connection.lastAckMs = nowMs;
@@ -252,7 +251,9 @@ export class PeerSender {
       const isProven = nowMs - connection.lastAckMs < PROVE_EVERY_MS;
       if (!connection.blocked && !(isHeard && isProven)) this.#write(connection, []);
       this.#armPing(connection);
-    });
+    };
+    this.#timer?.cancel();
+    this.#timer = clock.setTimer("raft ping", PING_EVERY_MS, ping, "routine");
   }
 
   #flushLater(): void {

@@ -4,6 +4,7 @@ import { type Clock, sleep, type Timer } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import type { Logger } from "../../base/logger.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import type { AgentPort, LogSubscription } from "../../model/node/assignment.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
 import type {
@@ -226,7 +227,9 @@ export class ManagerSession {
     this.#expectWithin(this.#silenceMs);
     this.#statuses.setSpread(spreadMs);
     this.#heartbeats?.cancel();
-    this.#heartbeats = this.#timers.every("heartbeat", heartbeatMs, () => this.#beat());
+    // Heartbeats that arrive together wake the leader once. In a large cluster they would hold it up.
+    const timing = spreadMs === 0 && heartbeatMs % MS_PER_S === 0 ? "routine" : "exact";
+    this.#heartbeats = this.#timers.every("heartbeat", heartbeatMs, () => this.#beat(), timing);
     if (!isFirst) return;
     this.#deps.onWelcome();
     this.#timers.every("describe", DESCRIBE_EVERY_MS, () => void this.#describe());

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock, Timer, Timing } from "../../base/clock.ts";
 
 /** The timers of one session: none of them fires after its end. */
 export class SessionTimers {
@@ -11,11 +11,12 @@ export class SessionTimers {
   }
 
   /** Calls `fn` once after `delayMs`. */
-  after(name: string, delayMs: number, fn: () => void): Timer {
-    const inner = this.#clock.setTimer(name, delayMs, () => {
+  after(name: string, delayMs: number, fn: () => void, timing?: Timing): Timer {
+    const onTime = (): void => {
       this.#timers.delete(timer);
       fn();
-    });
+    };
+    const inner = this.#clock.setTimer(name, delayMs, onTime, timing);
     const timer: Timer = {
       cancel: () => {
         inner.cancel();
@@ -28,13 +29,12 @@ export class SessionTimers {
   }
 
   /** Calls `fn` every `periodMs`, the first time after one, until it is cancelled. */
-  every(name: string, periodMs: number, fn: () => void): Timer {
-    const again = (): Timer =>
-      this.after(name, periodMs, () => {
-        timer = again();
-        fn();
-      });
-    let timer = again();
+  every(name: string, periodMs: number, fn: () => void, timing?: Timing): Timer {
+    const onTime = (): void => {
+      timer = this.after(name, periodMs, onTime, timing);
+      fn();
+    };
+    let timer = this.after(name, periodMs, onTime, timing);
     return { cancel: () => timer.cancel() };
   }
 
