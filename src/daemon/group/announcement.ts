@@ -10,7 +10,7 @@ import type { RpcClients } from "../../rpc/clients.ts";
 import type { JoinGroupRequest } from "../../rpc/gen/swarmd/v1/membership.ts";
 import { callLeader } from "../../rpc/leader-call.ts";
 import type { StateStore } from "../../state/ports.ts";
-import { requestJoin } from "./group-service.ts";
+import { requestJoin } from "./group-calls.ts";
 
 /** Time for a manager to reach the leader with `Join`. */
 const JOIN_GROUP_TIMEOUT_MS = 20_000;

@@ -1,7 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
-import type { Rng } from "../../base/rng.ts";
 import { nodeRemoval } from "../../control/ops/nodes/nodes.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { NodeSpec } from "../../model/state/rows.ts";
@@ -9,16 +8,15 @@ import type { StateView } from "../../model/state/view.ts";
 import type { PeerInfo, RaftNode } from "../../raft/ports.ts";
 import type { CallContext } from "../../rpc/call.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
-import {
-  type JoinGroupRequest,
-  type JoinGroupResponse,
-  type LeaveGroupRequest,
-  type LeaveGroupResponse,
+import type {
+  JoinGroupRequest,
+  JoinGroupResponse,
+  LeaveGroupRequest,
+  LeaveGroupResponse,
   MembershipService,
 } from "../../rpc/gen/swarmd/v1/membership.ts";
 import { RaftService } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Handlers } from "../../rpc/handlers.ts";
-import { callLeader } from "../../rpc/leader-call.ts";
 import type { Access } from "../../rpc/ports.ts";
 import type { FeatureGate } from "../../state/feature-gate.ts";
 import type { StateStore } from "../../state/ports.ts";
@@ -28,8 +26,6 @@ export const MEMBERSHIP_ACCESS: Readonly<Record<string, Access>> = {
   leave: "node",
 };
 
-/** Time for `Join`. The leader may be busy with another change of the group. */
-const JOIN_CALL_TIMEOUT_MS = 15_000;
 const DIAL_BACK_TIMEOUT_MS = 3_000;
 
 export interface MembershipDeps {
@@ -150,27 +146,6 @@ function callerOf(deps: MembershipDeps, context: CallContext): string {
   return context.peer.nodeId;
 }
 
-/** The client of `Join`, for `callLeader`. */
-export function requestJoin(
-  clients: RpcClients,
-  addr: string,
-  request: JoinGroupRequest,
-  signal: AbortSignal,
-): Promise<JoinGroupResponse> {
-  const options = { signal, timeoutMs: JOIN_CALL_TIMEOUT_MS };
-  return clients.unary(MembershipService.join, addr, request, options);
-}
-
-/** The client of `Leave`. */
-export function requestLeave(
-  clients: RpcClients,
-  addr: string,
-  request: LeaveGroupRequest,
-  options: { readonly signal: AbortSignal; readonly timeoutMs: number },
-): Promise<LeaveGroupResponse> {
-  return clients.unary(MembershipService.leave, addr, request, options);
-}
-
 /** host:port of the leader's cluster port; empty without a leader. */
 export function leaderAddrOf(raft: RaftNode, view: StateView): string {
   const { leaderId } = raft.status();
@@ -178,25 +153,4 @@ export function leaderAddrOf(raft: RaftNode, view: StateView): string {
     if (member.raftId === leaderId) return member.addr;
   }
   return "";
-}
-
-export const LEAVE_GROUP_TIMEOUT_MS = 3_000;
-
-/** Leaves the Raft group, and with `forget` also the cluster. The leader does it. */
-export async function leaveThrough(
-  clients: RpcClients,
-  how: {
-    readonly addrs: readonly string[];
-    readonly forget: boolean;
-    readonly signal: AbortSignal;
-  },
-  deps: { readonly clock: Clock; readonly rng: Rng },
-): Promise<void> {
-  const { addrs, forget, signal } = how;
-  const timeoutMs = LEAVE_GROUP_TIMEOUT_MS;
-  await callLeader(
-    addr => requestLeave(clients, addr, { forget }, { signal, timeoutMs }),
-    { addrs, signal, timeoutMs, idempotent: true },
-    deps,
-  );
 }

@@ -8,7 +8,7 @@ import type { Rng } from "../../base/rng.ts";
 import { RpcClients } from "../../rpc/clients.ts";
 import type { Identity } from "../../rpc/ports.ts";
 import { joinRequest } from "../../tls/join.ts";
-import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-service.ts";
+import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-calls.ts";
 
 export interface AdmissionDeps {
   readonly clock: Clock;

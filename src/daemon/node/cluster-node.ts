@@ -35,7 +35,7 @@ import type { DaemonConfig } from "../config.ts";
 import { workerDirOf } from "../disk/folders.ts";
 import { NodeRecord } from "../disk/node-record.ts";
 import type { NodeState, NodeStateFile } from "../disk/node-state.ts";
-import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-service.ts";
+import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-calls.ts";
 import { dataPathAddrOf } from "./addresses.ts";
 import type { Manager } from "./manager.ts";
 import { ManagerSide } from "./manager-side.ts";

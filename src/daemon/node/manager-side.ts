@@ -26,7 +26,7 @@ import {
   hearsWholeGroup,
   untilRetired,
 } from "../group/ask-group.ts";
-import { Manager, type ManagerDeps } from "./manager.ts";
+import type { Manager, ManagerDeps } from "./manager.ts";
 
 const CATCH_UP_POLL_MS = 20;
 /** Pause before a manager tries again to listen or to join the group. */
@@ -336,6 +336,8 @@ export class ManagerSide {
     const self: PeerInfo = { raftId, nodeId, addr };
     const member = raftJoined ? "restart" : "join";
     const mode = start === "bootstrap" ? start : member;
+    // A worker has no use for this quarter of the daemon's code.
+    const { Manager } = await import("./manager.ts");
     return Manager.open(
       {
         dataDir,

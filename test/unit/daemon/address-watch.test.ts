@@ -10,6 +10,8 @@ import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+// A node loads this when it becomes a manager. Translating it then would use up its time-outs.
+import "../../../src/daemon/node/manager.ts";
 import { AddressWatch } from "../../../src/daemon/membership/address-watch.ts";
 import type { Interfaces } from "../../../src/daemon/node/addresses.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";

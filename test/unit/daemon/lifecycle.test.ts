@@ -13,6 +13,8 @@ import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { NodeStateFile } from "../../../src/daemon/disk/node-state.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+// A node loads this when it becomes a manager. Translating it then would use up its time-outs.
+import "../../../src/daemon/node/manager.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
 import { type RootCa, signNodeCertificate } from "../../../src/pki/ca.ts";

@@ -9,6 +9,8 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+// A node loads this when it becomes a manager. Translating it then would use up its time-outs.
+import "../../../src/daemon/node/manager.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
 import { HostCommands } from "../../../src/system/host-commands.ts";
