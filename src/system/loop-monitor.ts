@@ -1,9 +1,4 @@
-import {
-  createHistogram,
-  PerformanceObserver,
-  performance,
-  type RecordableHistogram,
-} from "node:perf_hooks";
+import { createHistogram, PerformanceObserver, type RecordableHistogram } from "node:perf_hooks";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
@@ -14,7 +9,7 @@ import { toFullSecond } from "./real.ts";
 const BUSY_SAMPLE_MS = 50;
 /** At rest, when the process wakes anyway. A delay that is long enough for an election is still seen. */
 const QUIET_SAMPLE_MS = 1_000;
-/** The process works if its event loop was active for this share of the time. */
+/** The process works if it used this share of a core. A busy host makes the loop look active, too. */
 const BUSY_SHARE = 0.1;
 /** The process rests after this time without work. */
 const QUIET_AFTER_MS = 1_000;
@@ -47,7 +42,7 @@ export class LoopMonitor {
   /** In microseconds. */
   #delays: RecordableHistogram = newHistogram();
   #before: RecordableHistogram | null = null;
-  #utilization = performance.eventLoopUtilization();
+  #sampledAtMs = 0;
   #busyAtMs = 0;
   readonly #gc: PerformanceObserver;
   #gcMs = 0;
@@ -72,6 +67,7 @@ export class LoopMonitor {
     this.#gc.observe({ entryTypes: ["gc"] });
     this.#windowAtMs = this.#deps.clock.monoMs();
     this.#busyAtMs = this.#windowAtMs;
+    this.#sampledAtMs = this.#windowAtMs;
     this.#counters = this.#deps.counters();
     this.#arm();
   }
@@ -96,9 +92,6 @@ export class LoopMonitor {
 
   #arm(): void {
     const nowMs = this.#deps.clock.monoMs();
-    const { utilization } = performance.eventLoopUtilization(this.#utilization);
-    this.#utilization = performance.eventLoopUtilization();
-    if (utilization >= BUSY_SHARE) this.#busyAtMs = nowMs;
     const isQuiet = nowMs - this.#busyAtMs >= QUIET_AFTER_MS;
     const waitMs = isQuiet
       ? toFullSecond(QUIET_SAMPLE_MS, this.#deps.clock.nowMs())
@@ -114,10 +107,13 @@ export class LoopMonitor {
     this.#delays.record(Math.min(Math.max(1, heldUs), LONGEST_US));
     const cpu = process.cpuUsage();
     const counters = this.#deps.counters();
+    const cpuMs = (cpu.user + cpu.system - this.#cpu.user - this.#cpu.system) / US_PER_MS;
+    if (cpuMs >= BUSY_SHARE * (nowMs - this.#sampledAtMs)) this.#busyAtMs = nowMs;
     if (heldMs >= STALL_WARNING_MS) {
-      const cpuMs = (cpu.user + cpu.system - this.#cpu.user - this.#cpu.system) / US_PER_MS;
+      this.#busyAtMs = nowMs;
       this.#note({ heldMs, fields: { cpuMs: round(cpuMs), ...grown(this.#counters, counters) } });
     } else this.#tell(nowMs);
+    this.#sampledAtMs = nowMs;
     this.#cpu = cpu;
     this.#counters = counters;
     if (nowMs - this.#windowAtMs >= WINDOW_MS) this.#nextWindow(nowMs);
