@@ -8,6 +8,7 @@ import type { BackupView } from "../../../src/model/answers/bucket-views.ts";
 import type { SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { Problem } from "../../../src/model/answers/problem.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
+import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { Release } from "../../../src/model/state/release-rows.ts";
 import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
 import { completedText, rolledBackText } from "../../../src/model/state/update-text.ts";
@@ -449,6 +450,28 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   cluster.store.put({ op: "delete", table: "tasks", id: "t1" });
   cluster.add({ nodeId: "", status: aStatus("pending", { err: "waits for node w1" }) }).after(2);
   t.same(commands({ atMs: 0, bytes: 1, pauseMs: 0 }), ["swarmd node ps m2", restore], "removed");
+});
+
+t.test("after a restore of the state, the restore of the volumes comes first", async t => {
+  const cluster = new Cluster().add().after(2).setNode("m2", { status: DOWN });
+  const bucket = { id: BUCKET_ID, address: "/mnt", credentials: {}, password: "", isPaused: true };
+  const home = { nodeId: "w1", name: "shop_db", serviceName: "web", slot: 1, releasedTask: null };
+  cluster.store.put(
+    { op: "create", table: "bucket", row: bucket },
+    { op: "create", table: "volumes", row: { ...home, id: slotVolumeId("w1", "shop_db") } },
+  );
+  const saved = { ...BACKUP, last: { atMs: 0, bytes: 1, pauseMs: 0 } };
+  const first = (backup: BackupView) => cluster.problems({ backups: [backup] })[0];
+  const restore = { command: "swarmd bucket restore", detail: /restore shop_db$/ };
+  t.equal(first(saved)?.key, "host/m2", "the host of the volume has connected");
+  cluster.setNode("w1", { status: { ...DOWN, state: "unknown" } });
+  t.match(first(saved), restore, "right after the restore, no host is down yet");
+  cluster.setNode("w1", { status: DOWN });
+  const lost = { ...saved, isLost: true };
+  t.match(first(lost), restore);
+  t.equal(first({ ...lost, last: null })?.key, "host/m2", "the bucket has no backup of it");
+  cluster.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: false } });
+  t.equal(first(lost)?.key, "host/m2", "the cluster was not restored");
 });
 
 t.test(

@@ -7,6 +7,8 @@ import { PAUSE_LABEL } from "../../../model/service/options/backup.ts";
 import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
+import { nodeOf } from "../../../orchestrator/core/nodes.ts";
 
 const NOTE = {
   kind: "backup",
@@ -51,8 +53,16 @@ export function unrestoredProblems(
   view: StateView,
   backups: readonly BackupView[],
 ): readonly Problem[] {
-  const lost = backups.filter(({ isLost, last }) => isLost && last).map(({ name }) => name);
-  if (bucketOf(view)?.isPaused !== true || lost.length === 0) return [];
+  if (bucketOf(view)?.isPaused !== true) return [];
+  // The nodes of the restored state are not down yet when the user first asks.
+  const isAway = (name: string): boolean => {
+    const homes = homesOf(view, name).map(({ nodeId }) => nodeOf(view, nodeId));
+    return homes.length > 0 && homes.every(node => node?.status.state !== "ready");
+  };
+  const lost = backups.flatMap(({ name, isLost, last }) =>
+    last && (isLost || isAway(name)) ? name : [],
+  );
+  if (lost.length === 0) return [];
   const text = "The cluster was restored, but its volumes were not";
   const detail = `join the other hosts first, and then restore ${listed(lost)}`;
   const command = "swarmd bucket restore";
