@@ -10,7 +10,7 @@ import { CliError } from "../errors.ts";
 
 const RISK =
   "If the rest of the cluster is running, these services have failed over. Then two copies take writes, " +
-  "and those on this host will be set aside.\n" +
+  "and the writes on this host end up in an old copy that no service uses.\n" +
   "The standby gets no writes until the managers are back. " +
   "If this host dies before that, it lacks all of them.\n";
 
@@ -51,7 +51,7 @@ export async function liftGates(
   flags: { readonly yes?: boolean },
 ): Promise<void> {
   if (process.platform !== "linux" || process.getuid?.() !== 0)
-    throw new CliError("run this as root on the host of the silent services");
+    throw new CliError("run this as root on the host of the services that do not answer");
   const gated = await gatedProcesses();
   if (gated.length === 0) throw new CliError("no container of this host has a gate");
   context.out(RISK);

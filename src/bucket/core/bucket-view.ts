@@ -146,7 +146,7 @@ function backupProblem(
   if (bucket.isPaused) {
     return lateAtMs === null ? "" : "paused. Unless this is a drill, run: swarmd bucket resume";
   }
-  if (lateAtMs !== null && nowMs >= lateAtMs) return "no backup for two periods";
+  if (lateAtMs !== null && nowMs >= lateAtMs) return "the last two scheduled backups are missing";
   const isOverdue = cleanUp.problem !== "" && nowMs - cleanUp.atMs > CLEAN_UP_PATIENCE_MS;
   return isOverdue ? `old backups cannot be removed: ${cleanUp.problem}` : "";
 }

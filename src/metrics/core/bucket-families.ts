@@ -15,7 +15,7 @@ export function bucketFamilies({ backups }: BucketView): Family[] {
   return [
     gauge(
       "swarmd_backup_ok",
-      "0 if the backups of a volume need attention: one has failed, or there was none for two periods. " +
+      "0 if the backups of a volume need attention: one has failed, or the last two are missing. " +
         "The volume (cluster) is the state with its images.",
       ({ problem }) => Number(problem === ""),
     ),

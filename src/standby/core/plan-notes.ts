@@ -47,7 +47,7 @@ export function standbyNotes(view: StateView, service: Service, nowMs: number): 
   const promise =
     obstacle === ""
       ? `once that is armed, it fails over and loses at most ${LEASE_MS / MS_PER_S} s. ` +
-        `Without a quorum of managers it falls silent`
+        "Without a quorum of managers it stops answering"
       : `it does not fail over by itself, because ${obstacle}`;
   return [`${name}: standby on ${where}; ${promise}${restart}`];
 }

@@ -80,12 +80,12 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     }
   }
 
-  /** The daemon is about to end, and the containers must not fall silent for that. */
+  /** The daemon is about to end, and the containers must keep answering. */
   async stop(): Promise<void> {
     await this.#epoch.stop();
     if (await this.#gates.openForGood()) return;
     this.#deps.logger.warn(
-      "no leader has paused the failover: services with a standby fall silent",
+      "no leader has paused the failover: services with a standby stop answering",
     );
   }
 

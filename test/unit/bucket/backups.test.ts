@@ -245,7 +245,7 @@ t.test("a backup that does not end is late, and a new leader waits for the same 
   lead();
   sim.clock.advance(2 * MS_PER_HOUR);
   await pass(1);
-  t.match(status(), { isBusy: true, problem: "no backup for two periods" });
+  t.match(status(), { isBusy: true, problem: "the last two scheduled backups are missing" });
   node.isSlow = false;
   await pass(1);
   t.equal(done("backup").length, 2, "that one, and the one that is due since");

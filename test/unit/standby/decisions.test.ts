@@ -134,7 +134,7 @@ t.test("without a leader, the problems name the silence and promise no failover"
   const told = ({ store, clock }: Scene): string =>
     JSON.stringify(findProblems(store.view, { nowMs: clock.nowMs(), managers: [] }, new Map()));
   const scene = new Scene();
-  t.match(told(scene), /There is no leader[^}]*with a standby fall silent.*lift-gate\S* on n1/);
+  t.match(told(scene), /There is no leader[^}]*with a standby stop answering.*lift-gate\S* on n1/);
   t.notMatch(told(scene), "fails over by itself");
   t.notMatch(told(scene.patch({ isArmed: false })), "silent");
 });

@@ -81,7 +81,7 @@ export function quorumProblem(view: StateView, managers: readonly ManagerHealth[
     .table("standbys")
     .unordered()
     .some(({ isArmed }) => isArmed);
-  const silence = isGated ? ". Services with a standby fall silent" : "";
+  const silence = isGated ? ". Services with a standby stop answering" : "";
   return {
     key: "quorum",
     kind: "quorum",

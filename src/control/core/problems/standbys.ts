@@ -87,7 +87,7 @@ function ofComparison(row: Standby, nowMs: number): Finding | null {
   const { verifiedAtMs = 0, id, differs } = copy?.chain ?? {};
   const isRepaired = id === chainId ? verifiedAtMs > atMs : verifiedAtMs > 0;
   if (isRepaired && elapsedMs(nowMs, atMs) >= RETRY_AFTER_MS) return null;
-  const next = differs || id !== chainId ? "A new whole copy replaces it" : "The copy is kept";
+  const next = differs || id !== chainId ? "A new full copy replaces it" : "The copy is kept";
   const outcome = isRepaired ? "The present copy is verified" : next;
   return {
     level: "warning",
@@ -101,7 +101,7 @@ function ofClosingGate(view: StateView, row: Standby): Finding {
   const home = hostOf(view, row.homeId);
   return {
     level: "urgent",
-    text: `The services of ${titleOf(row)} fall silent after ${LEASE_MS / MS_PER_S} s without a leader`,
+    text: `The services of ${titleOf(row)} stop answering after ${LEASE_MS / MS_PER_S} s without a leader`,
     detail:
       "they answer again with a quorum. If you are sure that they have not failed over, " +
       `run "swarmd volume lift-gate" on ${home}`,
