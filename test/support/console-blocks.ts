@@ -1,30 +1,38 @@
 /**
- * Reads and checks the runnable blocks of the documentation: fenced blocks of the kind `console`.
- * Lines that begin with `$ ` are commands. The lines below a command are its output.
+ * Reads and checks the runnable blocks of the documentation: fenced blocks of one kind, such as `console`.
+ * Lines that begin with `$ ` or `MACHINE$ ` are commands. The lines below a command are its output.
  */
 
 export interface ConsoleCommand {
   readonly line: number;
+  /** The last heading above it. */
+  readonly heading: string;
+  /** Empty if the prompt names none. */
+  readonly machine: string;
   readonly command: string;
   /** Empty: the page does not show what it prints. A line `…` stands for any lines. */
   readonly output: readonly string[];
 }
 
-const FENCE = /^```(\w*)/;
-const PROMPT = "$ ";
+/** A block in a numbered step is indented. */
+const FENCE = /^ *```(\w*)/;
+const PROMPT = /^ *(\w*)\$ (.*)/;
+const HEADING = /^#+ (.*)/;
 const ANY_LINES = "…";
 const NOT_SHOWN = /^(> |Still waiting: )/;
 
-export function consoleCommands(page: string): readonly ConsoleCommand[] {
-  const commands: { line: number; command: string; output: string[] }[] = [];
+export function consoleCommands(page: string, wanted = "console"): readonly ConsoleCommand[] {
+  const commands: (ConsoleCommand & { output: string[] })[] = [];
   let kind: string | null = null;
+  let heading = "";
   for (const [i, text] of page.split("\n").entries()) {
     const fence = FENCE.exec(text);
+    const [, machine = "", command] = PROMPT.exec(text) ?? [];
     if (fence !== null) kind = kind === null ? (fence[1] ?? "") : null;
-    else if (kind !== "console") continue;
-    else if (text.startsWith(PROMPT)) {
-      commands.push({ line: i + 1, command: text.slice(PROMPT.length), output: [] });
-    } else commands.at(-1)?.output.push(text);
+    else if (kind === null) heading = HEADING.exec(text)?.[1] ?? heading;
+    else if (kind !== wanted || text.trim() === "") continue;
+    else if (command === undefined) commands.at(-1)?.output.push(text.trim());
+    else commands.push({ line: i + 1, heading, machine, command, output: [] });
   }
   return commands;
 }
@@ -32,7 +40,8 @@ export function consoleCommands(page: string): readonly ConsoleCommand[] {
 /** Returns a line without what differs between two runs. */
 function constant(line: string): string {
   return line
-    .replace(/\b(?:Less than a|About an?|\d+) (?:second|minute)s?\b/g, "#")
+    .replace(/\b(?:Less than a|About an?|\d+) (?:second|minute|hour)s?\b/gi, "#")
+    .replace(/\b\d+ (?:h|min|s)(?: \d+ (?:min|s))?\b/g, "#")
     .replace(/\b(?:Leader|Reachable)\b/g, "Manager")
     .replace(/\b(?:[0-9a-z]{25}|[0-9a-z]{12})\b/g, "#")
     .replace(/(\d+ [a-z]+)s\b/g, "$1")
