@@ -7,7 +7,7 @@ import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
-import { isWaiting, moveOf } from "../../model/volumes/moves.ts";
+import { isUnderWay, isWaiting, moveOf } from "../../model/volumes/moves.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -28,6 +28,8 @@ export interface WorkItem {
 
 /** Changes of labels, and of the cluster's objects, are noticed within this time. */
 export const RECHECK_MS = MS_PER_MINUTE;
+/** A restore may wait for a host for days, and the state needs backups meanwhile. */
+const RESTORE_PATIENCE_MS = 30 * MS_PER_MINUTE;
 
 export function backupSource(view: StateView, name: string): Pick<WorkItem, "nodeId" | "obstacle"> {
   if (name === CLUSTER_BACKUP) return { nodeId: "", obstacle: "" };
@@ -69,13 +71,28 @@ export function isAtRest(view: StateView, name: string): boolean {
   return !isTorn && (move === undefined || isWaiting(move));
 }
 
+/** A state from the middle of a project's restore would bring that project back stopped. */
+function isStateAtRest(view: StateView, nowMs: number): boolean {
+  return !view
+    .table("moves")
+    .unordered()
+    .some(
+      move =>
+        move.project !== undefined &&
+        isUnderWay(move) &&
+        Math.abs(nowMs - move.createdAtMs) < RESTORE_PATIENCE_MS,
+    );
+}
+
 /** In the order in which to start them. */
 export function dueWorkItems(
   view: StateView,
   backups: readonly BackupView[],
   nowMs: number,
 ): readonly WorkItem[] {
-  const free = backups.filter(({ name }) => isAtRest(view, name));
+  const free = backups.filter(({ name }) =>
+    name === CLUSTER_BACKUP ? isStateAtRest(view, nowMs) : isAtRest(view, name),
+  );
   const byName = new Map(free.map(backup => [backup.name, backup]));
   const known = new Map<string, WorkItem>();
   const runOf = (name: string): string | undefined => backupOf(view, name)?.run?.id;

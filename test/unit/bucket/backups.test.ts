@@ -456,3 +456,15 @@ t.test("a volume gets backups while its move waits, and none while it is copied"
     t.equal(due().includes("data"), message !== "");
   }
 });
+
+t.test("the state's backup waits for the restore of a project, but not for ever", async t => {
+  const { sim, node, lead, pass } = world(t);
+  const id = sim.hold({ kind: "restore", names: ["data"], fromId: "", toId: "n1" });
+  const project = { id, stack: "shop", by: "", atMs: 0, interruptsJobs: false };
+  sim.store.put({ op: "patch", table: "moves", id, fields: { project } });
+  lead();
+  await pass(29);
+  t.equal(node.states, 0);
+  await pass(3);
+  t.equal(node.states, 1);
+});
