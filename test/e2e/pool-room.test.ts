@@ -160,13 +160,16 @@ t.test("a host that leaves takes its volumes out, and keeps others' copies", { s
 t.test("a backup sees a recent file as changed next time, and no other", { skip }, async t => {
   const disk = new PoolDisk(t, 400);
   const dir = await disk.place("db", true);
-  sh('echo >"$1/file"', dir);
+  // The log refuses a new time, and comes first.
+  const name = `"$(printf 'fil\\377')"`;
+  sh(`cd "$1"; echo >log; chattr +a log; echo >${name}; chmod 4750 ${name}`, dir);
   const look = async (): Promise<string> => {
     const path = await disk.deps.pool.snapshotForBackup(join(dir, "../.."), NEVER);
-    return sh('stat -c "%n %i %y %z" "$1"/*/_data/file', path);
+    return sh('stat -c "%i %a %y %z" "$1"/*/_data/fil?', path);
   };
   const recent = await look();
-  t.match(recent, sh('stat -c %y "$1/file"', dir).trim(), "it has its time of modification");
+  const kept = sh('stat -c "%a %y" "$1"/fil?', dir).trim();
+  t.match(recent, kept, "it has its mode, and its time of modification");
   disk.deps.clock.nowMs = () => Date.now() + 120_000;
   const old = await look();
   t.not(old, recent);

@@ -7,7 +7,7 @@ import { errorMessage, orMissing, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { compareText } from "../../base/text.ts";
-import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
+import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { AroundSnapshot } from "../../bucket/host/shadow-copies.ts";
 import {
   isMountPoint,
@@ -18,9 +18,10 @@ import {
 } from "../../engine/pool-links.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
-import { failureOf, outputOf, runProgram } from "../../volumes/host/programs.ts";
+import { outputOf, runProgram } from "../../volumes/host/programs.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import { Arrivals } from "./arrivals.ts";
+import { renewChangeTimes } from "./change-times.ts";
 import { createPoolFile, mountPoolFile, PoolFile } from "./pool-file.ts";
 import { PoolSizer } from "./pool-sizer.ts";
 
@@ -135,18 +136,20 @@ export class Pool {
     around: AroundSnapshot = take => take(signal),
   ): Promise<string> {
     const path = join(dirname(subvolume), BACKUP_PREFIX + basename(subvolume));
-    const since = `@${Math.floor((this.#deps.clock.nowMs() - WRITE_MS) / MS_PER_S)}`;
+    const sinceMs = this.#deps.clock.nowMs() - WRITE_MS;
     await around(async inner => {
       await removeSubvolume(path, inner);
       await btrfs(["subvolume", "snapshot", subvolume, path], inner);
     });
-    // A snapshot can have the time of a write without its data. With another ctime, the next backup reads
-    // such a file again. Files that refuse this are immutable, or can only grow.
-    const touch = ["-type", "f", "-newerct", since, "-exec", "touch", "-c", "-a", "{}", "+"];
-    const end = await runProgram(["find", path, ...touch], { signal });
-    if (end.code === 0 || /^(.*not permitted\n)+$/.test(end.stderr)) return path;
-    await removeSubvolume(path, signal);
-    throw failureOf("find", end);
+    try {
+      // A snapshot can have the time of a write without its data. With another ctime, the next backup
+      // reads such a file again.
+      await renewChangeTimes(path, sinceMs, signal);
+    } catch (error) {
+      await removeSubvolume(path, signal);
+      throw error;
+    }
+    return path;
   }
 
   /** Mounts the pool after a boot, resizes it, and removes it when it is empty. */
