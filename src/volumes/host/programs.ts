@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { type Duplex, PassThrough, type Readable, type Writable } from "node:stream";
 import { programEnv } from "../../base/commands.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
@@ -31,6 +32,8 @@ export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** The program reads and writes it as file descriptor 3. */
   readonly stream?: Duplex;
+  /** The program gets it as its input, and this process closes its own copy. */
+  readonly socket?: Socket;
   readonly cwd?: string;
   /** Writes its input, without ending it. After an error the program is killed, and sees no end. */
   readonly write?: (input: Writable) => Promise<void>;
@@ -52,14 +55,14 @@ export interface ProgramEnd {
  */
 export async function runProgram(
   [program = "", ...args]: readonly string[],
-  { signal, env, stream, cwd, write, read, onStart }: ProgramOptions,
+  { signal, env, stream, socket, cwd, write, read, onStart }: ProgramOptions,
 ): Promise<ProgramEnd> {
   signal.throwIfAborted();
   const child = spawn(program, args, {
     env: { ...programEnv(process.env["PATH"]), ...env },
     cwd,
     stdio: [
-      write === undefined ? "ignore" : "pipe",
+      socket ?? (write === undefined ? "ignore" : "pipe"),
       "pipe",
       "pipe",
       stream === undefined ? "ignore" : "pipe",
@@ -68,6 +71,7 @@ export async function runProgram(
     // A group of its own, so that its children can be killed with it.
     detached: true,
   });
+  socket?.destroy();
   const kill = (): void => killGroup(child);
   let grace: AbortSignal | undefined;
   const interrupt = (): void => {

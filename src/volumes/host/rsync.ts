@@ -4,6 +4,8 @@ import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { MIB } from "../../base/units.ts";
 import { flush } from "../../files/durable.ts";
+import { loopbackPair } from "../../sockets/loopback-pair.ts";
+import { joinStreams } from "../../tunnel/stream.ts";
 import { FileLists, LOST_TIME_S, listOfFolder, listOfStream, sendList } from "./file-list.ts";
 import { isEmptyFolder } from "./folders.ts";
 import { failureOf, outputOf, type ProgramOptions, runProgram, WITH_DAEMON } from "./programs.ts";
@@ -74,8 +76,13 @@ export async function sendFolder(
 ): Promise<void> {
   if (hasList) await sendList(listOfFolder(dir, isLive, signal), stream, signal);
   const config = await writeSenderConfig(runDir);
-  const script = 'exec rsync --daemon --config="$0" <&3 >&3';
-  await runProgram(["sh", "-c", script, config], { stream, signal, env: { SWARMD_VOLUME: dir } });
+  // If its input is not a TCP connection, rsync 3.5.1 serves the folder to everybody on port 873.
+  const { near, far } = await loopbackPair(signal);
+  joinStreams(stream, near);
+  const options = { socket: far, signal, env: { SWARMD_VOLUME: dir } };
+  await runProgram(["rsync", "--daemon", `--config=${config}`], options).finally(() =>
+    far.destroy(),
+  );
 }
 
 /**

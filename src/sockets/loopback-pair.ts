@@ -1,0 +1,35 @@
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+
+const LOOPBACK = "127.0.0.1";
+
+export interface LoopbackPair {
+  readonly near: Socket;
+  /** It is not being read, so a child process can take it over. */
+  readonly far: Socket;
+}
+
+/** Both ends of a new TCP connection. Other programs that connect to its port meanwhile get nothing. */
+export async function loopbackPair(signal: AbortSignal): Promise<LoopbackPair> {
+  const server = createServer({ pauseOnConnect: true, noDelay: true });
+  const accepted: Socket[] = [];
+  server.on("connection", socket => accepted.push(socket));
+  let near: Socket | undefined;
+  let far: Socket | undefined;
+  try {
+    await once(server.listen(0, LOOPBACK), "listening", { signal });
+    const { port } = server.address() as AddressInfo;
+    near = connect({ host: LOOPBACK, port, noDelay: true });
+    await once(near, "connect", { signal });
+    const { localAddress, localPort } = near;
+    const isOurs = (socket: Socket): boolean =>
+      socket.remoteAddress === localAddress && socket.remotePort === localPort;
+    for (far = accepted.find(isOurs); far === undefined; far = accepted.find(isOurs))
+      await once(server, "connection", { signal });
+    return { near, far };
+  } finally {
+    server.close();
+    for (const socket of accepted) if (socket !== far) socket.destroy();
+    if (far === undefined) near?.destroy();
+  }
+}
