@@ -97,8 +97,9 @@ export class EngineImages {
   async #folderOf(info: EngineInfo): Promise<string> {
     if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;
     try {
-      // The folder of blobs does not exist before the first image.
-      return dirname(await this.#containerd(info).folder());
+      // The folder of blobs does not exist before the first image. With containerd 2, nor does its parent.
+      const content = dirname(await this.#containerd(info).folder());
+      return existsSync(content) ? content : dirname(content);
     } catch (error) {
       this.#deps.logger.info("cannot tell where containerd keeps images", {
         error: errorMessage(error),

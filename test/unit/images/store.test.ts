@@ -1,9 +1,16 @@
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
 import t, { type Test } from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { ImageStore } from "../../../src/images/store.ts";
+import {
+  type IntrospectionServer,
+  IntrospectionService,
+} from "../../../src/rpc/gen/containerd/introspection.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 
@@ -43,4 +50,29 @@ t.test("a node whose containerd does not answer loads all layers", async t => {
   engine.json("GET /images/sha256:1/json", image);
   engine.json("GET /info", { Containerd: { Address: join(t.testdir(), "none.sock") } });
   t.equal(await store.countKnownLayers(["sha256:a"], ["sha256:b"], signal), 0);
+});
+
+t.test("a node measures its disk before containerd has made the folder for images", async t => {
+  const { engine, store } = await rig(t);
+  const dir = mkdtempSync(join(tmpdir(), "containerd-"));
+  const [address, root] = [join(dir, "containerd.sock"), join(dir, "content")];
+  const server = new Server();
+  const introspection: IntrospectionServer = {
+    plugins: (_call, answer) => answer(null, { plugins: [{ exports: { root } }] }),
+  };
+  server.addService(IntrospectionService, introspection);
+  const credentials = ServerCredentials.createInsecure();
+  await new Promise(resolve => server.bindAsync(`unix:${address}`, credentials, resolve));
+  t.teardown(() => {
+    server.forceShutdown();
+    rmSync(dir, { recursive: true });
+  });
+  engine.json("GET /info", {
+    DriverStatus: [["driver-type", "io.containerd.snapshotter.v1"]],
+    Containerd: { Address: address },
+  });
+  const checkHuge = (): Promise<void> => store.checkSpace(IMAGE, 2 ** 50, signal);
+  await t.rejects(checkHuge(), { code: "resource_exhausted", message: ` in ${dir}, ` });
+  mkdirSync(root);
+  await t.rejects(checkHuge(), { code: "resource_exhausted", message: ` in ${root}, ` });
 });
