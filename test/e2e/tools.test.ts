@@ -3,6 +3,7 @@ import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
 import { CACHE } from "../lab/engines.ts";
+import { importProgram } from "../lab/programs.ts";
 import {
   census,
   disturbances,
@@ -22,6 +23,7 @@ const LONG = { timeoutMs: 600_000 };
 const TOOLS = {
   opentofu: "opentofu terraform-provider-docker",
   ansible: "ansible docker-py",
+  traefik: "traefik",
 } as const;
 
 function unless(tool: keyof typeof TOOLS): { readonly skip: string | false } {
@@ -33,7 +35,7 @@ const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
 t.test("tools of swarm users", { skip }, async t => {
-  const lab = await startLab(t, "tools", { managers: 1, workers: 1 });
+  const lab = await startLab(t, "tools", { managers: 1, workers: 1, holdsSocket: true });
   const m1 = lab.host("m1");
   const dir = join(lab.dir, "tools");
   await cp(join(import.meta.dirname, "tools"), dir, { recursive: true });
@@ -77,5 +79,40 @@ t.test("tools of swarm users", { skip }, async t => {
     t.match(await play(), /ok=6 +changed=0 +unreachable=0 +failed=0/);
     t.same(await disturbances(lab, containers), []);
     await must(m1, "service", "rm", "ansible_web");
+  });
+
+  await t.test("Traefik and Prometheus", unless("traefik"), async t => {
+    for (const name of ["libc", "prometheus"] as const)
+      await importProgram(name, [m1], [`${name}:1`]);
+    const paths = [`TRAEFIK=${CACHE}/traefik/bin/traefik`, `SOCKET=${m1.socketPath}`];
+    const visitSixTimes = [
+      ...["curl", "-s", "-m5", "-H", "Host: shop.example.com"],
+      `http://${m1.addr}:8080/cgi-bin/index.cgi?[1-6]`,
+    ];
+    const deploy = async (release: number): Promise<void> => {
+      const command = ["swarmd", "stack", "deploy", "--detach=false", "-c", "stack.yaml", "tools"];
+      await run(...paths, `RELEASE=${release}`, ...command);
+      const tasks = await untilRunning(m1, "tools_web", 2);
+      t.equal(new Set(tasks.map(({ NodeID }) => NodeID)).size, 2, "each host has a task");
+      await until(`Traefik reaches both tasks of release ${release}`, async () => {
+        const { stdout } = await lab.asClient(visitSixTimes);
+        const names = stdout.match(new RegExp(`^\\w+(?= v${release} )`, "gm")) ?? [];
+        return names.length === 6 && new Set(names).size === 2;
+      });
+      await until(`Prometheus reads both tasks of release ${release}`, async () => {
+        const url = `http://${m1.addr}:9090/api/v1/query?query=release==${release}`;
+        const { stdout } = await httpGet(lab, url);
+        return tasks.every(({ ID }) => stdout.includes(`"task":"${ID}"`));
+      });
+    };
+    await deploy(1);
+    const readers = (await census([m1])).filter(({ name }) => /traefik|prometheus/.test(name));
+    t.equal(readers.length, 2);
+    await deploy(2);
+    await m1.stop();
+    await m1.start();
+    await deploy(3);
+    t.same(await disturbances(lab, readers), [], "they have followed without a restart");
+    t.notMatch(await must(m1, "status"), /socket/);
   });
 });

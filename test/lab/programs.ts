@@ -56,6 +56,8 @@ const PROGRAMS = {
   },
   haproxy: { packages: ["haproxy"], changes: [] },
   lego: { packages: ["lego", "libstdc++6"], changes: [] },
+  /** For a program that is mounted, and needs the dynamic loader. */
+  libc: { packages: ["libc6"], changes: [] },
   mariadb: { packages: ["mariadb-server-core", "mariadb-client"], changes: [] },
   nodejs: { packages: ["nodejs"], changes: [] },
   postgres: {
@@ -71,6 +73,7 @@ chmod +x usr/bin/start`,
       ...[`ENTRYPOINT ["/usr/bin/start"]`, `CMD ["postgres"]`],
     ],
   },
+  prometheus: { packages: ["prometheus"], changes: [`ENTRYPOINT ["prometheus"]`] },
   redis: {
     packages: ["redis-server"],
     setup: "mkdir data",

@@ -9,7 +9,7 @@ import { LOCKED, NAME, PASSWORD, REPLICAS, type SiteHosts, USER, untilServed } f
  * containers for every client, and each checks passwords in its fastest way.
  */
 
-/** Debian has no Traefik. This program is linked statically, so it runs in any image. */
+/** Debian has no Traefik. This program needs the dynamic loader, which HAProxy's image has. */
 const TRAEFIK = `${CACHE}/traefik/bin/traefik`;
 /** Traefik takes the format from the name. */
 const CONFIG = "/config.yaml";
