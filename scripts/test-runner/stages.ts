@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, relative } from "node:path";
 import { errorMessage } from "../../src/base/errors.ts";
-import { isPrepared, NEWEST_RELEASE } from "../../test/lab/engines.ts";
+import { isPrepared, NEWEST_ENGINE, NEWEST_RELEASE } from "../../test/lab/engines.ts";
 import { labObstacles } from "../../test/lab/preflight.ts";
 import { programsUnavailable } from "../../test/lab/programs.ts";
 import { removeProcessLabs } from "../../test/process/test-lab.ts";
@@ -39,13 +39,17 @@ const TAP_TIMEOUT_S = "0";
 const CHAOS_MINUTES = "3";
 /** Of seed 1: a move, two releases, a lost host, a restore and a backup, under three faults. */
 const PROJECT_ROUNDS = "2,5,6,9";
+const STANDBY_MINUTES = "8";
 const FILE_RUNNER = "test/support/run-files.ts";
 /** Limits of the unit test files in one process. A longer file has a process of its own. */
 const MAX_FILES = 10;
 const LONG_S = 15;
 /** The end-to-end tests that also run with the newest Engine, and the name of that Engine. */
 const ENGINE_TESTS = [
-  { name: "cluster", engine: `${NEWEST_RELEASE}:29` },
+  ...["cluster", "getting-started", "edge", "moves", "bucket", "standby"].map(name => ({
+    name,
+    engine: NEWEST_ENGINE,
+  })),
   { name: "overlay-encrypted", engine: NEWEST_RELEASE },
   { name: "overlay-names", engine: NEWEST_RELEASE },
   { name: "overlay-publish", engine: NEWEST_RELEASE },
@@ -211,7 +215,16 @@ export function resultsOf(
 /** Without CI=true, these tests run only if somebody has prepared the Engine. */
 function engineTests(): readonly Step[] {
   if (IS_CI || isPrepared(NEWEST_RELEASE)) {
-    return ENGINE_TESTS.map(({ name, engine }) => testFile(`test/e2e/${name}.test.ts`, engine));
+    return [
+      ...ENGINE_TESTS.map(({ name, engine }) => testFile(`test/e2e/${name}.test.ts`, engine)),
+      chaos(
+        `chaos, a project with a standby and the Engine of ${NEWEST_ENGINE}`,
+        "project-newest",
+        ["--project", "--standby", "--minutes", STANDBY_MINUTES],
+        projectUnavailable,
+        { SWARMD_LAB_ENGINE: NEWEST_ENGINE },
+      ),
+    ];
   }
   const reason = `The newest Engine is not here (\`npm run lab -- prepare ${NEWEST_RELEASE}\`).`;
   const name = "end-to-end tests with the newest Engine";
@@ -275,9 +288,13 @@ function chaosRuns(): readonly Step[] {
       "chaos, a project's life",
       "project",
       ["--project", "--rounds", PROJECT_ROUNDS],
-      () => programsUnavailable() ?? s3Unavailable(),
+      projectUnavailable,
     ),
   ];
+}
+
+function projectUnavailable(): string | null {
+  return programsUnavailable() ?? s3Unavailable();
 }
 
 /** @param lack - what the run needs beside a lab, and this machine does not have. */
@@ -286,6 +303,7 @@ function chaos(
   owner: string,
   flags: readonly string[],
   lack: () => string | null = () => null,
+  settings: Readonly<Record<string, string>> = {},
 ): Step {
   const script = ["--import=tsx", "test/chaos/main.ts", ...flags];
   const step: Step = {
@@ -294,7 +312,7 @@ function chaos(
     run: async signal => {
       const reason = (IS_CI ? "" : labObstacles().join(" ")) || (lack() ?? "");
       if (reason !== "") return [leftOut(name, reason)];
-      const env = { SWARMD_CHAOS_LAB_DIR: testFolder("lab", owner) };
+      const env = { ...settings, SWARMD_CHAOS_LAB_DIR: testFolder("lab", owner) };
       return commandWith(env, name, process.execPath, ...script).run(signal);
     },
   };

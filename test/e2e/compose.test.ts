@@ -1,7 +1,7 @@
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import t from "tap";
-import { hasBuildx, NEWEST_RELEASE } from "../lab/engines.ts";
+import { NEWEST_ENGINE, newestUnavailable } from "../lab/engines.ts";
 import { importProgram } from "../lab/programs.ts";
 import type { RunResult } from "../lab/run.ts";
 import {
@@ -46,7 +46,7 @@ const slowProject = (version: number, startUpS: number): string => `services:
 `;
 
 /** The deploying machine then is like Docker Desktop: BuildKit builds into containerd's store. */
-const HAS_BUILDKIT = hasBuildx(NEWEST_RELEASE);
+const withoutBuildKit = newestUnavailable() ?? false;
 
 /** Only BuildKit can build this. */
 const BUILT = `services:
@@ -79,7 +79,7 @@ t.setTimeout(NO_TIMEOUT);
 
 t.test("a compose project runs on the cluster", { skip }, async t => {
   const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
-  const engines = HAS_BUILDKIT ? { w2: `${NEWEST_RELEASE}:29` } : {};
+  const engines = withoutBuildKit ? {} : { w2: NEWEST_ENGINE };
   const lab = await startLab(t, "compose", { managers: 1, workers: 2, daemonArgs, engines });
   const [m1, w1, ci] = [lab.host("m1"), lab.host("w1"), lab.host("w2")];
   const hosts = [m1, w1];
@@ -229,7 +229,6 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     await compose(...slow, "down");
   });
 
-  const withoutBuildKit = !HAS_BUILDKIT && `no prepared Engine of ${NEWEST_RELEASE} has buildx`;
   await t.test("BuildKit gets secrets and other contexts", { skip: withoutBuildKit }, async t => {
     const built = ["-p", "shop_built", "-f", "built.yaml"];
     await write("built.yaml", BUILT);

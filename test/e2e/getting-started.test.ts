@@ -7,7 +7,7 @@ import { runtimeFolder } from "../../packaging/node.ts";
 import { NPM_FILE_NAME } from "../../packaging/npm.ts";
 import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
-import { hasBuildx, NEWEST_RELEASE, preparedUsr } from "../lab/engines.ts";
+import { NEWEST_ENGINE, newestRoot, newestUnavailable, preparedUsr } from "../lab/engines.ts";
 import { clientAddr } from "../lab/plan.ts";
 import { importArgs, programsUnavailable } from "../lab/programs.ts";
 import { must, plainEnv } from "../lab/run.ts";
@@ -25,6 +25,8 @@ import { shellSteps } from "../support/workflows.ts";
 const WAIT = { timeoutMs: 600_000, everyMs: 1_000 };
 const SITE = "shop.example.com";
 const MAX_COMMANDS_TO_ALERT = 8;
+/** The newest servers have no source of packages, so they cannot get security updates. */
+const IS_NEWEST = process.env["SWARMD_LAB_ENGINE"] === NEWEST_ENGINE;
 const WORKFLOW = "examples/github/deploy.yml";
 /** A block is a file if the text before it ends with a name. Otherwise each line is a command. */
 const BLOCK = /(?:`(\S+)`:\n\n)?^```\w*\n(.*?)^```$/gms;
@@ -62,7 +64,7 @@ function machineEnv(home: string): NodeJS.ProcessEnv {
 
 /** Installs what Docker Desktop has: a new command line with buildx, and a context for its Engine. */
 function dockerSetup(socket: string): string {
-  const usr = preparedUsr(NEWEST_RELEASE);
+  const usr = preparedUsr(NEWEST_ENGINE);
   return `mkdir -p ~/npm/bin ~/.docker
 ln -s ${usr}/bin/docker ~/npm/bin/
 ln -s ${usr}/libexec/docker/cli-plugins ~/.docker/
@@ -70,7 +72,7 @@ docker context create desktop --docker host=unix://${socket}
 docker context use desktop`;
 }
 
-/** Types a command at a terminal in the project's folder, and agrees to each question. */
+/** Types a command at a terminal in the project's folder, and agrees to what the servers can do. */
 async function type(lab: BareHosts, command: string): Promise<string> {
   const terminal = ["env", "-C", "shop", "script", "-qec", command, "/dev/null"];
   const [program = "", ...args] = lab.laptopCommand(terminal);
@@ -79,25 +81,33 @@ async function type(lab: BareHosts, command: string): Promise<string> {
   let answered = 0;
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     output += text;
-    for (; answered < output.split("[y/N]").length - 1; answered++) child.stdin.write("y\n");
+    for (const question of output.match(/.*\[y\/N\]/g)?.slice(answered) ?? []) {
+      child.stdin.write(IS_NEWEST && question.includes("security updates") ? "n\n" : "y\n");
+      answered += 1;
+    }
   });
   const [code] = await once(child, "close");
   if (code !== 0) throw new Error(`${command}: exit code ${code}\n${output}`);
   return output.replaceAll("\r", "");
 }
 
-const noBuildx = !hasBuildx(NEWEST_RELEASE) && `needs \`npm run lab -- prepare ${NEWEST_RELEASE}\``;
-const skip = serversUnavailable() ?? programsUnavailable() ?? s3Unavailable() ?? noBuildx;
+const skip =
+  serversUnavailable() ?? programsUnavailable() ?? s3Unavailable() ?? newestUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
 t.test("getting started", { skip }, async t => {
   const lab = await BareHosts.create(testFolder("start"), DIGITALOCEAN);
-  const engine = `${NEWEST_RELEASE}:29`;
+  const boot = (): Promise<BareHost> => lab.boot(IS_NEWEST ? newestRoot() : undefined);
   t.teardown(() => lab.down());
   const [first, release, engines] = await Promise.all([
-    lab.boot(),
+    boot(),
     makeRelease(lab),
-    startLab(t, "desktop", { managers: 1, workers: 0, mode: "engines-only", engine }),
+    startLab(t, "desktop", {
+      managers: 1,
+      workers: 0,
+      mode: "engines-only",
+      engine: NEWEST_ENGINE,
+    }),
   ]);
   const desktop = engines.host("m1");
   const place = (name: string) => ({
@@ -175,13 +185,16 @@ t.test("getting started", { skip }, async t => {
   await visit(first);
   await t.rejects(sh("swarmd backup"), /swarmd bucket backup/);
 
-  const updated = await first.exec(["sh", "-ec", SECURITY_UPDATES], WAIT);
-  t.equal(updated, "tcsh\n", "the host installs security updates, but not those of the Engine");
-  await first.sh("/etc/kernel/postinst.d/unattended-upgrades");
-  await first.sh(`echo 'APT::Periodic::Enable "0";' >/etc/apt/apt.conf.d/99off`);
-  await t.rejects(type(lab, `swarmd up --security-updates root@${first.addr}`), /Enable to 0/);
+  if (IS_NEWEST) await first.sh("touch /run/reboot-required");
+  else {
+    const updated = await first.exec(["sh", "-ec", SECURITY_UPDATES], WAIT);
+    t.equal(updated, "tcsh\n", "the host installs security updates, but not those of the Engine");
+    await first.sh("/etc/kernel/postinst.d/unattended-upgrades");
+    await first.sh(`echo 'APT::Periodic::Enable "0";' >/etc/apt/apt.conf.d/99off`);
+    await t.rejects(type(lab, `swarmd up --security-updates root@${first.addr}`), /Enable to 0/);
+  }
 
-  const [second, third] = await Promise.all([lab.boot(), lab.boot()]);
+  const [second, third] = await Promise.all([boot(), boot()]);
   for (const host of [second, third]) await host.sh(dnsRecord);
   await followTo("swarmd ps");
   t.equal((await sh("swarmd node ls")).match(/Ready +Active +(Leader|Reachable)/g)?.length, 3);

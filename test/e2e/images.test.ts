@@ -6,7 +6,7 @@ import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import { contentDigest } from "../../src/images/content.ts";
 import { ImageStore } from "../../src/images/store.ts";
 import { realClock } from "../../src/system/real.ts";
-import { isPrepared, NEWEST_RELEASE } from "../lab/engines.ts";
+import { NEWEST_ENGINE, newestUnavailable } from "../lab/engines.ts";
 import { findBusybox } from "../lab/images.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
 import { importProgram } from "../lab/programs.ts";
@@ -88,8 +88,8 @@ async function textsOf(
 }
 
 t.test("an image that one manager has built", { skip }, async t => {
-  const engine = `${NEWEST_RELEASE}:29`;
-  const engines = isPrepared(NEWEST_RELEASE) ? { m2: engine, w1: engine } : {};
+  const unprepared = newestUnavailable() ?? false;
+  const engines = unprepared ? {} : { m2: NEWEST_ENGINE, w1: NEWEST_ENGINE };
   const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
   const lab = await startLab(t, "images", { managers: 3, workers: 2, engines, daemonArgs });
   const builder = lab.host("m1");
@@ -225,8 +225,6 @@ t.test("an image that one manager has built", { skip }, async t => {
     t.same(await disturbances(lab, before), []);
   });
 
-  const unprepared =
-    !isPrepared(NEWEST_RELEASE) && `needs \`npm run lab -- prepare ${NEWEST_RELEASE}\``;
   await t.test("containerd's store", { skip: unprepared }, async t => {
     const host = lab.host("m2");
     await load(host, "both:1", { architecture: OWN }, { architecture: OTHER });
@@ -385,11 +383,7 @@ t.test("an image that one manager has built", { skip }, async t => {
       [...(await must(manager, ...errors)).matchAll(reason)].map(([, folder = ""]) => folder);
     await until("the tasks say why", async () => (await folders()).length === full.length);
     const ofContainerd = (await folders()).filter(folder => folder.includes("containerd"));
-    t.equal(
-      ofContainerd.length,
-      isPrepared(NEWEST_RELEASE) ? 1 : 0,
-      "containerd's own folder counts",
-    );
+    t.equal(ofContainerd.length, unprepared ? 0 : 1, "containerd's own folder counts");
     t.same(await disturbances(lab, before), []);
   });
 });

@@ -9,7 +9,7 @@ import type { RunResult } from "../lab/run.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
-
+import { SUDO_PASSWORD, sudoUser } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
 /** `swarmd up --dry-run` with servers that are set up in unusual ways. It connects and looks. */
@@ -17,17 +17,6 @@ import { testFolder } from "../support/test-labs.ts";
 t.setTimeout(NO_TIMEOUT);
 const isPrepared = isBareRootPrepared() || process.env["CI"] === "true";
 const skip = labUnavailable() ?? (isPrepared ? false : "needs `npm run lab -- prepare servers`");
-
-const PASSWORD = "open sesame";
-
-/** A user with the key of root, and the right to use sudo. */
-function user(name: string, shell: string, sudo: string): string {
-  return `useradd -m -s ${shell} ${name}
-echo '${name}:${PASSWORD}' | chpasswd
-echo '${name} ALL=(ALL) ${sudo}ALL' >/etc/sudoers.d/${name}
-cp -r /root/.ssh /home/${name}/
-chown -R ${name}: /home/${name}/.ssh`;
-}
 
 /** A suite of a mirror, with two packages whose programs print their version. */
 function ubuntuSuite(suite: string, version: string): string {
@@ -62,8 +51,8 @@ t.test("servers that are set up in unusual ways", { skip }, async t => {
   ];
   await configureSshd(jump, FEW_STARTS, "Banner /etc/issue");
   await jump.sh("printf 'echo Welcome\\necho Oh >&2\\n' >/root/.bashrc");
-  await fish.sh(user("ann", "/usr/bin/fish", "NOPASSWD: "));
-  await csh.sh(user("ben", "/bin/tcsh", ""));
+  await fish.sh(sudoUser("ann", "/usr/bin/fish", "NOPASSWD: "));
+  await csh.sh(sudoUser("ben", "/bin/tcsh", ""));
   await configureSshd(inner, "AllowTcpForwarding no", "AllowStreamLocalForwarding no");
   await lab.writeSshConfig(
     `Host inner\n  HostName ${inner.addr}\n  User root\n  ProxyJump root@${jump.addr}\n`,
@@ -74,7 +63,7 @@ t.test("servers that are set up in unusual ways", { skip }, async t => {
   await t.test("all are reached, and one password is asked for", async t => {
     const command = [...up, ...names].map(word => `'${word}'`).join(" ");
     const terminal = ["script", "-qec", command, "/dev/null"];
-    const { code, stdout } = await lab.onLaptop(terminal, { input: `${PASSWORD}\n` });
+    const { code, stdout } = await lab.onLaptop(terminal, { input: `${SUDO_PASSWORD}\n` });
     t.equal(code, 0, stdout);
     t.equal(stdout.match(/install Docker Engine, install swarmd, /g)?.length, 4, stdout);
     const addresses = [...stdout.matchAll(/ at ([\d.]+)/g)].map(([, address]) => address);

@@ -31,3 +31,14 @@ export async function installOnLaptop(lab: BareHosts): Promise<string> {
   await must("laptop", ["tar", "-xzf", archive, "-C", packages]);
   return join(packages, "bin/swarmd");
 }
+
+export const SUDO_PASSWORD = "open sesame";
+
+/** A user with the key of root, and the right to use sudo. */
+export function sudoUser(name: string, shell: string, sudo: string): string {
+  return `useradd -m -s ${shell} ${name}
+echo '${name}:${SUDO_PASSWORD}' | chpasswd
+echo '${name} ALL=(ALL) ${sudo}ALL' >/etc/sudoers.d/${name}
+cp -r /root/.ssh /home/${name}/
+chown -R ${name}: /home/${name}/.ssh`;
+}

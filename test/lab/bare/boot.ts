@@ -49,7 +49,9 @@ mount -t devpts -o newinstance,ptmxmode=0666,mode=620,gid=5 devpts "$root/dev/pt
 ln -s pts/ptmx "$root/dev/ptmx"
 mount -t sysfs -o ro sysfs "$root/sys"
 cgroups=$root/sys/fs/cgroup
-if grep -q : /proc/self/cgroup && [ ! -e /sys/fs/cgroup/cgroup.controllers ]; then
+# systemd 258 and newer need version 2, even if that has no controllers on this machine.
+systemd=$(ls "$root"/usr/lib/*/systemd/libsystemd-core-*.so | sed 's/.*-core-\\([0-9]*\\).*/\\1/')
+if [ "$systemd" -lt 258 ] && grep -q : /proc/self/cgroup && [ ! -e /sys/fs/cgroup/cgroup.controllers ]; then
   mount -t tmpfs -o mode=755 swarmd-lab "$cgroups"
   while IFS=: read -r _ controllers _; do
     case $controllers in

@@ -74,6 +74,8 @@ export class BareHosts {
   readonly dir: string;
   readonly #hosts: BareHost[] = [];
   readonly #provider: Provider;
+  /** By host: the first content of its disk, unless that is the usual one. */
+  readonly #roots = new Map<string, string>();
   #count = 0;
 
   private constructor(dir: string, provider: Provider) {
@@ -102,10 +104,11 @@ export class BareHosts {
     return join(this.dir, "laptop");
   }
 
-  /** Boots one more host, and waits until its sshd answers. */
-  async boot(): Promise<BareHost> {
+  /** Boots one more host, and waits until its sshd answers. `root`: another system than Debian 12. */
+  async boot(root?: string): Promise<BareHost> {
     const plan = planHost(`m${FIRST_INDEX + this.#count}`, PUBLIC_NETWORK);
     this.#count += 1;
+    if (root !== undefined) this.#roots.set(plan.name, root);
     const disk = join(this.dir, plan.name);
     const ssh = join(disk, "changes/root/.ssh");
     await mkdir(join(disk, "changes"), { recursive: true, mode: 0o755 });
@@ -131,7 +134,8 @@ export class BareHosts {
 
   async #startInit(name: string): Promise<number> {
     const scope = hostScope(this.dir, name);
-    const args = [name, scope, join(this.dir, name), await prepareBareRoot()];
+    const root = this.#roots.get(name) ?? (await prepareBareRoot());
+    const args = [name, scope, join(this.dir, name), root];
     const command = ["nsenter", `--net=/run/netns/${scope}`, "sh", "-c", BOOT, "sh", ...args];
     return Number(await must(name, command, { env: plainEnv({ INIT }) }));
   }
