@@ -11,7 +11,7 @@ import { PoolMeter } from "../../src/standby/host/pool-meter.ts";
 import { Snapshots } from "../../src/standby/host/snapshots.ts";
 import { CLUSTER_LABEL } from "../../src/worker/core/container-config.ts";
 import { labUnavailable } from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
+import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { NEVER, PoolDisk, sh } from "../support/pool-disk.ts";
 
 /** How a real pool shares a small disk. */
@@ -70,6 +70,20 @@ t.test("a runaway write gets the whole disk, and its space comes back", { skip }
   const before = sums(dir);
   await disk.until("the pool shrinks", () => sh('sync -f "$1"', dir) === "" && disk.freeMb > 380);
   t.equal(sums(dir), before);
+});
+
+t.test("a bulk import into a resting pool does not outrun its growth", { skip }, async t => {
+  const disk = new PoolDisk(t, 1_600);
+  const dir = await disk.place("db", true);
+  disk.start();
+  const rests = async (): Promise<boolean> => {
+    const startMs = performance.now();
+    await disk.deps.pool.mounted?.rest.wait(100, 1_000, NEVER);
+    return performance.now() - startMs >= 1_000;
+  };
+  await eventually(rests, { what: "the pool rests", timeoutMs: 120_000 });
+  t.ok(disk.poolMb < 1_000, `it has ${disk.poolMb} MB`);
+  await t.resolves(run("dd if=/dev/zero of=import bs=1M count=1200", dir));
 });
 
 t.test("gaps neither exhaust the metadata nor keep the pool large", { skip }, async t => {

@@ -1,4 +1,4 @@
-import { GIB, MIB } from "../../base/units.ts";
+import { GIB, MIB, MS_PER_S } from "../../base/units.ts";
 
 /** How large a pool is, and how much of its disk the copies may take (docs/design/pool.md). */
 
@@ -20,6 +20,8 @@ const SLACK_BYTES_MAX = 256 * MIB;
 const FLOOR = { share: 1 / 16, min: 128 * MIB, max: 8 * GIB };
 /** btrfs makes chunks of a tenth of its size, and of at most this. */
 const CHUNK_BYTES_MAX = GIB;
+/** A bulk import must not use up the smallest reserve between two checks of the pool's size. */
+export const SIZE_CHECK_MS = 100;
 
 export interface PoolSpace {
   readonly size: number;
@@ -69,6 +71,15 @@ export function wantedFree(space: PoolSpace, demand: PoolDemand): number {
   const usual = demand.isLive ? partOf(rest, RESERVE) : COPIES_RESERVE_BYTES;
   const reserve = Math.min(usual, rest / 2, demand.reserveMax);
   return demand.incoming + Math.max(reserve, Math.min(demand.burst, 0.75 * rest));
+}
+
+/**
+ * How long the first write into a resting pool may go unnoticed. More free space lasts longer, and copies
+ * wait for the growth.
+ */
+export function safeForMs(free: number, isLive: boolean): number {
+  const ms = isLive ? SIZE_CHECK_MS * Math.max(1, free / RESERVE.min) : MS_PER_S;
+  return Math.min(ms, MS_PER_S);
 }
 
 /** The bytes to add now. */

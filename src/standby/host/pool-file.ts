@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { chmod, chown, mkdir, rename, rm, stat, statfs, truncate } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { SwarmError } from "../../base/errors.ts";
+import { dirname } from "node:path";
+import { errnoOf, SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import type { PoolPaths } from "../../engine/pool-links.ts";
 import { replaceFile, syncDir } from "../../files/durable.ts";
@@ -14,6 +14,9 @@ const BLOCK_BYTES = 512;
 const HEAD_BYTES = MIB;
 /** A balance that a power cut has interrupted must not continue unwatched. */
 const MOUNT_OPTIONS = "loop,noatime,nodiscard,skip_balance";
+/** A write goes through these: it may use space, has reserved blocks, and uses them. */
+const DATA_COUNTERS = ["data/bytes_may_use", "data/bytes_reserved", "data/bytes_used"];
+const COUNTERS = [...DATA_COUNTERS, "metadata/bytes_may_use", "metadata/bytes_used"];
 
 export function noRoom(needed: number, free: number): SwarmError {
   const text = `the disk has no room for the pool: ${formatBytes(needed)} needed, ${formatBytes(free)} free`;
@@ -75,14 +78,12 @@ export class PoolFile {
   /** `statfs` would miss writes that are still in the page cache, and a lack of room for metadata. */
   async measure(): Promise<PoolSpace> {
     const [pool, disk] = await Promise.all([statfs(this.paths.mount), statfs(this.paths.file)]);
-    // These files are counters in memory, so reading them never waits.
-    const read = (name: string): number =>
-      Number(readFileSync(join("/sys/fs/btrfs", this.#uuid, "allocation", name), "utf8"));
+    const read = (name: string): number => Number(this.#read(name));
     const sum = (...names: readonly string[]): number =>
       names.reduce((all, name) => all + read(name), 0);
     const size = pool.blocks * pool.bsize;
     const allocated = sum("data/disk_total", "metadata/disk_total", "system/disk_total");
-    const taken = sum("data/bytes_used", "data/bytes_reserved", "data/bytes_may_use");
+    const taken = sum(...DATA_COUNTERS);
     return {
       size,
       unallocated: size - HEAD_BYTES - allocated,
@@ -91,6 +92,16 @@ export class PoolFile {
       diskFree: disk.bavail * disk.bsize,
       diskTotal: (disk.blocks - disk.bfree + disk.bavail) * disk.bsize,
     };
+  }
+
+  /** A text that changes as soon as space is taken or freed. Much cheaper than `measure`. */
+  counters(): string {
+    try {
+      return COUNTERS.map(name => this.#read(name)).join("");
+    } catch (error) {
+      if (errnoOf(error) === "ENOENT") return "unmounted";
+      throw error;
+    }
   }
 
   /**
@@ -134,6 +145,11 @@ export class PoolFile {
   compact(kind: "data" | "metadata", percent: number, signal: AbortSignal): Promise<void> {
     const filter = `${kind === "data" ? "-d" : "-m"}usage=${percent}`;
     return run(["btrfs", "balance", "start", filter, this.paths.mount], signal);
+  }
+
+  /** These files are counters in memory, so reading them never waits. */
+  #read(name: string): string {
+    return readFileSync(`/sys/fs/btrfs/${this.#uuid}/allocation/${name}`, "utf8");
   }
 }
 

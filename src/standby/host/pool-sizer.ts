@@ -15,6 +15,7 @@ import {
   type PoolSpace,
   roomOf,
   SPARE_BYTES,
+  safeForMs,
   sparseChunks,
 } from "../core/pool-size.ts";
 import { noRoom, type PoolFile } from "./pool-file.ts";
@@ -71,11 +72,18 @@ export class PoolSizer {
   #surplusSinceMs: number | null = null;
   #retryAtMs = 0;
   #compactAtMs = 0;
+  /** At the last check. */
+  #free = 0;
   #sends = 0;
   #isClosed = false;
 
   constructor(deps: PoolSizerDeps) {
     this.#deps = deps;
+  }
+
+  /** While the pool shrinks, it cannot count on the free space that it had. */
+  get safeForMs(): number {
+    return safeForMs(this.#shrinking === null ? this.#free : 0, this.isLive);
   }
 
   async measure(): Promise<PoolSpace> {
@@ -85,11 +93,12 @@ export class PoolSizer {
     return { ...space, size: size - cut, unallocated: unallocated - cut, diskFree: diskFree + cut };
   }
 
-  /** Grows the pool, or begins to shrink it. It must be called several times a second. */
+  /** Grows the pool, or begins to shrink it. While something is written, call it several times a second. */
   check(signal: AbortSignal): Promise<void> {
     return this.#alone.use(signal, async () => {
       if (this.#isClosed) return;
       const space = await this.#grow(0, signal);
+      this.#free = freeOf(space);
       if (this.#shrinking === null && this.#isShrinkingDue(space)) this.#startShrinking();
     });
   }

@@ -20,14 +20,17 @@ import type { EngineVolume } from "../../engine/volumes.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
 import { outputOf, runProgram } from "../../volumes/host/programs.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
+import { SIZE_CHECK_MS } from "../core/pool-size.ts";
 import { Arrivals } from "./arrivals.ts";
 import { renewChangeTimes } from "./change-times.ts";
 import { createPoolFile, mountPoolFile, PoolFile } from "./pool-file.ts";
+import { PoolRest } from "./pool-rest.ts";
 import { PoolSizer } from "./pool-sizer.ts";
 
-/** A bulk import must not use up the pool's free space between two checks of its size. */
-const SIZE_CHECK_MS = 100;
 const CHECK_MS = 1_000;
+/** A resting pool is checked too: its disk may fill up, and fstrim may make holes in its file. */
+const RESTING_SIZE_CHECK_MS = 2_000;
+const RESTING_CHECK_MS = 4_000;
 const STAGE_PREFIX = "swarmd-stage-";
 const BACKUP_PREFIX = "backup-";
 /** A write that began this long before a snapshot may still be under way. */
@@ -72,6 +75,7 @@ export async function pooledVolumes(
 
 export interface MountedPool extends PoolPaths {
   readonly sizer: PoolSizer;
+  readonly rest: PoolRest;
   readonly arrivals: Arrivals;
 }
 
@@ -120,6 +124,7 @@ export class Pool {
       const pool = await this.#alone.use(signal, async () => {
         return (await this.#mount(signal)) ?? (await this.#create(signal));
       });
+      pool.rest.end();
       return await work(pool.mount, pool);
     } finally {
       this.#users -= 1;
@@ -155,11 +160,13 @@ export class Pool {
   /** Mounts the pool after a boot, resizes it, and removes it when it is empty. */
   async run(signal: AbortSignal): Promise<void> {
     const tend = async (): Promise<void> => {
+      await this.#open?.rest.wait(CHECK_MS, RESTING_CHECK_MS, signal);
       if ((await this.find(signal)) === null) await withSignal(this.#opened.promise, signal);
       await this.tend(signal);
     };
     const resize = async (): Promise<void> => {
       if (this.#open === null) await withSignal(this.#opened.promise, signal);
+      await this.#open?.rest.wait(this.#open.sizer.safeForMs, RESTING_SIZE_CHECK_MS, signal);
       await this.#open?.sizer.check(signal);
     };
     await allOf([
@@ -231,7 +238,8 @@ export class Pool {
     await runProgram(["btrfs", "balance", "cancel", mount], { signal });
     const file = await PoolFile.open(paths, signal);
     const sizer = new PoolSizer({ ...this.#deps, file, kernel: release() });
-    this.#open = { ...paths, sizer, arrivals: new Arrivals({ ...this.#deps, sizer }) };
+    const rest = new PoolRest({ ...this.#deps, file });
+    this.#open = { ...paths, sizer, rest, arrivals: new Arrivals({ ...this.#deps, sizer }) };
     this.#opened.resolve();
     return this.#open;
   }
