@@ -73,7 +73,7 @@ export function engineStart(engine: string | undefined): EngineStart {
 function usrOf(engine: string): string {
   const [, release] = /^([a-z]+)(?::29)?$/.exec(engine) ?? [];
   if (release !== undefined) return join(CACHE, `${release}-${EDITION}`, "usr");
-  throw new LabError(`"${engine}" is no Debian release`);
+  throw new LabError(`"${engine}" is not a Debian release`);
 }
 
 export function isPrepared(release: string): boolean {
