@@ -51,7 +51,12 @@ async function undo(
   const done = await awaitRestore(context, name, id, flags);
   const wayBack = wayBackText(done);
   await waitForRelease(context, name, done.release, flags).catch((error: unknown) => {
-    throw new CliError(`${faultText(error)}\nThe data is restored. ${wayBack}`.trimEnd());
+    // Another deployment may have followed, which `rollback --data` would undo instead.
+    const undoIt = done.isUndoable
+      ? "To undo this, see the releases: swarmd compose history\n"
+      : "";
+    const kept = wayBackText({ ...done, isUndoable: false });
+    throw new CliError(`${faultText(error)}\nThe data is restored. ${undoIt}${kept}`.trimEnd());
   });
   const { services } = await statusOf(context, name);
   const stopped = services.flatMap(one => (one.text === "stopped" ? unscoped(name, one.name) : []));

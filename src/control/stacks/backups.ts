@@ -67,7 +67,10 @@ export function projectVolumes(view: StateView, stack: string): readonly Project
       failure,
     } = backupOf(view, name) ?? {};
     const state = isProjectRequested ? "waiting" : run ? "running" : "ended";
-    return { name, state, last, copy, failure: state === "ended" ? (failure?.message ?? "") : "" };
+    // After a failure the upload will probably fail again, so no release may rely on the local copy alone.
+    const isDoubted = state === "running" && Boolean(failure);
+    const message = state === "ended" ? (failure?.message ?? "") : "";
+    return { name, state, last, copy: isDoubted ? null : copy, failure: message };
   });
 }
 

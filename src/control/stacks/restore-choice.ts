@@ -13,6 +13,7 @@ import { backupOf } from "../../model/volumes/backups.ts";
 import { tornRestoreOf } from "../../model/volumes/project-restores.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
+import { KEPT_RELEASES } from "../core/releases/history.ts";
 import { isWhole } from "../ops/bucket/backup-choice.ts";
 import { theBucket } from "../ops/bucket/bucket.ts";
 import { historiesOf, theVolumes } from "./backups.ts";
@@ -67,7 +68,11 @@ function releaseNotes(releases: readonly Release[], ofBackup: number): readonly 
   const stays = `The services stay at release ${current}`;
   if (ofBackup === 0) return [`${stays}. This backup does not say which release it is from.`];
   if (originalOf(releases, ofBackup) === originalOf(releases, current)) return [];
-  const hasBoth = releases.some(({ dataBefore }) => dataBefore?.release === ofBackup);
+  // The restore is a release too, and may push out the oldest one.
+  const staying = releases.slice(1 - KEPT_RELEASES);
+  const hasBoth =
+    staying.some(({ number }) => number === ofBackup) &&
+    staying.some(({ dataBefore }) => dataBefore?.release === ofBackup);
   const both = hasBoth
     ? ` To return to its services too: swarmd compose rollback --data ${ofBackup}`
     : "";
@@ -147,5 +152,9 @@ function lackOfData(releases: readonly Release[], stack: string, to: number): st
     "only the services: swarmd compose rollback",
     "only the data: swarmd compose restore --at TIME",
   ];
-  return [`the data of ${stack} was not saved ${what}. You can return to`, ...ways].join("\n  ");
+  const isKept = to === 0 || releases.some(({ number }) => number === to);
+  const lack = isKept
+    ? `the data of ${stack} was not saved ${what}`
+    : `the history of ${stack} does not have release ${to}`;
+  return [`${lack}. You can return to`, ...ways].join("\n  ");
 }

@@ -21,7 +21,7 @@ export interface ListedProjectBackup extends ProjectBackup {
 export interface ProjectVolume extends Pick<BackupView, "name" | "last"> {
   /** `waiting`: a requested backup of the project has not begun. `running`: it copies or uploads. */
   readonly state: "waiting" | "running" | "ended";
-  /** Of the backup that runs or has ended. */
+  /** Of the backup that runs or has ended. After a failed backup, it is null until the next one has ended. */
   readonly copy: LocalCopy | null;
   /** Why the backup that has ended has failed. Else empty. */
   readonly failure: string;

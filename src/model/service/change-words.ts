@@ -44,9 +44,16 @@ export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceS
   if (after === undefined) return `${name}: removed`;
   const changes = specChanges(withDigest(asReleased(before)), withDigest(asReleased(after)));
   const start = isStopped(before) && !isStopped(after) ? ["start"] : [];
-  const words = [...new Set([...start, ...changes.map(wordOf)])].filter(word => word !== "");
+  const ofRuns = isIdleJob(after) ? "does not run now" : isIdleJob(before) ? "runs again" : null;
+  const named = changes.map(one => (one.what.startsWith("Mode") && ofRuns) || wordOf(one));
+  const words = [...new Set([...start, ...named])].filter(word => word !== "");
   const more = words.length > WORDS_MAX ? [`${words.length - WORDS_MAX} more`] : [];
   return `${name}: ${[...words.slice(0, WORDS_MAX), ...more].join(", ") || "runs again"}`;
+}
+
+/** A rollback leaves a job so. */
+function isIdleJob(spec: ServiceSpec): boolean {
+  return !isStopped(spec) && spec.Mode?.ReplicatedJob?.TotalCompletions === 0;
 }
 
 /** Docker's form of a spec hides the content of an image that no registry has. */

@@ -5,6 +5,7 @@ import { pinnedBackups } from "../../../src/bucket/core/projects.ts";
 import { restoreProblems } from "../../../src/control/core/problems/releases.ts";
 import { RESTORE_PLANNERS } from "../../../src/control/core/releases/restore-planners.ts";
 import { restoresOf } from "../../../src/control/core/releases/restore-progress.ts";
+import { projectVolumes } from "../../../src/control/stacks/backups.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { Change } from "../../../src/model/state/change.ts";
@@ -75,7 +76,15 @@ class Shop extends ProjectCluster {
     this.pass(seconds);
   }
 
-  undo(more: { to?: number | null; name?: string; lastRelease?: number } = {}) {
+  undo(
+    more: {
+      to?: number | null;
+      name?: string;
+      lastRelease?: number;
+      atMs?: number;
+      isPlan?: true;
+    } = {},
+  ) {
     const options = {
       to: 0,
       atMs: null,
@@ -280,6 +289,35 @@ t.test("a node of 0.4 gets no part of a restore", async t => {
   shop.store.put({ op: "patch", table: "nodes", id, fields: { description } });
   t.match(await refused(shop.undo()), /node \S+ runs an older/);
   t.same(shop.parts, []);
+});
+
+t.test("after a failed backup, a release waits for the upload of the next one", async t => {
+  const shop = await Shop.deployed();
+  const moment = shop.backUp();
+  const set = (fields: object) =>
+    shop.store.put({ op: "patch", table: "backups", id: "shop_db", fields });
+  set({
+    run: { id: "r", nodeId: "n1", atMs: moment },
+    failure: { atMs: 1, message: "read-only", count: 1 },
+  });
+  t.match(projectVolumes(shop.store.view, "shop")[0], { state: "running", copy: null });
+  t.match(await refused(shop.release(2, moment)), /has changed since its backup/);
+  set({ failure: null });
+  await shop.release(2, moment);
+  t.same(shop.runs(), V2);
+});
+
+t.test("plans say whether a job runs, and name only releases that stay", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  const atMs = shop.clock.nowMs();
+  const plan = async () => (await shop.undo({ to: null, atMs, isPlan: true })).notes.join();
+  t.match(await plan(), /rollback --data 1/);
+  t.match((await shop.undo({ isPlan: true })).changes.join("\n"), /migrate: .*does not run now/);
+  for (const n of [3, 4, 5]) await shop.pass(1).release(n);
+  t.notMatch(await plan(), /rollback --data/);
+  await shop.release(6);
+  t.match(await refused(shop.undo({ to: 1 })), /history of shop does not have release 1/);
 });
 
 t.test("refusals change nothing", async t => {

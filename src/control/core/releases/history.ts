@@ -23,7 +23,7 @@ import { releaseProgressOf } from "./progress.ts";
 
 /** The releases of a stack, and how its services differ from them. */
 
-const KEPT_RELEASES = 5;
+export const KEPT_RELEASES = 5;
 /** Ids sort as strings. */
 const NUMBER_DIGITS = 10;
 
