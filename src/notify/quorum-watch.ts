@@ -62,7 +62,12 @@ export async function watchQuorum(
   };
 
   const step = async (): Promise<number | null> => {
-    const receivers = [...store.view.table("receivers").all()].filter(({ url }) => url !== "");
+    const table = store.view.table("receivers");
+    // What was told stays, because a manager that has just opened its log may lack the row.
+    for (const [name, { told }] of lines) {
+      if (told.length === 0 && table.get(name) === undefined) lines.delete(name);
+    }
+    const receivers = [...table.all()].filter(({ url }) => url !== "");
     if (receivers.length === 0) return null;
     const managers = deps.managers();
     const problems = [quorumProblem(store.view, managers)].filter(problem => problem !== null);

@@ -378,6 +378,19 @@ t.test("a manager reports its full disk, and the one that follows it the end", a
   }
 });
 
+t.test("a manager forgets a receiver that was removed", async t => {
+  const world = new World(t);
+  world.addReceiver("ops");
+  const [lines, stop] = [new Map<string, Line>(), new AbortController()];
+  t.teardown(() => stop.abort());
+  void watchQuorum(world.deps("m1"), stop.signal, lines);
+  await world.pass(60);
+  t.same([...lines.keys()], ["ops"]);
+  await world.store.submit([{ op: "delete", table: "receivers", id: "ops" }], stop.signal);
+  await world.pass(60);
+  t.equal(lines.size, 0);
+});
+
 t.test("users add, test, list and remove receivers, and never see a URL again", async t => {
   const clock = new VirtualClock();
   const rig = controlRig({ clock });
