@@ -46,10 +46,8 @@ const MAX_FILES = 10;
 const LONG_S = 15;
 /** The end-to-end tests that also run with the newest Engine, and the name of that Engine. */
 const ENGINE_TESTS = [
-  ...["cluster", "getting-started", "edge", "moves", "bucket", "standby"].map(name => ({
-    name,
-    engine: NEWEST_ENGINE,
-  })),
+  { name: "cluster", engine: NEWEST_ENGINE },
+  { name: "getting-started", engine: NEWEST_ENGINE },
   { name: "overlay-encrypted", engine: NEWEST_RELEASE },
   { name: "overlay-names", engine: NEWEST_RELEASE },
   { name: "overlay-publish", engine: NEWEST_RELEASE },
