@@ -169,7 +169,7 @@ async function runParts(cluster: Cluster, recorder: Recorder, options: Options):
   const fewer = Math.ceil(trials / 2);
   await measureForming(cluster, recorder, parts.has("forming") ? rounds : 1);
   if (parts.has("memory")) await measureMemory(cluster, recorder, "idle");
-  if (parts.has("rest")) await measureRest(cluster, recorder, rounds);
+  if (parts.has("rest")) await measureRest(cluster, recorder);
   if (parts.has("services")) await measureServices(cluster, recorder, rounds);
   if (parts.has("memory")) await measureMemory(cluster, recorder, "after load");
   if (parts.has("failover")) {

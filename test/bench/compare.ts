@@ -17,7 +17,7 @@ const LAB = join(tmpdir(), "swarmd-compare");
 const HELP = `usage: npm run bench -- compare [flags]
 
 Measures all headline figures, in turn with Docker's swarm mode, Traefik, Caddy, HAProxy and etcd. It
-needs root and an idle machine, for about a quarter of an hour. The figures of each finished part are
+needs root and an idle machine, for about twenty minutes. The figures of each finished part are
 kept for the commit, so --only can repeat a part that has failed.
 
   --write      put the tables into ${PAGES.join(" and ")}

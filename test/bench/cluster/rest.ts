@@ -8,8 +8,11 @@ import { appService } from "./services.ts";
 
 /** After the last change, so that its work has ended. */
 const SETTLE_MS = 20_000;
-/** The length of a round. It contains all regular work, except the full audit every 5 minutes. */
-const WATCH_MS = 30_000;
+/**
+ * It contains all regular work, also the full audit of the networks. In half a minute, a single
+ * garbage collection would double the result.
+ */
+const WATCH_MS = 300_000;
 const TASKS = 20;
 const PORT = 18_080;
 /** Linux counts processor time in hundredths of a second (`USER_HZ`). */
@@ -30,11 +33,7 @@ interface Reading {
  * Measures what a cluster without any change costs its hosts: the daemon with the programs that it
  * starts, and the Engine, of one core.
  */
-export async function measureRest(
-  cluster: Cluster,
-  recorder: Recorder,
-  rounds: number,
-): Promise<void> {
+export async function measureRest(cluster: Cluster, recorder: Recorder): Promise<void> {
   const network = await cluster.on<{ readonly Id: string }>(
     cluster.first,
     "POST",
@@ -49,7 +48,7 @@ export async function measureRest(
   });
   await cluster.untilRunning(id, TASKS);
   await sleep(SETTLE_MS);
-  for (let round = 0; round < rounds; round++) await watch(cluster, recorder);
+  await watch(cluster, recorder);
   await cluster.removeService(id);
   await cluster.untilNoContainers();
 }

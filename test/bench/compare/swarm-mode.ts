@@ -120,7 +120,7 @@ async function traffic(both: Both, rounds: number): Promise<void> {
 
 /** Measures both at the same time, because the figures are those of each process. */
 async function rest(both: Both): Promise<void> {
-  await Promise.all(both.map(({ cluster, side }) => measureRest(cluster, side, 1)));
+  await Promise.all(both.map(({ cluster, side }) => measureRest(cluster, side)));
   await Promise.all(both.map(({ cluster, side }) => measureMemory(cluster, side, "after load")));
 }
 
