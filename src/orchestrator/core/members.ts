@@ -28,10 +28,19 @@ export function planMembers(draft: ServiceDraft): ReadonlySet<string> {
     createInSlot(draft, { slot, nodeId: "" }, 0, "running");
     created += 1;
   }
-  const extra = draft.view.tasksOfService(draft.service.id).filter(({ slot }) => slot > replicas);
-  for (const task of removableNow(draft.view, extra)) draft.setDesired(task, "remove");
+  for (const task of removableNow(draft.view, extraTasks(draft))) draft.setDesired(task, "remove");
   const staying = draft.slots().filter(({ slot }) => slot <= replicas);
   return new Set(staying.map(({ key }) => key));
+}
+
+function extraTasks({ view, service }: ServiceDraft): readonly Task[] {
+  const { replicas } = readService(service.spec);
+  return view.tasksOfService(service.id).filter(({ slot }) => slot > replicas);
+}
+
+/** Whether a replica above the wanted number may still run. */
+export function isScalingDown(draft: ServiceDraft): boolean {
+  return extraTasks(draft).some(task => isEnding(draft.view, { ...task, desiredState: "remove" }));
 }
 
 /** Writes to prepared tasks that they wait for the previous replica. */

@@ -19,7 +19,7 @@ import { DirtyCheck } from "./dirty.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
-import { nextToUpdate } from "./members.ts";
+import { isScalingDown, nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { staysBesideSuccessor } from "./relocation.ts";
@@ -272,7 +272,9 @@ function advance(
       }
     }
   }
-  const free = Math.max(0, policy.parallelism - busy);
+  // Stateful replicas stop one at a time, and one of those that leave may be the canary.
+  const isBlocked = draft.isStateful && isScalingDown(draft);
+  const free = isBlocked ? 0 : Math.max(0, policy.parallelism - busy);
   const next = draft.isStateful
     ? nextToUpdate(draft, progress.dirty, free)
     : idleFirst(draft.view, progress.dirty).slice(0, free);
