@@ -202,3 +202,12 @@ t.test("an undo leaves all stores at the one instant that it has named", async t
   t.same(after([1, 3], []), ["undo"], "a row lacks its file");
   t.same(after([1, 3], [2, 4, 30]), ["undo"], "a store has not gone back");
 });
+
+t.test("an undo that was undone excuses missing records only until then", async t => {
+  const visits = [visit(1), visit(3)];
+  const undo = { toMs: 2_000, startMs: 4_000, endMs: 5_000, undoneAtMs: 8_000 };
+  const restores = [{ ...undo, stores: ["sqlite"] as const }];
+  const backupAt = (atMs: number) =>
+    broken({ visits, restores, backups: [{ atMs, contents: { sqlite: [1] }, error: "" }] });
+  t.same([backupAt(6_000), backupAt(9_000)], [[], ["backups"]]);
+});

@@ -22,6 +22,7 @@ function losses(history: ProjectHistory, { atMs, contents }: Reading): readonly 
     const present = new Set(contents[store]);
     const undone = history.restores
       .filter(({ stores, startMs }) => stores.includes(store) && startMs < atMs)
+      .filter(({ undoneAtMs = Number.POSITIVE_INFINITY }) => atMs < undoneAtMs)
       .map(({ toMs, endMs }) => ({ startMs: toMs - 1, endMs }));
     const lost = acknowledged(history, store)
       .filter(({ record, endMs }) => endMs < atMs && !present.has(record))

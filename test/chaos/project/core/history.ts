@@ -98,6 +98,8 @@ export interface Restore extends Span {
   readonly toMs: number;
   /** Of a whole project: the command has succeeded, and has called its data one moment. */
   readonly isOneMoment?: boolean;
+  /** By then, a second restore has brought back what this one had discarded. */
+  readonly undoneAtMs?: number;
 }
 
 /** The stores as they were read through the site, from `atMs` on. */

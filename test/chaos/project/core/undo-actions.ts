@@ -80,7 +80,9 @@ export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unkn
       isOneMoment: false,
     };
     const others = user.restores.filter(one => one !== first.restore && one !== second);
-    user.restores.splice(0, user.restores.length, ...others, both);
+    // A backup between the two has the data of the first.
+    const between = { ...first.restore, undoneAtMs: second.endMs };
+    user.restores.splice(0, user.restores.length, ...others, between, both);
   },
   "restore-project": async user => {
     await user.compose("backup");
