@@ -23,7 +23,7 @@ function offerText({ volumes, to, services, silentHosts }: RestoreView, nowMs: n
     lines.push("The present data is kept under another name.");
   if (services.length > 0) lines.push(`Then ${services.join(", ")} will start with that data.`);
   for (const host of silentHosts)
-    lines.push(`Make sure that ${host} is off: it may still run them.`);
+    lines.push(`Make sure that ${host} is off: it may still run the old containers.`);
   return `${lines.join("\n")}\n`;
 }
 
@@ -51,7 +51,7 @@ export async function restoreVolume(
     keptAs === "" ? [] : `${restore.to}/${keptAs}`,
   );
   if (kept.length > 0)
-    context.out(`The earlier data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
+    context.out(`The replaced data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
   await untilRunning(context, restore.services, flags);
 }
 

@@ -189,7 +189,7 @@ function wayBackText({ isUndoable, keptAs }: RestoreProgress): string {
   const lines = [
     isUndoable && "To undo this: swarmd compose rollback --data",
     keptAs.length > 0 &&
-      `The earlier data stays until you run: swarmd volume rm ${keptAs.join(" ")}`,
+      `The replaced data stays until you run: swarmd volume rm ${keptAs.join(" ")}`,
   ];
   return lines.filter(Boolean).join("\n");
 }

@@ -52,7 +52,7 @@ function doneText(move: MoveView): string {
   const rest =
     kind === "move"
       ? ` The old copy stays until you run: swarmd volume rm ${old}`
-      : aside && ` The earlier data stays until you run: swarmd volume rm ${aside}`;
+      : aside && ` The replaced data stays until you run: swarmd volume rm ${aside}`;
   return `${names} ${what} on ${to} now.${rest}`;
 }
 
@@ -61,7 +61,7 @@ export function failureText(move: MoveView): string {
   const { kind, volumes, from, message, keptAs } = move;
   const [names, aside] = [namesOf(move), asideRefs(move)];
   if (keptAs !== undefined)
-    return `${names}: ${message}${aside && `. If so, the earlier data is in ${aside}`}`;
+    return `${names}: ${message}${aside && `. If so, the replaced data is in ${aside}`}`;
   const verb = volumes.length === 1 ? "stays" : "stay";
   return `${names} ${verb} ${kind === "move" ? `on ${from}` : "unchanged"}: ${message}`;
 }

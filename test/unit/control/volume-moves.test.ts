@@ -186,7 +186,7 @@ t.test("an import that fails after its order does not say that nothing has chang
   rig.store.put({ op: "patch", table: "moves", id: "i", fields: { asideNames: ["data.before"] } });
   t.same(await texts(), [
     "data: node w1 is down; node w1 may have the new data already. " +
-      "If so, the earlier data is in w1/data.before",
+      "If so, the replaced data is in w1/data.before",
   ]);
 });
 
