@@ -2,13 +2,7 @@ import { newDeferred } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { waitAtMost } from "../base/deadline.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
-import {
-  type Cue,
-  HOLD_MS,
-  type JointReport,
-  type JointStage,
-  type PauseCue,
-} from "../model/node/backup-work.ts";
+import { type Cue, HOLD_MS, type JointReport, type JointStage } from "../model/node/backup-work.ts";
 import type { ProjectWork } from "./core/projects.ts";
 
 /** Parts that are ready wait this long for the others. Their containers run meanwhile. */
@@ -79,26 +73,23 @@ export class JointBackup {
         if (report.stage !== stage) return report;
       }
     };
+    const pause = (isWhole: boolean): Promise<JointReport> => {
+      const way = this.work.parts.length === 1 ? "only" : isWhole ? "hold" : "apart";
+      return leave("ready", { kind: "pause", moment: this.moment, release: releaseNow(), way });
+    };
     let report = await leave("preparing");
     if (report.stage === "ready") {
       // With another stage than its own, the node answers at once.
-      const isWhole = await this.#ready.pass(() => ask("preparing"), signal);
-      const way: PauseCue["way"] =
-        this.work.parts.length === 1 ? "only" : isWhole ? "hold" : "apart";
-      report = await leave("ready", {
-        kind: "pause",
-        moment: this.moment,
-        release: releaseNow(),
-        way,
-      });
+      report = await pause(await this.#ready.pass(() => ask("preparing"), signal));
     }
     if (report.stage === "paused") {
       const isTogether = await this.#paused.pass(async () => undefined, signal);
       report = await leave("paused", { kind: "resume", isTogether });
     }
-    // Its daemon may have restarted, so that it begins again.
     this.leave();
-    while (report.stage !== "copied") report = await leave(report.stage);
+    // If its daemon has restarted, it begins again, and waits for a cue for as long as it is asked.
+    while (report.stage !== "copied")
+      report = await (report.stage === "ready" ? pause(false) : leave(report.stage));
     return report;
   }
 

@@ -83,6 +83,41 @@ t.test("a part without its leader becomes a backup of its own", async t => {
   t.same(Object.keys(part ?? {}), ["pausedMs", "resumedMs"]);
 });
 
+for (const lostIn of ["ready", "paused"] as const) {
+  t.test(`a part ends if its daemon restarts while it is ${lostIn}`, async t => {
+    const clock = new VirtualClock();
+    const item = { kind: "backup", names: [], nodeId: "", obstacle: "" } as const;
+    const work = { stack: "shop", release: 1, isRequested: true, parts: [item, item] };
+    const joint = new JointBackup(work, clock);
+    const start = (): JointPart => {
+      const part = new JointPart(clock);
+      void sleep(clock, 500)
+        .then(() => part.ready(never))
+        .then(() => part.hold(30_000, never))
+        .then(() => part.copied(1, true));
+      return part;
+    };
+    const [other, first] = [start(), start()];
+    let second: JointPart | undefined;
+    const restarting = (stage: string): JointPart => {
+      if (stage === lostIn) second ??= start();
+      return second ?? first;
+    };
+    const areTogether: (boolean | string)[] = ["hangs", "hangs"];
+    for (const [i, partIn] of [restarting, () => other].entries()) {
+      void joint
+        .conduct(
+          (stage, cue) => partIn(stage).answer(stage, cue, never),
+          () => 1,
+          never,
+        )
+        .then(({ isTogether }) => areTogether.splice(i, 1, isTogether));
+    }
+    for (let i = 0; i < 240; i += 1) await elapse(clock, 250);
+    t.strictSame(areTogether, [false, lostIn === "paused"]);
+  });
+}
+
 t.test("the rarest schedule takes the other volumes along", async t => {
   const sim = new ProjectCluster();
   const row = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
