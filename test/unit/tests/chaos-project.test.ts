@@ -120,6 +120,9 @@ t.test("exit codes", async t => {
   t.same(of(stale), ["exit codes"]);
   t.same(of(stale, {}), [], "another user may have changed it");
   t.same(of(stale, { startMs: 6_000 }), ["exit codes"], "but not later");
+  const undo = { ...stale, action: "undo", line: "rollback --data", startMs: 4_000 } as const;
+  t.same(of(undo, { endMs: 1_000 }), [], "an undo depends on the releases of another user");
+  t.same(of(undo, { endMs: 1_000, action: "undo" }), ["exit codes"], "its own are known");
   t.same(of({ effect: { version: "broken" }, seen: {} }), ["exit codes"]);
   t.same(of({ effect: {} }), ["exit codes"], "a side effect");
   t.same(of({ code: 1, output: "no leader" }), ["exit codes"]);

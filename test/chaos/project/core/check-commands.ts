@@ -29,12 +29,15 @@ export function mayHaveChanged({ code, output }: Command): boolean {
 }
 
 function falseSuccesses({ commands }: PlayedRound, command: Command): readonly string[] {
+  // An undo returns to the release before the last, and the other user may have made either of them.
+  const hasMovedTarget = (other: Command): boolean =>
+    command.line.includes("rollback --data") && other.action !== command.action;
   // The work of a command that has failed may go on after its end.
   const rivals = commands.filter(
     other =>
       other !== command &&
       other.startMs < command.endMs &&
-      (other.code !== 0 || other.endMs > command.startMs),
+      (other.code !== 0 || other.endMs > command.startMs || hasMovedTarget(other)),
   );
   return Object.entries(command.effect).flatMap(([name, wanted]) => {
     const seen = command.seen[name];
