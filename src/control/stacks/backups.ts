@@ -3,6 +3,7 @@ import { type Listed, projectBackups } from "../../bucket/core/project-backups.t
 import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../bucket/core/projects.ts";
 import type { ListedBackup } from "../../model/answers/bucket-views.ts";
 import type { ListedProjectBackup, ProjectVolume } from "../../model/answers/project-data.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
 import type { DataBefore } from "../../model/state/release-rows.ts";
@@ -103,31 +104,44 @@ export async function listProjectBackups(
   });
 }
 
+interface BackupPlan {
+  readonly needsBackup: boolean;
+  readonly notes: readonly string[];
+}
+
 /** For the plan of a release. A cluster that was restored, as for a drill, writes nothing to the bucket. */
-export function backupPlan(
-  view: StateView,
-  stack: string,
-  steps: readonly Step[],
-): { readonly needsBackup: boolean; readonly notes: readonly string[] } {
+export function backupPlan(view: StateView, stack: string, steps: readonly Step[]): BackupPlan {
   const bucket = bucketOf(view);
-  if (bucket === undefined || !putsDataAtRisk(view, stack, steps))
-    return { needsBackup: false, notes: [] };
-  const paused =
-    "no backup precedes this release, because backups are paused: see swarmd bucket status";
-  return { needsBackup: !bucket.isPaused, notes: bucket.isPaused ? [paused] : [] };
+  const none = { needsBackup: false, notes: [] };
+  if (bucket === undefined || !putsDataAtRisk(view, steps)) return none;
+  const without = (reason: string): BackupPlan => ({
+    needsBackup: false,
+    notes: [`no backup precedes this release, because ${reason}`],
+  });
+  // There is no release to return to, even if a `compose run` has left a user of a volume.
+  if (servicesOfStack(view, stack).length === 0) {
+    const isUsed = steps.some(({ after }) => after !== undefined && hasData(view, after));
+    return isUsed ? without("the project is down") : none;
+  }
+  if (volumesOfProject(view, stack).length === 0) return none;
+  if (bucket.isPaused) return without("backups are paused: see swarmd bucket status");
+  return { needsBackup: true, notes: [] };
+}
+
+function hasData(view: StateView, spec: NamedSpec): boolean {
+  return keptVolumesOf(spec).some(name => homesOf(view, name).length > 0);
 }
 
 /** Whether the steps run a job, or give data another image. */
-function putsDataAtRisk(view: StateView, stack: string, steps: readonly Step[]): boolean {
+function putsDataAtRisk(view: StateView, steps: readonly Step[]): boolean {
   const mayChangeData = ({ before, after }: Step): boolean => {
     if (after === undefined) return false;
     const { isJob, schedule, image } = readService(after);
     if (isJob) return schedule === null;
     if (before !== undefined && isStep(view, before)) return !sameTasks(before.spec, after);
-    const hasData = keptVolumesOf(after).some(name => homesOf(view, name).length > 0);
-    return hasData && image !== readService(before?.spec).image;
+    return hasData(view, after) && image !== readService(before?.spec).image;
   };
-  return steps.some(mayChangeData) && volumesOfProject(view, stack).length > 0;
+  return steps.some(mayChangeData);
 }
 
 /** The backup of that moment, for a new release. Throws `backup-outdated` unless it is just before that. */

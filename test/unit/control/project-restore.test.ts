@@ -267,6 +267,17 @@ t.test("a plan says so if paused backups leave a release without one", async t =
   t.notMatch((await shop.up(version(1), { isPlan: true })).warnings.join(), /no backup precedes/);
 });
 
+t.test("a project that is down needs no backup, and its plan says so", async t => {
+  const shop = await Shop.deployed();
+  const labels = { "swarmd.run": "started" };
+  await shop.up({ run: { image: "run:1", isJob: true, volume: "shop_db", labels } });
+  for (const name of Object.keys(version(1)))
+    await shop.call("service.remove", { ref: `shop_${name}` });
+  const plan = await shop.pass(20).up(version(2), { isPlan: true });
+  t.equal(plan.needsBackup, false, "although compose run has left a user of a volume");
+  t.match(plan.warnings.join(), /no backup precedes this release, because the project is down/);
+});
+
 t.test("the services run until a command of compose run has ended", async t => {
   const shop = await Shop.deployed();
   await shop.release(2);
