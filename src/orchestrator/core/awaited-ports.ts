@@ -1,9 +1,23 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
 import { portsToTakeOver, reportsListening } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
+import type { Task } from "../../model/state/rows.ts";
+import { isTerminal } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
+import { ranMs } from "./restart-delay.ts";
+
+/** A task that ended sooner without a port may still have been starting. */
+const SLOW_START_MS = 2 * MS_PER_MINUTE;
+
+/** Whether the task tells on which ports its version listens. */
+function showsPorts(task: Task): boolean {
+  const { state, listening = [] } = task.status;
+  if (task.runningSinceMs === 0 || state === "failed") return false;
+  return listening.length > 0 || !isTerminal(state) || ranMs(task) >= SLOW_START_MS;
+}
 
 /** An added replica must not get requests before it listens either. Another replica shows the ports. */
 function servingSlot(draft: ServiceDraft): Slot | undefined {
@@ -22,8 +36,7 @@ export function portsToAwait(draft: ServiceDraft, key: string, version: number):
   const ports = portsToTakeOver(readService(spec), listening);
   // A rollback must not wait for a port that only the newer program opens.
   const alike = tasks.filter(
-    ({ runningSinceMs, status, specVersion }) =>
-      runningSinceMs > 0 && status.state !== "failed" && sameTasks(draft.specOf(specVersion), spec),
+    task => showsPorts(task) && sameTasks(draft.specOf(task.specVersion), spec),
   );
   if (alike.length === 0) return ports;
   return ports.filter(port => alike.some(({ status }) => status.listening?.includes(port)));

@@ -11,11 +11,11 @@ const WEB = { port: 8080, startsFirst: true } as const;
 const NEXT = { ...WEB, image: "app:2" };
 const exposing = (ports: string) => ({ Exposed: { shop_web: ports } });
 
-async function deployed(more = {}): Promise<ProjectCluster> {
+async function deployed(more = {}, ports = [80, 3000, 9001, 41234]): Promise<ProjectCluster> {
   const cluster = new ProjectCluster();
   const spec = { Name: "ingress", Driver: "overlay", Ingress: true };
   cluster.store.put({ op: "create", table: "networks", row: aNetwork({ id: "ingress", spec }) });
-  cluster.listening.set("app:1", [80, 3000, 9001, 41234]);
+  cluster.listening.set("app:1", ports);
   await cluster.up({ web: WEB }, more);
   return cluster.pass(10);
 }
@@ -58,6 +58,17 @@ t.test("a rollback waits too, but not for a port that its version never opened",
   await cluster.pass(15).rollBack();
   t.same(newest(cluster)?.awaitedPorts, [80]);
   t.same(cluster.pass(15).runs(), ["web app:1"]);
+});
+
+t.test("a version that was replaced during its start may still open its ports", async t => {
+  const awaitedAfter = async (seconds: number) => {
+    const cluster = await deployed({}, []);
+    cluster.listening.set("app:2", [80]);
+    await cluster.pass(seconds).up({ web: NEXT });
+    await cluster.pass(15).rollBack();
+    return newest(cluster)?.awaitedPorts;
+  };
+  t.strictSame([await awaitedAfter(10), await awaitedAfter(130)], [[80], undefined]);
 });
 
 t.test("exposed ports change no project of 0.3, and wait for its managers", async t => {
