@@ -76,7 +76,8 @@ function backupView(
     last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
     failure: failure && schedule !== OFF ? { atMs: failure.atMs, message: failure.message } : null,
     dueMs: isRunning ? dueOf(row, next, past, changedMs) : null,
-    lateAtMs: next(next(past(last?.atMs ?? sinceMs))),
+    // After a time in the future, a backup is due at once. It is late only if that one does not end.
+    lateAtMs: next(next(past(last?.atMs ?? sinceMs) || past(row.run?.atMs ?? 0) || nowMs)),
     isBusy: row.isRequested || row.run !== null,
     isChecking: row.isCheckRequested,
     check,

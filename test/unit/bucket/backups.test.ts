@@ -312,6 +312,17 @@ t.test("times that a wrong clock has left postpone no backup", async t => {
   }
 });
 
+t.test("a backup with a time in the future is not missing, unless the next hangs", async t => {
+  const { sim, status } = world(t);
+  const nowMs = sim.clock.nowMs();
+  const last = { atMs: nowMs + 30 * MS_PER_DAY, bytes: 1, pauseMs: 1, generation: 1 };
+  const run = { id: "run", nodeId: "n1", atMs: nowMs };
+  sim.store.put({ op: "create", table: "backups", row: { ...newBackup("data", 1), last, run } });
+  t.equal(status()?.problem, "");
+  sim.clock.advance(3 * MS_PER_HOUR);
+  t.equal(status()?.problem, "the last two scheduled backups are missing");
+});
+
 t.test("each repository is checked once a week, and damage stays a problem", async t => {
   const { sim, lead, pass, status, bucket, errors } = world(t);
   const passDays = async (days: number): Promise<void> => {
