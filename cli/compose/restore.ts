@@ -165,7 +165,9 @@ function awaitRestore(
   return follow(context, { afterwards, timeout, quiet, everyMs: POLL_MS }, async progress => {
     const found = (await restoresOf(context, name)).find(one => one.id === id);
     if (found === undefined)
-      throw new CliError("the restore ended long ago: see swarmd compose history");
+      throw new CliError(
+        "the restore is no longer recorded, and may have succeeded: see swarmd compose history",
+      );
     const { state, text, keptAs } = found;
     if (state === "done") return found;
     if (state === "failed")

@@ -77,7 +77,9 @@ export async function followMoves(
     const all = await context.client().own("GET /swarmd/v1/moves");
     const own = all.filter(move => wanted.some(({ id }) => id === move.id));
     if (own.length < wanted.length)
-      throw new CliError("the move ended long ago: see swarmd volume ls --all");
+      throw new CliError(
+        "the move is no longer recorded, and may have succeeded: see swarmd volume ls --all",
+      );
     const lines = own.filter(isOpen).map(move => `${namesOf(move)}: ${progressText(move)}`);
     progress.draw(lines);
     return lines.length === 0 ? own : new Pending(lines.join("; "));
