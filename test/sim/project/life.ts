@@ -32,6 +32,8 @@ const FIRST: Edits = {
 const BUCKET = { Address: "/bucket", Password: "password".repeat(4) };
 /** How long the cluster gets to do something by itself. */
 const GRACE_MS = 90_000;
+/** The end of a problem that came and went may be sent half an hour later. */
+const ALARM_GRACE_MS = 32 * 60_000;
 const STATUS_EVERY_MS = 20_000;
 const LONGEST_RUN_MS = 80 * 60_000;
 const REPAIRS = 3;
@@ -97,7 +99,7 @@ class Life {
       rest = await this.#followAdvice();
     this.#log.backups.push(...(await listedBackups(scene)));
     const leftovers = await this.#untilEmpty(() => leftoversOf(scene));
-    await this.#untilEmpty(() => scene.messages.at(-1)?.problems ?? []);
+    await this.#untilEmpty(() => scene.messages.at(-1)?.problems ?? [], ALARM_GRACE_MS);
     this.#ending = { ...rest, atMs: scene.clock.nowMs(), leftovers };
   }
 
@@ -175,8 +177,11 @@ class Life {
   }
 
   /** Returns the last list, as soon as it is empty or the time is up. */
-  async #untilEmpty<T>(list: () => readonly T[] | Promise<readonly T[]>): Promise<readonly T[]> {
-    for (let leftMs = GRACE_MS; ; leftMs -= 2_000) {
+  async #untilEmpty<T>(
+    list: () => readonly T[] | Promise<readonly T[]>,
+    limitMs = GRACE_MS,
+  ): Promise<readonly T[]> {
+    for (let leftMs = limitMs; ; leftMs -= 2_000) {
       const items = await list();
       if (items.length === 0 || leftMs <= 0) return items;
       await this.#scene.sleep(2_000);

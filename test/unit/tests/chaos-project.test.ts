@@ -5,12 +5,14 @@ import type {
   PlayedRound,
   ProjectHistory,
   Rest,
+  Restore,
   Visit,
 } from "../../chaos/project/core/history.ts";
 import { FOREIGN_RECORD } from "../../chaos/project/core/history.ts";
 import { meetingsOf, meetingsTable } from "../../chaos/project/core/meetings.ts";
 import { ACTIONS, type Action, FAULTS, roundsOf } from "../../chaos/project/core/plan.ts";
 import { violationsOf } from "../../chaos/project/core/rules.ts";
+import { UNDOING } from "../../chaos/project/core/undo-actions.ts";
 
 /** Each rule of a project's life refuses a wrong history, and accepts the nearest right one. */
 
@@ -123,6 +125,13 @@ t.test("exit codes", async t => {
   const undo = { ...stale, action: "undo", line: "rollback --data", startMs: 4_000 } as const;
   t.same(of(undo, { endMs: 1_000 }), [], "an undo depends on the releases of another user");
   t.same(of(undo, { endMs: 1_000, action: "undo" }), ["exit codes"], "its own are known");
+  const scale = (replicas: string) => ({
+    effect: { version: "2", replicas: "3" },
+    seen: { replicas },
+  });
+  const restore = { action: "restore-project", effect: {} } as const;
+  t.same(of(scale("0"), restore), [], "a restore stops the services");
+  t.same([of(scale("0")), of(scale("2"), restore)], [["exit codes"], ["exit codes"]]);
   t.same(of({ effect: { version: "broken" }, seen: {} }), ["exit codes"]);
   t.same(of({ effect: {} }), ["exit codes"], "a side effect");
   t.same(of({ code: 1, output: "no leader" }), ["exit codes"]);
@@ -213,4 +222,43 @@ t.test("an undo that was undone excuses missing records only until then", async 
   const backupAt = (atMs: number) =>
     broken({ visits, restores, backups: [{ atMs, contents: { sqlite: [1] }, error: "" }] });
   t.same([backupAt(6_000), backupAt(9_000)], [[], ["backups"]]);
+});
+
+t.test("a second undo takes back the first, unless another release came between", async t => {
+  const undoTwice = async (secondRelease: number, version = "good") => {
+    const [restores, expected]: [Restore[], unknown[]] = [[], []];
+    await UNDOING["undo-twice"]({
+      restores,
+      compose: async (_words, effect) => {
+        if (effect !== undefined) expected.push(effect["version"]);
+        const release = restores.length === 0 ? 1 : secondRelease;
+        const output = `returns to the data of 1970-01-01 00:00:02\nis back at release ${release}`;
+        return command({ output });
+      },
+      deploy: async () => command({ output: "Saved the data\nDeploying release 2" }),
+      versions: async () => ({ version }),
+      healed: async () => undefined,
+      trueTime: atMs => atMs,
+    });
+    return { isUndone: restores[0]?.undoneAtMs !== undefined, expected };
+  };
+  t.strictSame(await undoTwice(2), { isUndone: true, expected: ["good", "good"] });
+  t.strictSame(await undoTwice(3, "broken"), { isUndone: false, expected: [null, null] });
+});
+
+t.test("restarts of a service delay the end of its alarm, but not for ever", async t => {
+  const messages = [{ atMs: 0, problems: ["tasks/1"] }];
+  const until = (atMs: number, played: PlayedRound[]) =>
+    broken({ messages, rounds: played, ending: { ...rest("2"), atMs, leftovers: [] } });
+  t.same(until(90_000, []), ["truth"]);
+  t.same(until(90_000, rounds()), []);
+  t.same(until(200_000, rounds()), ["truth"]);
+});
+
+t.test("only just after a wrong clock may a backup look old", async t => {
+  const jump = rounds({ fault: { ...POWER_CUT, kind: "clock-jump" } });
+  const named = (key: string, endMs: number) =>
+    broken({ rounds: [...jump, ...rounds({ after: rest("2", [key]), endMs })] });
+  t.same(named("backup/db", 30_000), []);
+  t.same([named("backup/db", 90_000), named("tasks/1", 30_000)], [["truth"], ["truth"]]);
 });

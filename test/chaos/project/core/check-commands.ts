@@ -43,6 +43,9 @@ function falseSuccesses({ commands }: PlayedRound, command: Command): readonly s
     const seen = command.seen[name];
     if (wanted === null || seen === undefined || seen === wanted) return [];
     if (rivals.some(({ effect }) => name in effect)) return [];
+    // The restore of a project stops its services for a while.
+    const isStopped = name === "replicas" && seen === "0";
+    if (isStopped && rivals.some(({ action }) => action === "restore-project")) return [];
     return `\`${command.line}\` exited with 0, but ${name} is ${seen} instead of ${wanted}`;
   });
 }

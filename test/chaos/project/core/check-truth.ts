@@ -17,6 +17,7 @@ const STATUS_DELAY_MS = 150_000;
 const MESSAGE_DELAY_MS = 210_000;
 const QUIET_MS = 30_000;
 const LONGEST_QUIET_MS = 30 * 60_000;
+const TWO_BACKUPS_MS = 60_000;
 const ABSENCES = new Set<FaultKind | undefined>([
   "kill-leader",
   "power-cut",
@@ -72,12 +73,18 @@ function silences({ rounds, visits, statuses, messages }: ProjectHistory): reado
 }
 
 function falseAlarms({ rounds }: ProjectHistory): readonly Finding[] {
+  const jumps = rounds.filter(({ fault }) => fault?.kind === "clock-jump");
   return rounds.flatMap(round => {
     const { fault, commands, before, after, endMs } = round;
     const isUndisturbed = fault === null && !hasAction(round, "replace-host");
     const isWell = isUndisturbed && after.isWorking && commands.every(({ code }) => code === 0);
-    if (!isWell || before.problems.length > 0 || after.problems.length === 0) return [];
-    return { atMs: endMs, text: `all is well, but status names ${listed(after.problems)}` };
+    // A backup that began under a wrong clock has that time, and looks old until the next has ended.
+    const isMisdated = jumps.some(
+      jump => jump.endMs < endMs && endMs < jump.endMs + TWO_BACKUPS_MS,
+    );
+    const named = after.problems.filter(key => !(isMisdated && key.startsWith("backup/")));
+    if (!isWell || before.problems.length > 0 || named.length === 0) return [];
+    return { atMs: endMs, text: `all is well, but status names ${listed(named)}` };
   });
 }
 
@@ -89,17 +96,25 @@ function unseenAbsences({ rounds, statuses }: ProjectHistory): readonly Span[] {
     .filter(round => !seen.some(({ atMs }) => contains(round, atMs)));
 }
 
+/** While its alarm is open, each restart of a service counts as a return. `status` shows none of them. */
+function unseenRestarts({ rounds, messages }: ProjectHistory, key: string): readonly Span[] {
+  const sentMs = messages.find(({ problems }) => problems.includes(key))?.atMs ?? 0;
+  return rounds
+    .flatMap(({ commands, faulty }): readonly Span[] => (faulty ? [...commands, faulty] : commands))
+    .filter(({ endMs }) => key.startsWith("tasks/") && endMs > sentMs);
+}
+
 /** The end of a problem is sent later each time that it has come back. The samples may have missed one. */
 function staleAlarms(history: ProjectHistory): readonly Finding[] {
   const { statuses, messages, ending } = history;
   if (ending === null) return [];
   return (messages.at(-1)?.problems ?? []).flatMap(key => {
     const has = (report?: Report): boolean => report?.problems.includes(key) === true;
-    const unseen = isOfHost(key) ? unseenAbsences(history) : [];
+    const unseen = isOfHost(key) ? unseenAbsences(history) : unseenRestarts(history, key);
     const seen = statuses.filter((one, i) => has(one) && !has(statuses[i - 1]));
     const times = seen.length + unseen.length;
     const seenMs = statuses.findLast(one => one.problems.length > 0)?.atMs ?? 0;
-    const lastMs = Math.max(seenMs, unseen.at(-1)?.endMs ?? 0);
+    const lastMs = unseen.reduce((latestMs, { endMs }) => Math.max(latestMs, endMs), seenMs);
     const dueMs = lastMs + Math.min(QUIET_MS * 2 ** times, LONGEST_QUIET_MS) + QUIET_MS;
     return ending.atMs <= dueMs
       ? []

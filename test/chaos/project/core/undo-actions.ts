@@ -27,12 +27,18 @@ function namedTime(user: Undoer, { output }: Command): number | undefined {
   return day === undefined ? undefined : user.trueTime(Date.parse(`${day}T${time}Z`));
 }
 
-/** Returns the record of the restore if it has succeeded. */
+interface WayBack {
+  readonly restore: Restore;
+  /** The number of the release to which the project has returned. */
+  readonly release: string | undefined;
+}
+
+/** Returns null unless the restore has succeeded. */
 async function goBack(
   user: Undoer,
   words: string,
   effect: Command["effect"],
-): Promise<Restore | null> {
+): Promise<WayBack | null> {
   await user.healed();
   // The command may be cut off before it names a time.
   const plannedMs = namedTime(user, await user.compose(`${words} --dry-run`));
@@ -49,19 +55,30 @@ async function goBack(
     isOneMoment: isDone && !/not from one moment|keeps its present data/.test(command.output),
   };
   user.restores.push(restore);
-  return isDone ? restore : null;
+  return isDone ? { restore, release: /is back at release (\d+)/.exec(command.output)?.[1] } : null;
 }
 
-/** Returns the record of the undo, and what it has undone. */
-async function undo(
-  user: Undoer,
-): Promise<{ readonly restore: Restore; readonly undone: Facts } | null> {
-  const before = await user.versions();
+interface Undo {
+  readonly restore: Restore;
+  /** The number and the versions of the user's own release. */
+  readonly deployed: string | undefined;
+  readonly undone: Facts;
+}
+
+/** No undo returns to a broken release, which the other user may be deploying at this moment. */
+async function goodVersions(user: Undoer): Promise<Facts> {
+  const facts = await user.versions();
+  return facts["version"]?.startsWith("broken") ? {} : facts;
+}
+
+async function undo(user: Undoer): Promise<Undo | null> {
+  const before = await goodVersions(user);
   const { code, output } = await user.deploy();
   if (code !== 0 || !output.includes("Saved the data")) return null;
-  const undone = await user.versions();
-  const restore = await goBack(user, "rollback --data", { ...ANYTHING, ...before });
-  return restore && { restore, undone };
+  const undone = await goodVersions(user);
+  const back = await goBack(user, "rollback --data", { ...ANYTHING, ...before });
+  const deployed = /Deploying release (\d+)/.exec(output)?.[1];
+  return back && { restore: back.restore, deployed, undone };
 }
 
 export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unknown>>> = {
@@ -69,9 +86,12 @@ export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unkn
   "undo-twice": async user => {
     const first = await undo(user);
     if (first === null) return;
-    const second = await goBack(user, "rollback --data", { ...ANYTHING, ...first.undone });
+    const back = await goBack(user, "rollback --data", { ...ANYTHING, ...first.undone });
+    // If the other user has deployed between the two, the second has undone that instead.
+    if (back === null || back.release !== first.deployed) return;
+    const second = back.restore;
     // Only what was written between the two is lost now.
-    const isReturn = second !== null && second.toMs >= first.restore.startMs - 1_000;
+    const isReturn = second.toMs >= first.restore.startMs - 1_000;
     if (!isReturn || second.toMs > first.restore.endMs) return;
     const both = {
       ...second,
