@@ -251,6 +251,18 @@ export class ServiceDraft {
     return stampMs > this.nowMs + SLEW_MS ? sinceMs : Math.max(stampMs, sinceMs);
   }
 
+  /**
+   * The time from which a deadline counts that each of these events begins again. A stamp from a clock that
+   * was ahead can only be replaced by the start of a watch. Without one, it makes the deadline later.
+   */
+  deadlineFromMs(stamps: readonly number[]): number {
+    const isWatched = this.#ctx.watchedForMs !== undefined;
+    return stamps.reduce(
+      (latestMs, ms) => Math.max(latestMs, isWatched ? this.watchedFromMs(ms) : ms),
+      0,
+    );
+  }
+
   wakeAt(atMs: number): void {
     if (Number.isFinite(atMs)) this.#wakeAtMs = earliest(this.#wakeAtMs, atMs);
   }

@@ -131,12 +131,12 @@ function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
   const older = slot.tasks.filter(other => compareByAge(other, task) < 0);
   // The home may have returned a moment ago, and the scheduler runs after this planner.
   const home = isUnplaced(task) ? homeOfData(draft, task) : undefined;
-  return Math.max(
+  return draft.deadlineFromMs([
     task.createdAtMs,
     home?.updatedAtMs ?? 0,
     task.assignedAtMs ?? 0,
     ...older.map(({ endedAtMs }) => endedAtMs),
-  );
+  ]);
 }
 
 function homeOfData(draft: ServiceDraft, { slot }: Task): Node | undefined {
@@ -194,9 +194,7 @@ export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | unde
 }
 
 function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePolicy): SlotResult {
-  // A time from a clock that was ahead makes the deadline later, never earlier.
-  const stuckAtMs =
-    Math.max(startableAtMs(draft, slot, task), draft.watchedFromMs(0)) + policy.deadlineMs;
+  const stuckAtMs = startableAtMs(draft, slot, task) + policy.deadlineMs;
   const { runningSinceMs, endedAtMs } = task;
   const settled = (settledAtMs: number, failure: SlotResult["failure"]): SlotResult => {
     const nodeId = task.status.state === "running" ? task.nodeId : "";

@@ -1,6 +1,7 @@
 import t from "tap";
 import { NO_IDS } from "../../../src/base/ids.ts";
 import { serviceProblems } from "../../../src/control/core/problems/services.ts";
+import { releaseProgressOf } from "../../../src/control/core/releases/progress.ts";
 import { mayUseImage } from "../../../src/model/access/projects.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { NO_SPEC } from "../../../src/model/api/service-spec.ts";
@@ -440,6 +441,20 @@ t.test("a release does not wait for the times of a clock that was ahead", async 
   await cluster.up({ web: {} });
   cluster.pass(2).changeLeader(-3_600_000);
   t.match(await cluster.pass(10).history(), [/^1 compose up, deployed/]);
+});
+
+t.test("after a clock is set back, a deadline counts from the start of the watch", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ web: {} });
+  cluster.settle();
+  const { view } = cluster.store;
+  const service = view.serviceByName("shop_web");
+  if (service === undefined) throw new Error("web is deployed");
+  const nowMs = cluster.clock.nowMs() - 3_600_000;
+  const stateAfter = (watchedForMs?: () => number) =>
+    releaseProgressOf(view, service, nowMs, watchedForMs).state;
+  t.same([stateAfter(() => 599_000), stateAfter(() => 600_000)], ["waiting", "failed"]);
+  t.equal(stateAfter(), "waiting", "without a watch, nobody knows how long it has waited");
 });
 
 t.test("a volume is not taken from a service that another user has deployed meanwhile", async t => {

@@ -224,12 +224,11 @@ function waiting(draft: ServiceDraft, tasks: readonly Task[], outcome: Outcome):
     task => task.status.err !== "" && (isLive(task) || hasCrashed(view, task)),
   );
   const reason = `${outcome.reason}${troubled ? ` (${taskProblemText(view, troubled)})` : ""}`;
-  const sinceMs = Math.max(
+  const sinceMs = draft.deadlineFromMs([
     late.createdAtMs,
     late.assignedAtMs ?? 0,
     service.updatedAtMs,
-    draft.watchedFromMs(0),
-  );
+  ]);
   const wakeAtMs = sinceMs + readService(service.spec).updateDeadlineMs;
   if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...outcome, reason };
   if (nowMs < wakeAtMs) return { ...outcome, reason, wakeAtMs };
