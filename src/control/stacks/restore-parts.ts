@@ -48,8 +48,8 @@ export async function partsFor(
       const node = nodeOf(view, source.nodeId);
       if (node === undefined || isGone(node))
         refusePlainly(
-          `node ${nodeHostname(view, source.nodeId)} has the earlier data of ${name}, and is down or removed. ` +
-            "Start it, or return to a backup: swarmd compose restore --at TIME",
+          `node ${nodeHostname(view, source.nodeId)} has the earlier data of ${name}, and is down ` +
+            "or removed. Start it, or return to a backup: swarmd compose restore --at TIME",
         );
       nodes.set(name, node);
       continue;

@@ -54,6 +54,7 @@ export async function restoreProject(
   if (old !== null) refusePlainly(runsOlder(`manager ${old}`));
   const lastRelease = args.lastRelease || (releasesOf(view, stack).at(-1)?.number ?? 0);
   checkUnchanged(view, stack, lastRelease);
+  if (to === null) checkJudged(view, stack);
   const choice = await (to === null
     ? chooseByTime(ctx, stack, args.atMs)
     : chooseByRelease(ctx, stack, to));
@@ -97,6 +98,18 @@ function checkUnchanged(view: StateView, stack: string, lastRelease: number): vo
   const number = releasesOf(view, stack).at(-1)?.number ?? 0;
   if (number !== lastRelease)
     refusePlainly(`${stack} has got release ${number} meanwhile: see swarmd compose history`);
+}
+
+/** A restore that keeps the services replaces their release, which then cannot go back by itself. */
+function checkJudged(view: StateView, stack: string): void {
+  const releases = releasesOf(view, stack);
+  const last = releases.at(-1);
+  const mayGoBack = releases.some(({ state }) => state === "deployed");
+  if (last?.state !== "deploying" || last.origin !== "compose up" || !mayGoBack) return;
+  refusePlainly(
+    `release ${last.number} of ${stack} is still being deployed. ` +
+      "Wait for its result, or end it first: swarmd compose rollback",
+  );
 }
 
 /** All services stop, so the user needs the right to each of them. */

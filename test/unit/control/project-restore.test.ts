@@ -258,6 +258,14 @@ t.test("restore keeps the code, and a later rollback passes it by", async t => {
   t.match(await shop.rollBack(), { returnsTo: 1 });
 });
 
+t.test("restore does not keep a release that may still fail", async t => {
+  const shop = await Shop.deployed();
+  await shop.release("bad", shop.backUp(), 1);
+  t.match(await refused(shop.undo({ to: null })), /release 2 of shop is still being deployed/);
+  await shop.pass(40).undo({ to: null });
+  t.same(shop.fill().install().pass(20).runs(), V1);
+});
+
 t.test("a plan says so if paused backups leave a release without one", async t => {
   const shop = await Shop.deployed();
   shop.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: true } });
