@@ -1,6 +1,6 @@
 import { isRefusal } from "../src/model/api/answer-notes.ts";
 import type { CliContext } from "./context.ts";
-import { CliError } from "./errors.ts";
+import { CliError, faultText } from "./errors.ts";
 
 /**
  * Calls `work` for each item, also after a failure. Reports all failures at the end, with exit code
@@ -21,7 +21,7 @@ export async function changeEach(
       await work(ref);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      const { message } = error;
+      const message = faultText(error);
       failures.push(message.includes(ref) ? message : `${ref}: ${message}`);
     }
   }

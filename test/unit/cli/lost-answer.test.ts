@@ -4,8 +4,10 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
+import { changeEach } from "../../../cli/changes.ts";
 import { ApiClient } from "../../../cli/client.ts";
 import { faultText } from "../../../cli/errors.ts";
+import { runProgram } from "../../support/cli-rig.ts";
 
 t.test("a change whose answer is lost is not reported as undone", async t => {
   const dir = mkdtempSync(join(tmpdir(), "swarmd-socket-"));
@@ -20,4 +22,10 @@ t.test("a change whose answer is lost is not reported as undone", async t => {
   });
   t.match(await client.post("/restore").catch(faultText), /lost.*\n.*may have carried out/);
   t.match(await client.get("/info").catch(faultText), /lost.*node is down$/);
+  const { error } = await runProgram(socket, ["scale"], (program, context) => {
+    program
+      .command("scale")
+      .action(() => changeEach(context, ["web"], () => client.post("/update")));
+  });
+  t.match(error?.message, /^web: .*\n.*may have carried out/, "also for one of several objects");
 });
