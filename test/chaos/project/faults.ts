@@ -80,13 +80,16 @@ const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> =
     world.say(`FAULT ${signal} to ${world.running.size} commands`);
     for (const child of world.running) child.kill(signal);
   },
-  "kill-leader": scene =>
-    onHost(
+  // Its containers keep running.
+  "kill-leader": scene => {
+    scene.world.healed = onHost(
       scene,
       host => host.kill(),
       host => host.start(),
       scene.leader,
-    ),
+    );
+    return scene.world.healed;
+  },
   "kill-engine": scene =>
     onHost(
       scene,

@@ -39,7 +39,7 @@ export class World {
   readonly failovers = new Set<number>();
   /** When a user last promoted the standby. */
   promotedAtMs = 0;
-  /** Resolves when no host is cut off. */
+  /** Resolves when no running host is silent. */
   healed = Promise.resolve();
   readonly running = new Set<ChildProcess>();
   readonly jumps: Jump[] = [];

@@ -98,7 +98,8 @@ async function replaceHost(user: User): Promise<void> {
 async function healed({ scene }: User): Promise<void> {
   const on = scene.machines.filter(({ isOn }) => isOn);
   const isCutOff = (): boolean => on.some(a => on.some(b => a.isOn && b.isOn && !a.reaches(b)));
-  while (isCutOff()) await scene.sleep(1_000);
+  const lacksDaemon = (): boolean => on.some(({ isOn, host }) => isOn && host.state === "down");
+  while (isCutOff() || lacksDaemon()) await scene.sleep(1_000);
 }
 
 function undoerOf(user: User): Undoer {
@@ -137,6 +138,7 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
       await user.compose("down", { ...ANY_RELEASE, version: ABSENT, database: ABSENT });
       await user.insist(async () => {
         const command = await deploy(user);
+        if (command.code !== 0) await healed(user);
         // A host may have been replaced while no service needed its volumes.
         for (const { kind, command: advice } of command.code === 0
           ? []

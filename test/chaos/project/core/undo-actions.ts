@@ -11,7 +11,7 @@ export interface Undoer {
   deploy(): Promise<Command>;
   /** `version`, and in the lab also `schema`: the last migration that the database has seen. */
   versions(): Promise<Facts>;
-  /** Resolves when no host is cut off. The commands ask the user to make sure that a silent one is off. */
+  /** Resolves when no running host is silent. The commands ask the user to make sure that a silent one is off. */
   healed(): Promise<void>;
   /** On the test's clock. */
   trueTime(atMs: number): number;
