@@ -54,7 +54,7 @@ export function clusterFault(
     const node = nodes.find(one => one.Description?.Hostname === host.name);
     if (node === undefined) return `${host.name} is not in the cluster`;
     if (node.Status?.State !== "ready") return `${host.name} is ${node.Status?.State ?? "unknown"}`;
-    const reachability = node.ManagerStatus?.Reachability ?? "no manager";
+    const reachability = node.ManagerStatus?.Reachability ?? "not a manager";
     if (host.role === "manager" && reachability !== "reachable") {
       return `manager ${host.name} is ${reachability}`;
     }
