@@ -7,6 +7,7 @@ import { BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
 import { clientAddr, DEFAULT_NETWORK } from "../lab/plan.ts";
+import { importProgram } from "../lab/programs.ts";
 import { plainEnv } from "../lab/run.ts";
 import type { AuthorityPlace } from "../support/acme-authority.ts";
 import { api, must, nodeOf, nodesOf, startLab, until } from "../support/e2e.ts";
@@ -29,6 +30,15 @@ services:
   db: { <<: *app, volumes: ["db:/data"] }
   media: { <<: *app, volumes: ["uploads:/data"] }
 volumes: { db: {}, uploads: {} }
+`;
+const POSTGRES_FILE = `name: shop
+services:
+  db:
+    image: postgres:17
+    restart: always
+    environment: { POSTGRES_PASSWORD: secret }
+    volumes: ["db:/var/lib/postgresql/data"]
+volumes: { db: {} }
 `;
 const FILL_DB = "echo first >/data/orders; head -c 40000000 /dev/urandom >/data/pages";
 const FILL_UPLOADS = "mkdir /data/2026; head -c 3000000 /dev/urandom >/data/2026/logo.png";
@@ -209,6 +219,46 @@ async function oneManager(t: Test): Promise<void> {
   await follow("recovery.md: A host gets another address");
 }
 
+async function droppedTable(t: Test): Promise<void> {
+  const lab = await startLab(t, "runbook", { managers: 1, workers: 0 });
+  const m1 = lab.host("m1");
+  const scene = await sceneOf(lab);
+  const { cwd, values } = scene;
+  const follow = (section: string, last?: string) => reader.follow(t, scene, section, last);
+  const sql = async (text: string, service = "shop_db"): Promise<string> => {
+    const psql = "PGPASSWORD=secret psql -h 127.0.0.1 -U postgres -At";
+    return (await inTask(m1, service, `set -e; ${psql} ${text}`)).trim();
+  };
+  const counts = () => sql("shop -c 'select count(*) from orders' -c 'select count(*) from notes'");
+  await importProgram("postgres", [m1], ["postgres:17"]);
+  await writeFile(join(cwd, "compose.yaml"), POSTGRES_FILE);
+  await m1.exec(["env", "-C", cwd, "swarmd", "compose", "up"], WAIT);
+  await sql("-c 'create user shop superuser' -c 'create database shop'");
+  await sql("shop -c 'create table orders as select 1; create table notes as select 1'");
+  const bucket = join(lab.dir, "bucket");
+  await mkdir(bucket);
+  await must(m1, "bucket", "set", bucket, "--recovery-file", join(cwd, "shop.recovery"));
+  await must(m1, "bucket", "backup");
+  const at = dateText(Date.now());
+  values.set("m3/", "m1/");
+  await follow("compose.md: A staging copy");
+  await m1.exec(["env", "-C", cwd, "swarmd", "compose", "-p", "shop_staging", "up"], WAIT);
+  t.equal(await sql("shop -c 'table orders'", "shop_staging_db"), "1", "staging has the data");
+
+  await sql("shop -c 'drop table orders; insert into notes select 2'");
+  values.set("--at 14:00", `--at '${at}'`).set("sudo ", "");
+  await follow("recovery.md: Get a single table", "docker run");
+  await until("the copy is ready", () => m1.exec(["docker", "exec", "old", "pg_isready"]));
+  await follow("recovery.md: Get a single table");
+  t.equal(await counts(), "1\n2", "the table is back, and the other one has its newer row");
+
+  const restored = await must(m1, "volume", "restore", "--yes", "shop_db", "--at", at);
+  t.equal(await counts(), "1\n1", "a restore discards that row");
+  values.set("before-20260301-141954", /before-[\d-]+/.exec(restored)?.[0] ?? "");
+  await follow("recovery.md: Undo the restore of a volume");
+  t.equal(await counts(), "1\n2", "and its undo brings the row back");
+}
+
 async function newServers(t: Test): Promise<void> {
   const lab = await BareHosts.create(testFolder("runbook-servers"), DIGITALOCEAN);
   t.teardown(() => lab.down());
@@ -237,6 +287,7 @@ t.setTimeout(NO_TIMEOUT);
 t.test("the runbook", { skip: serversUnavailable() ?? s3Unavailable() ?? false }, async t => {
   await t.test("a cluster loses data, a host and its quorum", threeManagers);
   await t.test("a cluster is restored without ssh, and loses its manager", oneManager);
+  await t.test("a table is dropped", droppedTable);
   await t.test("all servers are lost", newServers);
   t.same(reader.unread, [], "all commands have run");
 });
