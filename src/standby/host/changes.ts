@@ -19,11 +19,12 @@ export async function isUnchangedSince(
   await flush(mount, signal);
   const listing = await outputOf(["btrfs", "subvolume", "list", "-cqu", mount], signal);
   const listed = [...listing.matchAll(LISTED)].map(([, changed, created, parent, uuid, path]) => {
-    return { changed, created, parent, uuid, path };
+    return { changed: Number(changed), created: Number(created), parent, uuid, path };
   });
   const [source, copy] = [subvolume, snapshot].map(one =>
     listed.find(({ path }) => path === relative(mount, one)),
   );
   if (source === undefined || copy === undefined) return false;
-  return copy.parent === source.uuid && source.changed === copy.created;
+  // Only some kernels count the snapshot itself as a change of its source.
+  return copy.parent === source.uuid && source.changed <= copy.created;
 }
