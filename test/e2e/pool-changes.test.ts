@@ -4,11 +4,13 @@ import t from "tap";
 import { isUnchangedSince } from "../../src/standby/host/changes.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { restartWithOwnMounts } from "../support/own-mounts.ts";
 import { NEVER, PoolDisk, sh } from "../support/pool-disk.ts";
 
 /** A standby skips a snapshot only if btrfs shows no change. Every kind of change must show. */
 
 const skip = labUnavailable() ?? false;
+if (!skip) restartWithOwnMounts();
 t.setTimeout(NO_TIMEOUT);
 
 const OVERWRITE = "dd if=/dev/urandom bs=4k count=1 conv=notrunc status=none";

@@ -6,11 +6,13 @@ import { PoolFile } from "../../src/standby/host/pool-file.ts";
 import { SHUT_DOWN } from "../lab/own-disk.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { restartWithOwnMounts } from "../support/own-mounts.ts";
 import { NEVER, PoolDisk, sh } from "../support/pool-disk.ts";
 
 /** A power cut, with the loss of the page cache, at each step of a pool's resizing. */
 
 const skip = labUnavailable() ?? false;
+if (!skip) restartWithOwnMounts();
 t.setTimeout(NO_TIMEOUT);
 
 const [SMALL, LARGE] = [256 * MIB, 512 * MIB];

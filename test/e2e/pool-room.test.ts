@@ -12,11 +12,13 @@ import { Snapshots } from "../../src/standby/host/snapshots.ts";
 import { CLUSTER_LABEL } from "../../src/worker/core/container-config.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { restartWithOwnMounts } from "../support/own-mounts.ts";
 import { NEVER, PoolDisk, sh } from "../support/pool-disk.ts";
 
 /** How a real pool shares a small disk. */
 
 const skip = labUnavailable() ?? false;
+if (!skip) restartWithOwnMounts();
 t.setTimeout(NO_TIMEOUT);
 
 /** Frees the blocks of removed snapshots now, and not within 30 s. */
