@@ -93,8 +93,8 @@ async function assignments(owner: Owner): Promise<Activity> {
     const id = `net/${taskId}`;
     const names = { id, networkId: "net", taskId, serviceId: "job", name: taskId, nodeId: "n2" };
     const item = { ...names, addr: "10.0.0.2", mac: "02:42:0a:00:00:02", serving: true };
-    // Another network comes and goes meanwhile.
-    const other = { ...network, id: taskId, vni: network.vni + 1 };
+    // Another network comes and goes meanwhile. Its id is so long that keeping only the id is a leak too.
+    const other = { ...network, id: taskId.padEnd(1_000, "x"), vni: network.vni + 1 };
     overlay.apply({
       changes: [{ action: "update", kind: "network", item: other }],
       isComplete: false,

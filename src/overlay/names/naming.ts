@@ -31,8 +31,8 @@ export class Naming {
   readonly #engine: EngineNames;
   /** Created at the first question for a name of the network. */
   readonly #names = new WeakMap<NetworkTable, NetworkNames>();
-  /** Networks whose tables have changed since the last question. */
-  readonly #outdated = new Set<string>();
+  /** The tables that have changed since the last question. */
+  readonly #outdated = new WeakSet<NetworkTable>();
 
   constructor(deps: NamingDeps) {
     this.#deps = deps;
@@ -41,7 +41,10 @@ export class Naming {
   }
 
   changed(networkIds: Iterable<string>): void {
-    for (const id of networkIds) this.#outdated.add(id);
+    for (const id of networkIds) {
+      const table = this.#deps.table.network(id);
+      if (table !== undefined) this.#outdated.add(table);
+    }
   }
 
   /** Starts the DNS server of a network in its namespace. */
@@ -86,7 +89,7 @@ export class Naming {
     const table = this.#deps.table.network(networkId);
     // The ingress network has no names: it connects clients with tasks, not tasks with each other.
     if (table === undefined || table.network.ingress) return null;
-    const isOutdated = this.#outdated.delete(networkId);
+    const isOutdated = this.#outdated.delete(table);
     const known = this.#names.get(table);
     if (known !== undefined) {
       if (isOutdated) known.update();
