@@ -18,7 +18,7 @@ const FAILOVER_MS = 50_000;
 const PRUNE_MS = 25_000;
 const JUMP_MS = 3 * 3_600_000;
 /** `fallocate` leaves the last blocks. */
-const FILL = `fallocate -l $(($(df -k --output=avail "$1" | tail -n 1) - 4096))K "$1/filler"; ! cat /dev/zero >>"$1/filler"`;
+const FILL = `fallocate -l $(($(stat -f -c '%a * %S' "$1") / 1024 - 4096))K "$1/filler"; ! cat /dev/zero >>"$1/filler"`;
 
 interface Scene {
   readonly world: World;

@@ -13,7 +13,7 @@ const PATIENT = { timeoutMs: PATIENCE_MS, everyMs: 1_000 };
 const STATUS_MS = 120_000;
 /** As docs/standby.md promises. */
 const GIVEN_BACK_MS = 600_000;
-const FREE = 'df -m --output=avail "$1" | tail -n 1';
+const FREE = `echo $(($(stat -f -c '%a * %S' "$1") / 1048576))`;
 /** Prints its error, and the disk's free space at that moment. */
 const WRITE = `cat /dev/urandom 2>&1 >"$2/junk"; ${FREE}`;
 
