@@ -13,6 +13,8 @@ const LOOKS = /\b(?:ls|ps|status)\b/;
 const LOOK = { timeoutMs: 90_000, everyMs: 1_000 };
 const COMMAND_TIMEOUT_MS = 600_000;
 const QUESTION = "[y/N]";
+/** Such as `0/1`. Other numbers may differ from those of the page. */
+const LACKS_REPLICAS = /replicated +(\d+)\/(?!\1\b)/;
 
 export interface Machine {
   /** The words that start a command there. */
@@ -58,10 +60,15 @@ export class ManualReader {
       this.#steps = this.#steps.filter(one => one !== step);
       const { code, output } = await run(scene, step);
       t.comment(`${step.machine}$ ${step.command}\n${output}`);
-      const isRight = step.output.length === 0 ? code === 0 : isAsShown(step.output, output);
+      const isRight = step.output.length === 0 ? code === 0 : matches(step, output);
       t.ok(isRight, placeOf(step), { code, output });
     }
   }
+}
+
+function matches({ output }: Step, printed: string): boolean {
+  const isLackShown = LACKS_REPLICAS.test(output.join("\n"));
+  return isAsShown(output, printed) && LACKS_REPLICAS.test(printed) === isLackShown;
 }
 
 async function run({ machines, cwd, values }: Scene, step: Step): Promise<ShellResult> {
@@ -72,7 +79,7 @@ async function run({ machines, cwd, values }: Scene, step: Step): Promise<ShellR
   let last = await type(machine, cwd, command);
   if (!LOOKS.test(command)) return last;
   const look = async (): Promise<boolean> => {
-    if (isAsShown(step.output, last.output)) return true;
+    if (matches(step, last.output)) return true;
     last = await type(machine, cwd, command);
     return false;
   };
