@@ -25,26 +25,52 @@ export function projectBackups(
       all.filter(one => one.moment !== undefined),
       one => one.moment,
     ).values(),
-  ].map(volumes => [...volumes]);
-  const loose: Chosen[][] = [];
-  for (const volumes of groupBy(
+  ];
+  const parts = groupBy(
     all.filter(one => one.moment === undefined),
     one => one.atMs,
-  ).values()) {
-    const fits = (open: readonly Chosen[]): boolean =>
-      Math.abs((volumes[0]?.atMs ?? 0) - (open[0]?.atMs ?? 0)) < NEAR_MS &&
-      volumes.every(({ name }) => open.every(one => one.name !== name));
-    // During an upgrade, the other nodes' parts of the same backup have a moment.
-    const open = joint.find(fits) ?? loose.slice(-1).find(fits);
-    if (open === undefined) loose.push(volumes);
-    else open.push(...volumes);
-  }
+  );
   const firstOf = new Map(all.toReversed().map(({ name, atMs }) => [name, atMs]));
   const existingAt = (atMs: number): readonly string[] =>
     [...firstOf].flatMap(([name, sinceMs]) => (sinceMs <= atMs ? name : []));
-  return [...joint, ...loose]
+  return withParts(joint, [...parts.values()])
     .map(volumes => backupOf(volumes, existingAt(volumes[0]?.atMs ?? 0)))
     .sort((a, b) => b.atMs - a.atMs);
+}
+
+type Group = readonly Chosen[];
+
+/**
+ * Adds the parts that have no moment. During an upgrade, the other nodes' parts of the same backup have
+ * one. The nearest pairs are joined first, so that a part of the previous backup cannot take the place.
+ */
+function withParts(joint: readonly Group[], parts: readonly Group[]): readonly Group[] {
+  const backups = joint.map(volumes => [...volumes]);
+  const pairs = backups
+    .flatMap(backup => parts.filter(part => fits(backup, part)).map(part => ({ backup, part })))
+    .sort((a, b) => gapMs(a.backup, a.part) - gapMs(b.backup, b.part));
+  const left = new Set(parts);
+  for (const { backup, part } of pairs) {
+    if (fits(backup, part) && left.delete(part)) backup.push(...part);
+  }
+  const loose: Chosen[][] = [];
+  for (const part of left) {
+    const last = loose.at(-1);
+    if (last !== undefined && fits(last, part)) last.push(...part);
+    else loose.push([...part]);
+  }
+  return [...backups, ...loose];
+}
+
+function gapMs(backup: Group, part: Group): number {
+  return Math.abs((backup[0]?.atMs ?? 0) - (part[0]?.atMs ?? 0));
+}
+
+function fits(backup: Group, part: Group): boolean {
+  return (
+    gapMs(backup, part) < NEAR_MS &&
+    part.every(({ name }) => backup.every(one => one.name !== name))
+  );
 }
 
 function backupOf(volumes: readonly Chosen[], expected: readonly string[]): Listed {

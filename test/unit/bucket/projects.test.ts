@@ -219,3 +219,19 @@ t.test("the part of a node of release 0.4 belongs to the backup of the others", 
     hours.map(atMs => [atMs, [], false]),
   );
 });
+
+t.test("of backups within minutes, each gets its own part from a node of release 0.4", async t => {
+  const backups = projectBackups(
+    new Map([
+      ["db", [snapshot(90_000, { moment: 90_000 }), snapshot(30_000)]],
+      ["files", [snapshot(91_000), snapshot(31_000)]],
+    ]),
+  );
+  t.same(
+    backups.map(({ volumes }) => volumes.map(({ atMs }) => atMs)),
+    [
+      [90_000, 91_000],
+      [30_000, 31_000],
+    ],
+  );
+});
