@@ -389,7 +389,7 @@ export class SimCluster {
    * The host of the node leaves the cluster, and joins again under another id. Its containers end,
    * and its volumes stay.
    */
-  joinAgain(id: string, nextId: string): void {
+  joinAgain(id: string, nextId: string, { keepsEntry = false } = {}): void {
     const node = this.store.view.table("nodes").get(id);
     if (node === undefined) return;
     for (const [taskId, task] of this.containers) {
@@ -400,7 +400,8 @@ export class SimCluster {
       if (mark) this.marks.set(`${nextId}/${name}`, mark);
     }
     this.volumes.delete(id);
-    this.store.put(...nodeRemoval(this.store.view, id, this.clock.nowMs()), {
+    const removal = keepsEntry ? [] : nodeRemoval(this.store.view, id, this.clock.nowMs());
+    this.store.put(...removal, {
       op: "create",
       table: "nodes",
       row: { ...node, id: nextId, status: { ...node.status, state: "ready" } },

@@ -27,10 +27,22 @@ export function hostOfNewer(view: StateView, home: SlotVolume): string {
   return hostOfVolume(view, { ...home, nodeId });
 }
 
+/** Whether the newer copy is probably this same volume, because its host has joined again. */
+export function isOldEntry(view: StateView, home: SlotVolume): boolean {
+  const isDown = view.table("nodes").get(home.nodeId)?.status.state === "down";
+  return isDown && hostOfNewer(view, home) === hostOfVolume(view, home);
+}
+
 export function doubtText(view: StateView, home: SlotVolume): string {
   const { name } = home;
   const [host, newer] = [hostOfVolume(view, home), hostOfNewer(view, home)];
   const use = (on: string): string => `swarmd volume use ${on}/${name}`;
+  if (isOldEntry(view, home)) {
+    return (
+      `another node named ${host} has a copy of volume ${name}. If the host has joined again, ` +
+      `remove its old entry: swarmd node rm ${home.nodeId}`
+    );
+  }
   if (newer !== "") {
     return (
       `node ${newer} has a copy of volume ${name} that may be newer than that of node ${host}: ` +

@@ -72,7 +72,10 @@ export function possibleRejoins(view: StateView): readonly Rejoin[] {
 /** Gives the record to the node that has turned out to have the volume. */
 export function rejoinChanges(view: StateView, { volume, node }: Rejoin): readonly Change[] {
   const { version, createdAtMs, updatedAtMs, hostname, ...fields } = volume;
-  const row = { ...fields, id: slotVolumeId(node.id, volume.name), nodeId: node.id };
+  const { newerOn, ...rest } = fields;
+  // After a restore of the state, the newer copy was this same volume. All nodes are asked again.
+  const known = newerOn === node.id ? { ...rest, trust: "unverified" as const } : fields;
+  const row = { ...known, id: slotVolumeId(node.id, volume.name), nodeId: node.id };
   return [
     ...forgetRuns(view, volume.nodeId, [volume.name]),
     { op: "delete", table: "volumes", id: volume.id, ifVersion: version },

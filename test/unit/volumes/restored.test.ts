@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { oldCopyProblems } from "../../../src/control/core/problems/volumes.ts";
+import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { doubtAbout } from "../../../src/model/volumes/trust.ts";
@@ -246,6 +247,21 @@ for (const data of ["keep", "stateful"] as const) {
     t.equal(await world.where(), WAITS + ON_N2);
   });
 }
+
+t.test("a volume is not its own rival when its host joins again", async t => {
+  const old = await aWorld(t);
+  const saved = old.sim.saved();
+  await old.move("n1", "n2");
+  await old.move("n2", "n1");
+  const world = old.restore(t, saved, { n1: "down" });
+  world.sim.joinAgain("n1", "again", { keepsEntry: true });
+  await world.where();
+  const { store, clock } = world.sim;
+  t.match(doubtAbout(store.view, "data"), /remove its old entry: swarmd node rm n1$/);
+  store.put(...nodeRemoval(store.view, "n1", clock.nowMs()));
+  t.equal(await world.where(), "again");
+  t.same(world.problems(), []);
+});
 
 t.test("a move that was open fails, so that it does not overwrite its target again", async t => {
   const old = await aWorld(t);

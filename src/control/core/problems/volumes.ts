@@ -3,7 +3,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { tasksMounting } from "../../../model/volumes/homes.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
-import { doubtText, hostOfNewer } from "../../../model/volumes/trust.ts";
+import { doubtText, hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { isUp } from "../../../orchestrator/core/nodes.ts";
 
@@ -16,6 +16,8 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
       const { name: owner, isGlobal } = readService(service.spec);
       if (isGlobal || problems.has(service.id)) continue;
       const newer = hostOfNewer(view, home);
+      const choice =
+        newer === "" ? "swarmd volume ls --all" : `swarmd volume use ${newer}/${home.name}`;
       const runs = tasksMounting(view, home.nodeId, [home.name]).some(task => {
         return task.serviceId === service.id && isUp(view, task);
       });
@@ -27,8 +29,7 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
           ? `${owner} may run on an old copy of its data`
           : `${owner} waits, because it would start on an old copy of its data`,
         detail: doubtText(view, home),
-        command:
-          newer === "" ? "swarmd volume ls --all" : `swarmd volume use ${newer}/${home.name}`,
+        command: isOldEntry(view, home) ? "swarmd node ls" : choice,
         link: "#/storage",
         owner,
       });
