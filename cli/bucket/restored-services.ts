@@ -34,10 +34,13 @@ export function untilRunning(
     const lineOf = ({ name, reason }: NamedVerdict): string => `${name} does not run: ${reason}`;
     const broken = open.filter(isBroken);
     if (broken.length > 0) throw new CliError([...broken.map(lineOf), afterwards].join("\n"));
-    const isHeld = ({ id }: NamedVerdict): boolean =>
-      tasks.some(task => task.ServiceID === id && needsMore(task));
-    if (!open.every(isHeld)) return new Pending(open.map(lineOf).join("; "));
-    for (const one of open) context.warn(lineOf(one));
+    // A verdict is older than the tasks, and may still name the restore as its reason.
+    const held = open.flatMap(one => {
+      const reason = tasks.find(task => task.ServiceID === one.id && needsMore(task))?.Status.Err;
+      return reason === undefined ? [] : { ...one, reason };
+    });
+    if (held.length < open.length) return new Pending(open.map(lineOf).join("; "));
+    for (const one of held) context.warn(lineOf(one));
     return undefined;
   });
 }

@@ -94,8 +94,8 @@ async function restoreState(
   await ensureDaemon(context);
   await restoreCluster(context, context.client(), access, flags);
   context.out(
-    "This node is its only manager. Join the other hosts (swarmd join-token), and then restore the " +
-      "volumes: swarmd bucket restore\n",
+    "This node is its only manager. Join the other hosts (swarmd join-token). If the old hosts " +
+      "are lost, then restore their volumes: swarmd bucket restore\n",
   );
 }
 

@@ -16,6 +16,7 @@ import {
   mountedNames,
   usersOf,
 } from "../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { volumesText } from "../../scheduler/core/home-wait.ts";
 
 /** What the user must know about the volumes of a service that was just written. */
@@ -53,10 +54,11 @@ export function splitWarnings(
   const others = groupOf(view, names, isElsewhere).names.filter(name => !names.includes(name));
   return others.map(name => {
     const users = usersOf(view, name).map(({ service }) => service.spec.Name);
-    return (
-      `${users.join(", ")} will wait until volume ${name} is on node ${host}, too: ` +
-      `swarmd volume move ${name} ${host}, or swarmd volume import ${host}/${name}`
-    );
+    const isLost = homesOf(view, name).every(({ nodeId }) => isGone(nodeOf(view, nodeId)));
+    const advice = isLost
+      ? "its host is away, so restore or import it, or start it empty with swarmd service release"
+      : `swarmd volume move ${name} ${host}, or swarmd volume import ${host}/${name}`;
+    return `${users.join(", ")} will wait until volume ${name} is on node ${host}, too: ${advice}`;
   });
 }
 

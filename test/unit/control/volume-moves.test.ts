@@ -225,9 +225,12 @@ t.test(
     const rig = await world({ data: "keep", volumes: ["data", "conf"] });
     const node = rig.store.view.table("nodes").get("w2");
     t.match(node && splitWarnings(rig.store.view, ["data"], node), [
-      /^db will wait until volume conf is on node w2/,
+      /^db will wait until volume conf is on node w2, too: swarmd volume move conf w2/,
     ]);
     t.same(node && splitWarnings(rig.store.view, ["data", "conf"], node), []);
+    const status = { state: "down", message: "", addr: "" } as const;
+    rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
+    t.match(node && splitWarnings(rig.store.view, ["data"], node), [/too: its host is away/]);
   },
 );
 

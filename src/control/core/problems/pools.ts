@@ -59,14 +59,14 @@ function poolProblem(view: StateView, { id }: Node, pool: PoolUse): Problem | nu
     return record !== undefined && !isHome(record);
   });
   const ofOld = old ? `. ${host}/${old.name} is an old copy` : "";
-  const ofCopies = stopped.length > 0 ? ", of which a copy may take only a part" : "";
+  const ofCopies = stopped.length > 0 ? ", but copies must leave free space on the disk" : "";
   return {
     key: `pool/${id}`,
     kind: "disk",
     level: pool.shortage === "full" ? "urgent" : "warning",
     text: `The pool of ${host} ${state}`,
     detail:
-      `${pool.file} has ${bytes(pool.sizeBytes)}, and room for ${bytes(pool.roomBytes)} more${ofCopies}` +
+      `${pool.file} has a size of ${bytes(pool.sizeBytes)}, and room for ${bytes(pool.roomBytes)} more${ofCopies}` +
       `${content && `; the largest: ${content}`}${ofOld}. Delete files in the volumes or elsewhere ` +
       "on that disk, or enlarge it: the pool follows by itself",
     command: "swarmd volume ls --all",
