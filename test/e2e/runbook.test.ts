@@ -101,6 +101,20 @@ async function ordersOf(via: LabHost): Promise<string> {
   return (await inTask(via, "shop_db", "cat /data/orders")).trim();
 }
 
+async function psql(via: LabHost, args: string, service = "shop_db"): Promise<string> {
+  const command = `PGPASSWORD=secret psql -h 127.0.0.1 -U postgres -At ${args}`;
+  return (await inTask(via, service, `set -e; ${command}`)).trim();
+}
+
+/** Returns a time for `--at`. */
+async function backUpToDirectory(lab: Lab): Promise<string> {
+  const [m1, bucket] = [lab.host("m1"), join(lab.dir, "bucket")];
+  await mkdir(bucket);
+  await must(m1, "bucket", "set", bucket, "--recovery-file", join(lab.dir, "shop.recovery"));
+  await must(m1, "bucket", "backup");
+  return dateText(Date.now());
+}
+
 async function threeManagers(t: Test): Promise<void> {
   const lab = await startLab(t, "runbook", { managers: 3, workers: 0 });
   const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
@@ -225,21 +239,14 @@ async function droppedTable(t: Test): Promise<void> {
   const scene = await sceneOf(lab);
   const { cwd, values } = scene;
   const follow = (section: string, last?: string) => reader.follow(t, scene, section, last);
-  const sql = async (text: string, service = "shop_db"): Promise<string> => {
-    const psql = "PGPASSWORD=secret psql -h 127.0.0.1 -U postgres -At";
-    return (await inTask(m1, service, `set -e; ${psql} ${text}`)).trim();
-  };
+  const sql = psql.bind(null, m1);
   const counts = () => sql("shop -c 'select count(*) from orders' -c 'select count(*) from notes'");
   await importProgram("postgres", [m1], ["postgres:17"]);
   await writeFile(join(cwd, "compose.yaml"), POSTGRES_FILE);
   await m1.exec(["env", "-C", cwd, "swarmd", "compose", "up"], WAIT);
   await sql("-c 'create user shop superuser' -c 'create database shop'");
   await sql("shop -c 'create table orders as select 1; create table notes as select 1'");
-  const bucket = join(lab.dir, "bucket");
-  await mkdir(bucket);
-  await must(m1, "bucket", "set", bucket, "--recovery-file", join(cwd, "shop.recovery"));
-  await must(m1, "bucket", "backup");
-  const at = dateText(Date.now());
+  const at = await backUpToDirectory(lab);
   values.set("m3/", "m1/");
   await follow("compose.md: A staging copy");
   await m1.exec(["env", "-C", cwd, "swarmd", "compose", "-p", "shop_staging", "up"], WAIT);
@@ -257,6 +264,35 @@ async function droppedTable(t: Test): Promise<void> {
   values.set("before-20260301-141954", /before-[\d-]+/.exec(restored)?.[0] ?? "");
   await follow("recovery.md: Undo the restore of a volume");
   t.equal(await counts(), "1\n2", "and its undo brings the row back");
+}
+
+async function dumps(t: Test): Promise<void> {
+  const lab = await startLab(t, "runbook", { managers: 1, workers: 1 });
+  const [m1, w1] = [lab.host("m1"), lab.host("w1")];
+  const scene = await sceneOf(lab);
+  const { cwd, values } = scene;
+  await importProgram("postgres", [m1, w1], ["postgres:17"]);
+  const [, recipe = ""] =
+    /```yaml\n(.*?)```/s.exec(await readFile("docs/backups.md", "utf8")) ?? [];
+  // The lab's image has only the default user and database.
+  await writeFile(join(cwd, "compose.yaml"), recipe.replace(/POSTGRES_(USER|DB): shop, /g, ""));
+  await setAvailability(m1, "pause", "m1");
+  await m1.exec(["env", "-C", cwd, "DB_PASSWORD=secret", "swarmd", "compose", "up"], WAIT);
+  await setAvailability(m1, "active", "m1");
+  await psql(m1, "-c 'create table orders as select 1'");
+  values.set("--at 14:00", `--at '${await backUpToDirectory(lab)}'`);
+
+  await psql(m1, "-c 'delete from orders'");
+  await must(m1, "bucket", "backup");
+  await reader.follow(t, scene, "backups.md: Go back to an earlier dump");
+  t.equal(await psql(m1, "-c 'table orders'"), "1", "the deleted row is back");
+
+  await psql(m1, "-c 'insert into orders select 2'");
+  await must(m1, "bucket", "backup");
+  await w1.poweroff();
+  await until("w1 is down", async () => (await nodeOf(m1, "w1")).Status.State === "down");
+  await reader.follow(t, scene, "backups.md: Restore a dump");
+  t.equal(await psql(m1, "-c 'table orders'"), "1\n2", "the rows are back without their host");
 }
 
 async function newServers(t: Test): Promise<void> {
@@ -277,9 +313,13 @@ async function newServers(t: Test): Promise<void> {
   ]);
   const scene = { machines: { laptop: { wrap, env } }, cwd: "/root", values };
   await reader.follow(t, scene, "recovery.md: All servers are lost");
-  const orders = await lab.onLaptop([program, "exec", "shop_db.1", "cat", "/data/orders"]);
-  t.equal(orders.stdout, "first\n", "the data is back on a new server");
+  const read = [program, "exec", "shop_db.1", "cat", "/data/orders"];
+  const orders = () => until("shop_db runs", async () => (await lab.onLaptop(read)).stdout);
+  t.equal(await orders(), "first\n", "the data is back on a new server");
   await reader.follow(t, scene, "recovery.md: Add a replacement host");
+  values.set(" m2", ` ${first.name}`).set(" m4", ` ${second.name}`);
+  await reader.follow(t, scene, "hosts.md: Replace a host that has data");
+  t.equal(await orders(), "first\n", "the data has outlived that server");
 }
 
 t.setTimeout(NO_TIMEOUT);
@@ -288,6 +328,7 @@ t.test("the runbook", { skip: serversUnavailable() ?? s3Unavailable() ?? false }
   await t.test("a cluster loses data, a host and its quorum", threeManagers);
   await t.test("a cluster is restored without ssh, and loses its manager", oneManager);
   await t.test("a table is dropped", droppedTable);
+  await t.test("a database is backed up as a dump", dumps);
   await t.test("all servers are lost", newServers);
   t.same(reader.unread, [], "all commands have run");
 });

@@ -28,6 +28,7 @@ interface ProgramImage {
 const POSTGRES = `#!/bin/sh
 set -e
 [ "$1" = postgres ] || exec "$@"
+[ "$(id -u)" != 0 ] || [ -s "$PGDATA/PG_VERSION" ] || chown postgres "$PGDATA"
 [ "$(id -u)" != 0 ] || exec su -p postgres "$0" "$@"
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
   printf %s "$POSTGRES_PASSWORD" >/tmp/password
@@ -35,6 +36,9 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
   rm /tmp/password
   echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
   pg_ctl -w start -o "-c listen_addresses="
+  for file in /docker-entrypoint-initdb.d/*.sql; do
+    [ ! -e "$file" ] || psql -U postgres -v ON_ERROR_STOP=1 -f "$file"
+  done
   pg_ctl -w stop
 fi
 "$@" -c "listen_addresses=*" -c jit=off &
