@@ -66,7 +66,8 @@ function poolProblem(view: StateView, { id }: Node, pool: PoolUse): Problem | nu
     level: pool.shortage === "full" ? "urgent" : "warning",
     text: `The pool of ${host} ${state}`,
     detail:
-      `${pool.file} has a size of ${bytes(pool.sizeBytes)}, and room for ${bytes(pool.roomBytes)} more${ofCopies}` +
+      `${pool.file} has a size of ${bytes(pool.sizeBytes)}, ` +
+      `and room for ${bytes(pool.roomBytes)} more${ofCopies}` +
       `${content && `; the largest: ${content}`}${ofOld}. Delete files in the volumes or elsewhere ` +
       "on that disk, or enlarge it: the pool follows by itself",
     command: "swarmd volume ls --all",
