@@ -223,6 +223,13 @@ t.test("a loss of power ends all programs at once, and keeps the disk", { skip }
   await untilPings(host, lab.host("m1"));
 });
 
+t.test("the client's MAC address does not leave with the port of a host", { skip }, async t => {
+  const { stdout } = await lab.asClient(["ip", "link"]);
+  const addresses = stdout.match(/link\/ether \S+/g) ?? [];
+  t.ok(addresses.length > lab.hosts().length);
+  t.same([...new Set(addresses)], addresses);
+});
+
 t.test("a cut link remains cut after a restart of the host", { skip }, async t => {
   const host = lab.host("w1");
   await host.cut();

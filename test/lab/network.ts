@@ -17,6 +17,8 @@ import { describeFailure, must, run } from "./run.ts";
 
 const PREFIX_BITS6 = 64;
 const TABLE = "lab";
+/** Otherwise a bridge borrows a port's address, and hosts lose the client when that port goes. */
+export const BRIDGE_MAC = "02:77:00:00:ff:fe";
 
 /** Frames of every protocol, ARP too, pass this chain on their way from port to port. */
 const SWITCH_RULES = `table bridge ${TABLE} {
@@ -33,7 +35,7 @@ export async function createUnderlay(dir: string, network: string): Promise<void
   await must("lab", ["ip", "netns", "add", underlay]);
   await ipBatch(underlay, [
     "link set lo up",
-    `link add ${BRIDGE} type bridge mcast_snooping 0`,
+    `link add ${BRIDGE} address ${BRIDGE_MAC} type bridge mcast_snooping 0`,
     `link set ${BRIDGE} up`,
     `addr add ${clientAddr(network)}/${network.split("/")[1]} dev ${BRIDGE}`,
     `addr add ${CLIENT_ADDR6}/${PREFIX_BITS6} dev ${BRIDGE} nodad`,

@@ -1,4 +1,4 @@
-import { inUnderlay, ipBatch, isolate } from "../network.ts";
+import { BRIDGE_MAC, inUnderlay, ipBatch, isolate } from "../network.ts";
 import { BRIDGE, clientAddr, type HostPlan, hostScope, underlayName } from "../plan.ts";
 
 /** The addresses and routes that providers give their servers. The lab's underlay is their router. */
@@ -54,7 +54,7 @@ export const HETZNER: Provider = {
 
 export async function createRouter(dir: string, { router, isolated }: Provider): Promise<void> {
   await ipBatch(underlayName(dir), [
-    `link add ${PRIVATE_BRIDGE} type bridge`,
+    `link add ${PRIVATE_BRIDGE} address ${BRIDGE_MAC} type bridge`,
     `link set ${PRIVATE_BRIDGE} up`,
     ...router,
   ]);
