@@ -248,20 +248,23 @@ for (const data of ["keep", "stateful"] as const) {
   });
 }
 
-t.test("a volume is not its own rival when its host joins again", async t => {
-  const old = await aWorld(t);
-  const saved = old.sim.saved();
-  await old.move("n1", "n2");
-  await old.move("n2", "n1");
-  const world = old.restore(t, saved, { n1: "down" });
-  world.sim.joinAgain("n1", "again", { keepsEntry: true });
-  await world.where();
-  const { store, clock } = world.sim;
-  t.match(doubtAbout(store.view, "data"), /remove its old entry: swarmd node rm n1$/);
-  store.put(...nodeRemoval(store.view, "n1", clock.nowMs()));
-  t.equal(await world.where(), "again");
-  t.same(world.problems(), []);
-});
+for (const data of ["keep", "stateful"] as const) {
+  t.test(`${data}: a volume is not its own rival when its host joins again`, async t => {
+    const old = await aWorld(t, { data });
+    const saved = old.sim.saved();
+    await old.move("n1", "n2");
+    await old.move("n2", "n1");
+    const world = old.restore(t, saved, { n1: "down" });
+    world.sim.joinAgain("n1", "again", { keepsEntry: true });
+    await world.where();
+    const { store, clock } = world.sim;
+    t.match(doubtAbout(store.view, "data"), /remove its old entry: swarmd node rm n1$/);
+    store.put(...nodeRemoval(store.view, "n1", clock.nowMs()));
+    const note = data === "stateful" ? ": uses data of node n1; also found: node n2 has data" : "";
+    t.equal(await world.where(), `again${note}`);
+    t.same(world.problems(), []);
+  });
+}
 
 t.test("a move that was open fails, so that it does not overwrite its target again", async t => {
   const old = await aWorld(t);
