@@ -6,6 +6,7 @@ import {
   readDockerSettings,
 } from "./docker-settings.ts";
 import { type OptionValues, readOptions } from "./options/all-options.ts";
+import { STOPPED_LABEL } from "./options/compose.ts";
 import { shortName } from "./options/stateful.ts";
 
 export interface RestartPolicyMs extends DockerRestart {
@@ -29,6 +30,8 @@ export interface ServiceSettings
   readonly rollback: UpdatePolicy;
   /** The template for the containers' host name; empty for that of the Engine. */
   readonly hostname: string;
+  /** The replicas that own volumes. A stopped service runs none, but unlike scaling, that gives none up. */
+  readonly startedReplicas: number;
 }
 
 function settingsOf(spec: ServiceSpec): ServiceSettings {
@@ -46,6 +49,7 @@ function settingsOf(spec: ServiceSpec): ServiceSettings {
     // The edge reaches its services like other connections from outside.
     usesIngress: docker.usesIngress || options.hostRoutes.length > 0,
     restart: { ...restart, maxDelayMs: Math.max(restart.delayMs, restartBackoffMs) },
+    startedReplicas: docker.replicas || Number(docker.labels[STOPPED_LABEL] ?? 0),
     update: policyOf(docker.update),
     rollback: policyOf(docker.rollback),
     hostname: container.Hostname || (stateful ? `${shortName(docker)}-{{.Task.Slot}}` : ""),

@@ -51,8 +51,8 @@ export function followsLoadText(name: string): string {
 
 /** The most slots that the spec can have: one for a global service, and for one without replicas. */
 export function mostSlotsOf(spec: ServiceSpec): number {
-  const { mode, replicas, scale, completions, schedule } = readService(spec);
+  const { mode, startedReplicas, scale, completions, schedule } = readService(spec);
   const count =
-    mode === "replicated" ? (schedule?.replicas ?? scale?.max ?? replicas) : completions;
+    mode === "replicated" ? (schedule?.replicas ?? scale?.max ?? startedReplicas) : completions;
   return Math.max(1, count);
 }

@@ -158,9 +158,9 @@ function namesOfUser({ service, slot }: VolumeUser): Iterable<string> {
 /** How many tasks of the user run at the same time. */
 export function tasksAtOnce(user: { service: Pick<Service, "spec">; slot: number | null }): number {
   const { service, slot } = user;
-  const { mode, replicas, concurrent, schedule } = readService(service.spec);
+  const { mode, startedReplicas, concurrent, schedule } = readService(service.spec);
   if (slot !== null) return 1;
-  return mode === "replicated" ? (schedule?.replicas ?? replicas) : concurrent;
+  return mode === "replicated" ? (schedule?.replicas ?? startedReplicas) : concurrent;
 }
 
 /** Whether several tasks of the service run at the same time. */

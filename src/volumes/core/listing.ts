@@ -21,8 +21,8 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
   if (!isHome(volume)) return false;
   const owner = view.serviceByName(volume.serviceName);
   const isScaledDown = (service: Service): boolean => {
-    const { stateful, replicas } = readService(service.spec);
-    return stateful && volume.slot > replicas;
+    const { stateful, startedReplicas } = readService(service.spec);
+    return stateful && volume.slot > startedReplicas;
   };
   if (owner && !isScaledDown(owner) && isTie(view, owner, volume.slot, volume)) return true;
   return usersOf(view, volume.name).some(({ service }) => {

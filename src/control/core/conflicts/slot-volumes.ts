@@ -24,7 +24,7 @@ import { visibleServices } from "../lookup.ts";
 const COMPARED_SLOTS_MAX = 100;
 
 function slotsOf(spec: NamedSpec): readonly number[] {
-  const count = Math.min(Math.max(1, readService(spec).replicas), COMPARED_SLOTS_MAX);
+  const count = Math.min(Math.max(1, readService(spec).startedReplicas), COMPARED_SLOTS_MAX);
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
