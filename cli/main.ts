@@ -5,6 +5,7 @@ import type { CliContext } from "./context.ts";
 import { CliError, EXIT_USAGE, ExitCode, faultText } from "./errors.ts";
 import { visible } from "./format/visible.ts";
 import { otherWord } from "./help/other-words.ts";
+import { withGivenFlags } from "./printed-commands.ts";
 import { addCommands, newContext, newProgram } from "./program.ts";
 
 const EXIT_INTERRUPTED = 130;
@@ -13,11 +14,11 @@ const EXIT_INTERRUPTED = 130;
  * Prints the error and returns the exit code. After Ctrl-C, or without a reader, streams break off.
  * That is not news, but refusals of the daemon still are.
  */
-function exitCodeOf(error: unknown, { signal, interrupt }: CliContext): number {
+function exitCodeOf(error: unknown, program: Command, { signal, interrupt }: CliContext): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
   const isNews = error instanceof CliError && !(error instanceof NoDaemonError);
   const isSaid = error instanceof ExitCode || (signal.aborted && !isNews);
-  if (!isSaid) process.stderr.write(`${visible(faultText(error))}\n`);
+  if (!isSaid) process.stderr.write(`${visible(withGivenFlags(program, faultText(error)))}\n`);
   if (interrupt.aborted) return EXIT_INTERRUPTED;
   if (signal.aborted && !isNews) return 0;
   return error instanceof CliError || error instanceof ExitCode ? error.exitCode : 1;
@@ -41,7 +42,7 @@ async function main(): Promise<void> {
     if (other !== null) throw new CliError(other, EXIT_USAGE);
     await program.parseAsync([node, script, ...plainSwitches(program, argv)]);
   } catch (error) {
-    process.exitCode = exitCodeOf(error, context);
+    process.exitCode = exitCodeOf(error, program, context);
   }
   context.close();
   await exit();

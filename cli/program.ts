@@ -12,6 +12,7 @@ import type { CliContext } from "./context.ts";
 import { impliedContext, namedContext, tlsOfEnvironment } from "./docker-contexts.ts";
 import { visible } from "./format/visible.ts";
 import { arrangeHelp, HELP_FORMAT } from "./help/help.ts";
+import { outputWithGivenFlags, withGivenFlags } from "./printed-commands.ts";
 import { DEFAULT_SOCKET } from "./remedies.ts";
 
 export function newContext(
@@ -27,11 +28,11 @@ export function newContext(
       client ??= clientOf(program);
       return client;
     },
-    out: text => void process.stdout.write(visible(text)),
+    out: text => void process.stdout.write(visible(outputWithGivenFlags(program, text))),
     raw: (text, stream = "stdout") => void process[stream].write(text),
     input: () => buffer(process.stdin),
     secret: askSecret,
-    warn,
+    warn: line => warn(withGivenFlags(program, line)),
     streams: process,
     stdoutIsTty: process.stdout.isTTY === true,
     // A terminal that nobody has given a size, as in CI, reports 0.

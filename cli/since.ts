@@ -1,8 +1,10 @@
-import { MS_PER_S, NS_PER_MS } from "../src/base/units.ts";
+import { errorMessage } from "../src/base/errors.ts";
+import { MS_PER_S } from "../src/base/units.ts";
 import type { CliContext } from "./context.ts";
-import { parseDuration } from "./service/parse.ts";
+import { CliError, EXIT_USAGE } from "./errors.ts";
+import { parseTime } from "./format/typed-time.ts";
 
-/** Returns `--since` in seconds since 1970: a time, or a duration before now such as `42m`. */
+/** Returns `--since` or `--until` in seconds since 1970, which Docker's flags also take. */
 export function sinceSeconds(context: CliContext, since: string): string;
 export function sinceSeconds(
   context: CliContext,
@@ -14,10 +16,10 @@ export function sinceSeconds(
   since: string | undefined,
   flag = "since",
 ): string | undefined {
-  if (since === undefined) return undefined;
-  if (/^\d+(\.\d+)?$/.test(since)) return since;
-  // JavaScript takes a date alone for UTC, and docker for the user's own time zone.
-  const stamp = Date.parse(/^\d{4}-\d\d-\d\d$/.test(since) ? `${since}T00:00` : since);
-  if (!Number.isNaN(stamp)) return String(stamp / MS_PER_S);
-  return String((context.nowMs() - parseDuration(flag, since) / NS_PER_MS) / MS_PER_S);
+  if (since === undefined || /^\d+(\.\d+)?$/.test(since)) return since;
+  try {
+    return String(parseTime(since, context.nowMs()).firstMs / MS_PER_S);
+  } catch (error) {
+    throw new CliError(`invalid argument for "--${flag}" flag: ${errorMessage(error)}`, EXIT_USAGE);
+  }
 }

@@ -1,0 +1,56 @@
+import t from "tap";
+import { loadCommands } from "../../../cli/commands/load.ts";
+import { parseTime } from "../../../cli/format/typed-time.ts";
+import { outputWithGivenFlags } from "../../../cli/printed-commands.ts";
+import { newContext, newProgram } from "../../../cli/program.ts";
+import { splitShell } from "../../../src/base/shell-words.ts";
+import { never } from "../../support/control-calls.ts";
+
+/** The times that users type, and the commands that they are advised to type. */
+
+t.test("times", async t => {
+  process.env["TZ"] = "Europe/Berlin";
+  const nowMs = Date.parse("2026-03-10T23:30:00Z");
+  const read = (text: string): string => new Date(parseTime(text, nowMs).firstMs).toISOString();
+  for (const [text, time] of Object.entries({
+    "2d": "03-08T23:30:00.000",
+    "1w1d1h30m": "03-02T22:00:00.000",
+    "03:00": "03-10T02:00:00.000",
+    "0:15": "03-10T23:15:00.000",
+    "23:45 UTC": "03-09T23:45:00.000",
+    "20:00-08:00": "03-10T04:00:00.000",
+    "2026-03-01": "02-28T23:00:00.000",
+    "2026-03-01 14:00 +0530": "03-01T08:30:00.000",
+    "2026-03-01T14:00:07.123456789Z": "03-01T14:00:07.123",
+    "Sun Mar  1 23:30:00 UTC 2026": "03-01T23:30:00.000",
+    "Sun, 01 Mar 2026 14:00:00 +0100": "03-01T13:00:00.000",
+  }))
+    t.equal(read(text), `2026-${time}Z`, text);
+  for (const text of ["2026-02-30", "30 Feb 2026", "2026-03-29 02:30", "24:00", "1:00+25:00"])
+    t.throws(() => read(text), /there is no such/, text);
+  for (const text of ["", "UTC", "-2h", "2x", "release 3"])
+    t.throws(() => read(text), /use 14:00/, text);
+});
+
+async function printedBy(line: string, text: string): Promise<string> {
+  const program = newProgram();
+  await loadCommands(program, newContext(program, never), "compose");
+  for (const verb of program.commands.flatMap(one => one.commands)) verb.action(() => undefined);
+  await program.parseAsync(splitShell(line), { from: "user" });
+  return outputWithGivenFlags(program, text);
+}
+
+t.test("advice has the cluster, the project and the files of the command", async t => {
+  const start = `-H ssh://a compose -f a.yaml -f 'it'\\''s $&.yaml' -p staging`;
+  t.equal(
+    await printedBy(`${start} up`, "Run: swarmd compose start"),
+    `Run: swarmd ${start} start`,
+  );
+  t.equal(
+    await printedBy("--context b compose -p x up", "swarmd compose -p x ps, or swarmd volume ls"),
+    "swarmd --context b compose -p x ps, or swarmd --context b volume ls",
+  );
+  for (const text of ["swarmd compose needs swarmd 0.3", "swarmd join", "  | swarmd compose up"])
+    t.equal(await printedBy(`${start} up`, text), text);
+  t.equal(await printedBy(`${start} config`, "a: swarmd compose up"), "a: swarmd compose up");
+});
