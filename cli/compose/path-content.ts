@@ -14,10 +14,11 @@ import { MB } from "../../src/base/units.ts";
 import type { FileTraits } from "../../src/model/node/file-entry.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/project-files.ts";
 import { accessText } from "../../src/model/volumes/file-traits.ts";
+import { isClutter } from "../../src/model/volumes/fill-plan.ts";
 import { CliError } from "../errors.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
-import { trackedIn } from "./tracked-files.ts";
+import { isTrackedFile, trackedIn, unignoredIn } from "./tracked-files.ts";
 
 /** What is sent of a mounted path. */
 
@@ -71,11 +72,24 @@ export function inspectPath(
     if (purpose === "new" && databases.length > 0 && !isCode)
       throw new LocalDataError(`it has the database ${databases[0]}`);
     const is = below.every(one => PLACEHOLDERS.has(one.path)) ? "empty directory" : "directory";
-    return { is, ...(own.access && { access: own.access }) };
+    const isIgnored = purpose === "new" && !isCode && isIgnoredIn(projectDirectory, root);
+    return {
+      is,
+      ...(own.access && { access: own.access }),
+      ...(isIgnored && is === "directory" && { isIgnored }),
+    };
   } catch (error) {
     if (!(error instanceof LocalDataError)) throw error;
     return { is: "local data", why: error.message };
   }
+}
+
+/** Whether git ignores all content of a directory, and not just because it ignores the whole project. */
+function isIgnoredIn(project: string, directory: string): boolean {
+  const hasOnlyIgnored = (dir: string): boolean =>
+    unignoredIn(dir)?.every(path => PLACEHOLDERS.has(posix.basename(path)) || isClutter(path)) ??
+    false;
+  return hasOnlyIgnored(directory) && !hasOnlyIgnored(project);
 }
 
 function fileFacts(path: string, bytes: number, purpose: Purpose): PathFacts {
@@ -180,6 +194,7 @@ class Listing implements PathContent {
   readonly #skipsServers: boolean;
   readonly #project: Stats;
   readonly #tracked: ReadonlyMap<string, boolean>;
+  readonly #isTrackedFile: boolean;
   readonly #journals = new Set<string>();
   #bytes = 0;
 
@@ -193,6 +208,7 @@ class Listing implements PathContent {
     const hasFiles =
       this.#isVolume && lstatSync(root).isDirectory() && readdirSync(root).length > 0;
     this.#tracked = hasFiles ? trackedIn(root) : new Map();
+    this.#isTrackedFile = this.#isVolume && !hasFiles && isTrackedFile(root);
     this.#visit("");
   }
 
@@ -203,7 +219,7 @@ class Listing implements PathContent {
     if (found === undefined && path.includes("\uFFFD")) {
       throw new CliError(`the name of ${place} is not valid UTF-8: rename the file`);
     }
-    if (found === undefined) return;
+    if (found === undefined || (found.isFile() && isClutter(path))) return;
     const kind = kindOf(found);
     if (kind === null || posix.basename(path) === ".git") {
       this.leftOut.push(path);
@@ -254,7 +270,7 @@ class Listing implements PathContent {
     const isOpen = kind === "file" && (found.mode & constants.S_IWOTH) !== 0;
     const mode = isOpen ? (isExecutable ? 0o755 : 0o644) : entry.mode;
     const traits = {
-      ...(isExecutable !== undefined && { isTracked: true }),
+      ...((isExecutable !== undefined || this.#isTrackedFile) && { isTracked: true }),
       ...(access && { access }),
     };
     return { ...entry, mode, ...traits };

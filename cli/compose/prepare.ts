@@ -72,7 +72,7 @@ export async function prepare(
       if (typeof view?.facts === "string")
         return [`cannot be compared on ${view.host}: ${view.facts}`];
       const paths = data.map(path => path || SINGLE_FILE);
-      return fillChanges(view?.content ?? [], { image, tree: tree(), data: paths });
+      return fillChanges(view?.content ?? [], { image, tree: tree(), data: paths }, volume);
     },
   });
   const send = async (): Promise<Translation> => translated(await prepared.send());

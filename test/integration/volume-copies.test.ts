@@ -20,8 +20,15 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { BucketWork } from "../../src/bucket/host/bucket-work.ts";
 import type { Permitted } from "../../src/model/node/permitted.ts";
 import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
+import { NO_MANIFEST } from "../../src/model/volumes/fill-plan.ts";
 import { realClock } from "../../src/system/real.ts";
 import { HostVolumes } from "../../src/volumes/host/host-volumes.ts";
+import { Directory } from "../../src/worker/project-files/directory.ts";
+import {
+  hideManifest,
+  saveManifest,
+  storedManifest,
+} from "../../src/worker/project-files/volume-manifest.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
@@ -334,4 +341,16 @@ t.test("a copy that was not flushed is compared again", { skip }, async t => {
   for (const { Mountpoint } of b.disk.volumes.values()) sh(lose, Mountpoint);
   t.match([await copy(null), await install()], [{ state: "done" }, { state: "done" }]);
   t.equal(readFileSync(join(b.disk.folder("data"), "file"), "utf8"), "content\n");
+});
+
+t.test("a manifest travels with its data, and never describes other data", { skip }, async t => {
+  const { source, target, move, unpack } = world(t);
+  const manifestOf = async (dir: string) => (await Directory.use(dir, storedManifest))?.image;
+  sh('echo a >"$1/a"', source);
+  await Directory.use(source, root => saveManifest(root, { ...NO_MANIFEST, image: "one" }));
+  await move();
+  await Directory.use(target(), hideManifest);
+  t.same([await manifestOf(target()), sh('ls -A "$1"', target())], ["one", "a\n"]);
+  await unpack(execFileSync("tar", ["-c", "a"], { cwd: source }));
+  t.equal(await manifestOf(target()), undefined);
 });

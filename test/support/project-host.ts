@@ -31,15 +31,11 @@ export interface Container {
   readonly mounts: readonly Mount[];
 }
 
-/** The contents of the files below a directory, without swarmd's own. */
+/** The contents of the files below a directory. */
 export function filesIn(dir: string): ReadonlyMap<string, string> {
   const paths = existsSync(dir) ? readdirSync(dir, { recursive: true, encoding: "utf8" }) : [];
   const isFile = (path: string) => statSync(join(dir, path), { throwIfNoEntry: false })?.isFile();
-  return new Map(
-    paths
-      .filter(path => !path.startsWith(".swarmd-files") && isFile(path))
-      .map(path => [path, readFileSync(join(dir, path), "latin1")]),
-  );
+  return new Map(paths.filter(isFile).map(path => [path, readFileSync(join(dir, path), "latin1")]));
 }
 
 /** The code of the command line and of a node for a project's paths. Volumes are real directories. */

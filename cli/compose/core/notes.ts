@@ -9,9 +9,10 @@ export interface PathNote {
    * - `missing`: read-only, but it does not exist, so services get an empty directory.
    * - `kept`: a kept volume.
    * - `filled`: a kept volume with the project's files. With `:ro`, its services could fail over.
+   * - `seeded`: a kept volume that gets the project's files once, because git ignores them.
    */
-  readonly is: "sent" | "missing" | "kept" | "filled";
-  /** Null unless it is kept or filled. */
+  readonly is: "sent" | "missing" | "kept" | "filled" | "seeded";
+  /** Null if it is sent or missing. */
   readonly volume: string | null;
 }
 

@@ -114,7 +114,9 @@ export function isWritten({ sent, now }: PathState): boolean {
 export function mayHaveData(volume: KnownVolume): boolean {
   const holds = factsOf(volume)?.holds;
   if (volume.view === undefined || holds === "nothing") return false;
-  return holds === "data" || (statesBelow(volume, "")?.some(isWritten) ?? true);
+  const states = statesBelow(volume, "");
+  // Of a volume with data, the host lists the content only if the project has given it its first files.
+  return states === null || states.some(isWritten) || (holds === "data" && states.length === 0);
 }
 
 const GUESSED_WORDS_MAX = 6;

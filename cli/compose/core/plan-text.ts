@@ -41,6 +41,7 @@ export function projectPlanText({
       "Note",
       [
         ...missing.map(({ shown }) => `${shown} does not exist, so it is an empty directory`),
+        ...seedLines(notes),
         ...notes.differences,
         ...outcome.warnings,
         ...orphanLines(name, orphans),
@@ -60,9 +61,16 @@ export function projectPlanText({
 }
 
 /** In place of a plan without changes: only what needs the user's attention. */
-export function unchangedText({ project, sources, outcome, orphans }: PlanFacts): string {
+export function unchangedText({
+  project,
+  translation,
+  sources,
+  outcome,
+  orphans,
+}: PlanFacts): string {
   const lines = [
     ...sources.filter(line => line.includes(KEEPS_IMAGE)),
+    ...seedLines(translation.notes),
     ...outcome.warnings,
     ...orphanLines(project.name, orphans),
   ];
@@ -72,6 +80,15 @@ export function unchangedText({ project, sources, outcome, orphans }: PlanFacts)
 function headline({ name, files, envFiles }: PlanFacts["project"]): string {
   const variables = envFiles.length === 0 ? "" : `, with the variables of ${envFiles.join(", ")}`;
   return `Project ${name}, from ${files.join(", ")}${variables}`;
+}
+
+function seedLines({ paths }: Notes): readonly string[] {
+  return paths
+    .filter(({ is }) => is === "seeded")
+    .map(
+      ({ shown }) =>
+        `${shown} is data and is sent only once, because git ignores it. For build output, add :ro`,
+    );
 }
 
 function orphanLines(stack: string, orphans: readonly string[]): readonly string[] {
@@ -84,8 +101,10 @@ function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): r
   const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
     const path = notes.paths.find(one => one.volume === volume);
     const isUnsent =
-      localData.some(one => one.volume === volume) || (path?.is === "kept" && host !== "");
-    const files = path?.is === "filled" ? ", with the project's files" : "";
+      localData.some(one => one.volume === volume) ||
+      (path !== undefined && path.is !== "filled" && host !== "");
+    const files =
+      path !== undefined && path.is !== "kept" && !isUnsent ? ", with the project's files" : "";
     const what = path === undefined ? volume : `${path.shown} is volume ${volume}${files}`;
     return `${what}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;
   });

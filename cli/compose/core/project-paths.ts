@@ -1,8 +1,10 @@
 import {
   dataPathsLabel,
   dataPathsOf,
+  isSeed,
   KIND_LABEL,
   PATH_LABEL,
+  SEED_LABELS,
   traitLabels,
 } from "../../../src/model/volumes/file-traits.ts";
 import { isAtOrBelow, SINGLE_FILE } from "../../../src/model/volumes/fill-plan.ts";
@@ -152,7 +154,7 @@ function mountedPaths(
   );
 }
 
-/** The volumes that follow the project, and whose content decides something, because mounts have changed. */
+/** The volumes whose content decides something, because mounts have changed. */
 export function volumesToRead(project: Project, memory: PathMemory): readonly string[] {
   const { name: stack } = project;
   const uses = usesOf(
@@ -166,8 +168,13 @@ export function volumesToRead(project: Project, memory: PathMemory): readonly st
     .filter(([, { writer }]) => writer === "service")
     .filter(([path]) => !mounted.some(([one, { shown }]) => isWithin(path, one) && isNew(shown)))
     .map(([, { shown }]) => volumeOfPath(stack, shown));
+  const unwritten = mounted
+    .filter(([, { writer }]) => writer === null)
+    .map(([, { shown }]) => volumeOfPath(stack, shown));
   return [...memory.volumes]
-    .filter(([name, volume]) => followsProject(volume) && !settled.includes(name))
+    .filter(([name, volume]) =>
+      followsProject(volume) ? !settled.includes(name) : unwritten.includes(name),
+    )
     .map(([name]) => name);
 }
 
@@ -294,8 +301,11 @@ class Contents {
           `${known.view.facts}. Start or upgrade that host, and try again`,
       );
     }
-    if (known !== undefined && !followsProject(known)) return this.#data(kept);
     const isListed = this.#isListed(path);
+    // The mounts stay as they are, so that nothing restarts.
+    if (!isListed && deployed.some(({ labels }) => isSeed(labels)))
+      return { ...kept, is: "seeded" };
+    if (known !== undefined && !followsProject(known)) return this.#data(kept);
     const holds = factsOf(known)?.holds;
     const data = holds === "file" ? [] : this.#dataIn(place, known);
     const source = this.#sourceOf(place, data);
@@ -325,7 +335,11 @@ class Contents {
     if (isListed) return this.#data(kept);
     if (known === undefined) {
       if (facts.is === "local data") return { ...kept, localData: facts.why };
-      return facts.is === "directory" ? filled(data) : this.#data(kept);
+      if (facts.is !== "directory") return this.#data(kept);
+      const first = filled(data);
+      return facts.isIgnored
+        ? { ...first, is: "seeded", labels: { ...first.labels, ...SEED_LABELS } }
+        : first;
     }
     if (facts.is === "missing" && holds === undefined) return unchanged;
     if (facts.is !== "local data") return filled(data);

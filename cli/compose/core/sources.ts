@@ -79,7 +79,12 @@ export type Purpose = "read" | "new" | "follow";
 
 /** What a path of this machine is. `access` is an `accessText`. */
 export type PathFacts =
-  | { readonly is: "missing" | "empty directory" | "directory"; readonly access?: string }
+  | {
+      readonly is: "missing" | "empty directory" | "directory";
+      readonly access?: string;
+      /** Of the directory for a new volume: git ignores all of its content. */
+      readonly isIgnored?: true;
+    }
   | { readonly is: "file"; readonly bytes: number; readonly isDatabase?: true }
   /** It cannot be sent, for example because it has a database or is too large. */
   | { readonly is: "local data"; readonly why: string };

@@ -55,7 +55,7 @@ function labelsOf(path: ProjectPath, deps: StorageDeps): Readonly<Record<string,
   // COMPAT(0.3): its mounts have none of these labels.
   const isNew = (key: string): boolean =>
     old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
-  const isHeld = is === "filled" && files === null;
+  const isHeld = is !== "kept" && files === null;
   return old !== undefined && (isHeld || ![ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew))
     ? old
     : labels;
@@ -73,7 +73,7 @@ function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): 
     };
   const volume = {
     labels: labelsOf(path, deps),
-    ...((is === "filled" || subpath !== "") && { nocopy: true }),
+    ...((is !== "kept" || subpath !== "") && { nocopy: true }),
     ...(subpath !== "" && { subpath }),
   };
   return { type: "volume", source: GENERATED + path.volume, target, read_only, volume };

@@ -5,13 +5,22 @@ import {
   NO_MANIFEST,
   namedPaths,
   planFill,
+  replacedVolumeOf,
 } from "../../../src/model/volumes/fill-plan.ts";
 
 /** For the plan: what a fill does to a volume with this content. */
-export function fillChanges(content: readonly PathState[], target: FillTarget): readonly string[] {
+export function fillChanges(
+  content: readonly PathState[],
+  target: FillTarget,
+  volume: string,
+): readonly string[] {
   const treeOf = (key: "sent" | "now"): Map<string, FileEntry> =>
     new Map(content.flatMap(({ path, [key]: entry }) => (entry ? [[path, entry] as const] : [])));
   const [sent, present] = [treeOf("sent"), treeOf("now")];
+  const saved = `in volume ${replacedVolumeOf(volume)}`;
+  // Without a record of what was sent, the host has compared no file.
+  if (sent.size === 0 && present.size > 0)
+    return [`adds its files to those of the volume, and saves any that it replaces ${saved}`];
   // The host has not looked into what containers have created.
   for (const [path, entry] of target.tree)
     if (entry.kind === "directory" && !sent.has(path) && present.has(path))
@@ -23,6 +32,11 @@ export function fillChanges(content: readonly PathState[], target: FillTarget): 
   const lists: readonly (readonly [string, readonly string[], string])[] = [
     ["adds", written.filter(path => !present.has(path)), ""],
     ["replaces", written.filter(path => present.has(path)), ""],
+    [
+      "saves the old",
+      plan.untracked,
+      `, which git did not track, ${saved}. If that is data, list it in x-swarmd.data`,
+    ],
     ["removes", plan.removals.filter(path => sent.get(path)?.kind !== "directory").reverse(), ""],
     ["keeps", plan.stale, ", which the project no longer has, and git did not track"],
     ["keeps a container's version of", plan.kept, ""],

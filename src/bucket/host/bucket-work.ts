@@ -25,6 +25,7 @@ import { bytesOf, countFiles, lengthOf } from "../../volumes/host/measure.ts";
 import { outputOf } from "../../volumes/host/programs.ts";
 import { copyFolder, hasRsync } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
+import { copyManifest } from "../../worker/project-files/manifest-place.ts";
 import { tagsOf } from "../core/snapshots.ts";
 import { quickly } from "../quickly.ts";
 import { BackupRepository } from "../repository.ts";
@@ -233,6 +234,7 @@ export class BucketWork implements BucketWorker {
     // Somebody may be removing it with Docker's own command.
     if ((await countFiles(to, signal)) !== files)
       throw new SwarmError("failed_precondition", `volume ${name} has changed during its copy`);
+    await copyManifest(from, to);
     await flush(to, signal);
   }
 

@@ -12,6 +12,7 @@ import { bytesOf } from "../../volumes/host/measure.ts";
 import { outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
+import { copyManifest } from "../../worker/project-files/manifest-place.ts";
 import type { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 
@@ -126,7 +127,8 @@ export class ShadowCopies {
       allOf([copyRest(inner), ...(part ? [part.hold(limitMs, inner)] : [])]);
     const pauseMs =
       limitMs === 0 ? 0 : await whilePaused({ names, limitMs }, finish, this.#deps, signal);
-    for (const { from, origin } of shadowCopies) {
+    for (const { from, to, origin } of shadowCopies) {
+      await copyManifest(from, to);
       if ((await originOf(from)) === origin) continue;
       throw new SwarmError("unavailable", "the volume's data was replaced during the copy");
     }

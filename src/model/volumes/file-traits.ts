@@ -9,13 +9,20 @@ import type { FileTraits } from "../node/file-entry.ts";
 export const PATH_LABEL = "swarmd.files.path";
 /** The paths in the volume that are data, one on each line. `.` is the whole of it. */
 export const DATA_PATHS_LABEL = "swarmd.files.data";
-/** `file` on the mount of a subpath that is data, and no directory. */
+/** `file` on the mount of a subpath that is data, and no directory. See also `isSeed`. */
 export const KIND_LABEL = "swarmd.files.kind";
 /** These two have a value for each entry of the image, in the order of their paths (`runsText`). */
 export const TRACKED_LABEL = "swarmd.files.tracked";
 export const ACCESS_LABEL = "swarmd.files.access";
 
 type Labels = Readonly<Record<string, string>>;
+
+export const SEED_LABELS: Labels = { [KIND_LABEL]: "seed" };
+
+/** Whether the files of a mount are only the first content of its volume, which then is data. */
+export function isSeed(labels: Labels): boolean {
+  return labels[KIND_LABEL] === SEED_LABELS[KIND_LABEL];
+}
 
 export interface Access {
   readonly uid?: number;

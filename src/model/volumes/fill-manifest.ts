@@ -4,7 +4,7 @@ import { type FillManifest, NO_MANIFEST } from "./fill-plan.ts";
 
 /** The stored form of what a volume got. */
 
-/** Its name at the top of the volume. */
+/** Its name at the top of a copy or an archive of the volume. */
 export const MANIFEST = ".swarmd-files.json";
 const DIFFERENCES_MAX_CHARS = 1_000;
 
@@ -12,7 +12,7 @@ export function manifestText({ sent, pending, ...rest }: FillManifest): string {
   return JSON.stringify({ ...rest, sent: [...sent], pending: [...pending] });
 }
 
-/** Containers can write a manifest. Without a valid one, all files count as theirs. */
+/** Anybody can put a manifest into an archive. Without a valid one, all files count as theirs. */
 export function readManifest(text: string): FillManifest {
   try {
     // COMPAT(0.3): its manifests have no `data`, and no traits of entries.

@@ -21,6 +21,23 @@ export interface FillManifest {
   readonly differences: string;
 }
 
+/** In place of an image: the volume has become data after its first fill. */
+export const SEEDED = "seeded";
+/** In place of an image: the volume has the content of a checkout that docker compose has used. */
+export const CHECKED_OUT = "checked out";
+
+/** The volume that keeps the files which deployments have replaced, and which git did not track. */
+export function replacedVolumeOf(volume: string): string {
+  return `${volume}.replaced`;
+}
+
+/** Whether the Finder or Windows makes files of this name. They are not content. */
+export function isClutter(path: string): boolean {
+  return /(?:^|\/)(?:\.DS_Store|\._[^/]*|Thumbs\.db|[dD]esktop\.ini)$|:Zone\.Identifier$/.test(
+    path,
+  );
+}
+
 export const NO_MANIFEST: FillManifest = {
   image: "",
   sent: new Map(),
@@ -49,6 +66,8 @@ export interface FillPlan {
   readonly kept: readonly string[];
   /** Files that the project no longer has, and that stay. */
   readonly stale: readonly string[];
+  /** Files that are replaced, and whose present version git may not have. Save these first. */
+  readonly untracked: readonly string[];
 }
 
 export function isSameContent(a: FileEntry | undefined, b: FileEntry | undefined): boolean {
@@ -107,7 +126,8 @@ function removable(
 export function planFill(manifest: FillManifest, present: FileTree, target: FillTarget): FillPlan {
   const { image, tree: wanted } = target;
   const data = [...new Set([...manifest.data, ...target.data])];
-  const sent = sentSoFar({ ...manifest, data }, present);
+  const recorded = manifest.image === CHECKED_OUT ? trackedPart(present, wanted) : manifest.sent;
+  const sent = sentSoFar({ ...manifest, sent: recorded, data }, present);
   // A container's changes of a database may be in the journal only.
   const inUse = new Set([...present.keys()].map(databaseOfJournal));
   const isUntouched = (path: string): boolean =>
@@ -115,7 +135,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   const removals = removable(present, (path, now) => {
     const next = wanted.get(path);
     const isLeft = next === undefined || needsRemoval(now, next);
-    return isLeft && isUntouched(path) && sent.get(path)?.isTracked === true;
+    return isLeft && isUntouched(path) && (sent.get(path)?.isTracked === true || isClutter(path));
   });
   const next = new Map(
     [...sent].filter(([path]) => !removals.has(path) && (wanted.has(path) || isUntouched(path))),
@@ -157,7 +177,16 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     after: { image, sent: next, pending: new Map(), data, differences },
     kept,
     stale,
+    untracked: [...writes].flatMap(([path, entry]) => {
+      const old = sent.get(path);
+      return old?.kind === "file" && !old.isTracked && !isSameContent(old, entry) ? path : [];
+    }),
   };
+}
+
+/** Of a checkout, the entries that git tracks are the project's. All others count as a container's. */
+function trackedPart(present: FileTree, wanted: FileTree): FileTree {
+  return new Map([...present].filter(([path]) => wanted.get(path)?.isTracked));
 }
 
 /** A checkout that knows less, such as that of a CI job, takes no trait away. */

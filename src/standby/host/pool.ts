@@ -10,6 +10,7 @@ import { compareText } from "../../base/text.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { AroundSnapshot } from "../../bucket/host/shadow-copies.ts";
 import {
+  dataPathOf,
   isMountPoint,
   type PoolPaths,
   type PoolPlace,
@@ -20,6 +21,7 @@ import type { EngineVolume } from "../../engine/volumes.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
 import { outputOf, runProgram } from "../../volumes/host/programs.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
+import { packManifest } from "../../worker/project-files/manifest-place.ts";
 import { SIZE_CHECK_MS } from "../core/pool-size.ts";
 import { Arrivals } from "./arrivals.ts";
 import { renewChangeTimes } from "./change-times.ts";
@@ -147,6 +149,9 @@ export class Pool {
       await btrfs(["subvolume", "snapshot", subvolume, path], inner);
     });
     try {
+      for (const entry of await readdir(path, { withFileTypes: true }))
+        if (entry.isDirectory())
+          await packManifest(dataPathOf({ subvolume: path, folder: entry.name }));
       // A snapshot can have the time of a write without its data. With another ctime, the next backup
       // reads such a file again.
       await renewChangeTimes(path, sinceMs, signal);

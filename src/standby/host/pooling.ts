@@ -12,6 +12,7 @@ import { bytesOf } from "../../volumes/host/measure.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
 import { type UserWatch, watchUsers } from "../../volumes/host/volume-users.ts";
+import { copyManifest } from "../../worker/project-files/manifest-place.ts";
 import { btrfs, type Pool, type PoolDeps } from "./pool.ts";
 
 export interface PoolingDeps extends PoolDeps {
@@ -115,6 +116,7 @@ export class Pooling {
         // An empty stage was filled just now, and without any writer.
         if (!isLast) await prepareNextRound(to, flushedAtMs, signal);
         else await finishCopy(copy, flushedAtMs, signal);
+        if (isLast) await copyManifest(from, to);
         if (isLast && job.isPooled) await removeSiblings(to);
         await flush(to, signal);
       }

@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type Clock, sleep } from "../../base/clock.ts";
-import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
 import { withLinked } from "../../base/linked-controller.ts";
 import type { Logger } from "../../base/logger.ts";
 import { flush } from "../../files/durable.ts";
@@ -18,6 +18,7 @@ import type { TunnelTarget } from "../../model/node/tunnel.ts";
 import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
 import type { TunnelEnd } from "../../tunnel/dialer.ts";
 import { joinStreams } from "../../tunnel/stream.ts";
+import { packManifest } from "../../worker/project-files/manifest-place.ts";
 import { findVolumes } from "./find.ts";
 import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { type JobOrder, Jobs } from "./jobs.ts";
@@ -214,6 +215,11 @@ export class HostVolumes {
           "failed_precondition",
           `container ${user.name} was started: stop it first`,
         );
+      await packManifest(transfer.dir).catch((error: unknown) => {
+        // The data must be able to leave a disk that has failed.
+        if (errnoOf(error) !== "EROFS") throw error;
+        this.#deps.logger.warn("a volume on a read-only disk moves as data", { volume: job.name });
+      });
       await send();
       await check(Number.POSITIVE_INFINITY);
     };

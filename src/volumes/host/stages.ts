@@ -12,6 +12,7 @@ import {
 import { type EngineVolume, inspectVolume } from "../../engine/volumes.ts";
 import { replaceFile, syncDir } from "../../files/durable.ts";
 import type { Installation } from "../../model/node/volume-work.ts";
+import { packManifest } from "../../worker/project-files/manifest-place.ts";
 import {
   checkUnused,
   type Engine,
@@ -130,6 +131,7 @@ export class Stages {
     }
     await checkUnused(this.#engine, names, signal);
     // The volumes belong together, so none changes before all that can be refused is done.
+    for (const dir of new Set(swaps.flat())) await packManifest(dir);
     for (const [a, b] of swaps) await exchangeFolders(a, b);
     for (const dir of new Set([...changed, ...swaps.flat()])) await syncDir(dirname(dir));
   }
@@ -177,6 +179,7 @@ export class Stages {
     const isDone = (await inspectVolume(this.#engine, keptAs, signal)) !== null;
     if (volume === null || (isDone && !(await mayHaveData(volume.Mountpoint)))) return;
     const dir = await this.#emptyVolume(keptAs, signal);
+    await packManifest(volume.Mountpoint);
     await exchangeFolders(volume.Mountpoint, dir);
     for (const changed of [dir, volume.Mountpoint]) await syncDir(dirname(changed));
   }

@@ -1,7 +1,10 @@
 import { statfs } from "node:fs/promises";
+import { basename, dirname } from "node:path";
 import { SwarmError } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 import { flush } from "../../files/durable.ts";
+import { MANIFEST } from "../../model/volumes/fill-manifest.ts";
+import { hasHiddenManifest, manifestPathOf } from "../../worker/project-files/manifest-place.ts";
 import { failureOf, outputOf, runProgram } from "./programs.ts";
 import type { Transfer } from "./rsync.ts";
 
@@ -44,6 +47,10 @@ export async function exportFolder(
 ): Promise<void> {
   await flush(dir, signal);
   const command = ["tar", ...CREATE, ...ATTRIBUTES, "--file=-", "--directory", dir, "."];
+  if (await hasHiddenManifest(dir)) {
+    const name = basename(manifestPathOf(dir));
+    command.push(`--transform=s/^${name}$/.\\/${MANIFEST}/S`, "--directory", dirname(dir), name);
+  }
   const end = await runProgram(["sh", "-c", 'exec "$@" >&3', "sh", ...command], { stream, signal });
   const mayHaveChanged = startedAtMs !== null && end.code === CHANGED_CODE;
   if (end.code !== 0 && !mayHaveChanged) throw failureOf("tar", end);

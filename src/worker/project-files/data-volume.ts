@@ -19,8 +19,7 @@ const PERMISSIONS = 0o777;
 export async function rememberData(root: Directory, path: string): Promise<void> {
   const manifest = await storedManifest(root);
   if (manifest === null || manifest.data.some(one => isAtOrBelow(one, path))) return;
-  const { uid, gid } = await root.handle.stat();
-  await saveManifest(root, { ...manifest, data: [...manifest.data, path] }, { uid, gid });
+  await saveManifest(root, { ...manifest, data: [...manifest.data, path] });
 }
 
 /**

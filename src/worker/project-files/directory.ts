@@ -17,14 +17,17 @@ function pathOf({ fd }: FileHandle): string {
  */
 export class Directory {
   readonly handle: FileHandle;
+  /** The path that `use` has opened: this directory or one above it. */
+  readonly origin: string;
 
-  private constructor(handle: FileHandle) {
+  private constructor(handle: FileHandle, origin: string) {
     this.handle = handle;
+    this.origin = origin;
   }
 
   static async use<T>(path: string, work: (dir: Directory) => Promise<T>): Promise<T> {
     const handle = await open(path, AS_DIRECTORY);
-    return work(new Directory(handle)).finally(() => handle.close());
+    return work(new Directory(handle, path)).finally(() => handle.close());
   }
 
   get path(): string {
@@ -46,7 +49,9 @@ export class Directory {
     const [name = "", ...rest] = path.split("/");
     const handle = await orMissing(open(this.at(name), AS_DIRECTORY), NO_DIRECTORY);
     if (handle === null) return null;
-    return new Directory(handle).below(rest.join("/"), work).finally(() => handle.close());
+    return new Directory(handle, this.origin)
+      .below(rest.join("/"), work)
+      .finally(() => handle.close());
   }
 
   /** Reads a file. Null unless it is a regular one of at most that size. */

@@ -1,3 +1,5 @@
+import { mkdtemp } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -10,20 +12,36 @@ import type { Answerers } from "../../model/node/questions.ts";
 import { hasFeature, VOLUME_SUBPATH } from "../../model/service/engine-features.ts";
 import { FILES_LABEL, filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { accessOf, KIND_LABEL, PATH_LABEL, traitsOf } from "../../model/volumes/file-traits.ts";
-import { isAtOrBelow, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
+import {
+  accessOf,
+  isSeed,
+  KIND_LABEL,
+  PATH_LABEL,
+  traitsOf,
+} from "../../model/volumes/file-traits.ts";
+import { isAtOrBelow, replacedVolumeOf, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
 import { type ContainerCreateBody, containerConfig } from "../core/container-config.ts";
 import type { TaskWork } from "../core/task-work.ts";
 import { createSubpath, grantAccess, rememberData } from "./data-volume.ts";
 import { Directory } from "./directory.ts";
 import { ImageReader } from "./image-reader.ts";
 import { linkMountedFile, mountedFileOf, reserveMountedFile } from "./mounted-file.ts";
+import { copyFiles } from "./replaced-files.ts";
 import { RunCopies } from "./run-copies.ts";
 import { bind, runMounts } from "./run-mounts.ts";
 import { UnpackedImages } from "./unpacked-images.ts";
-import { adoptVolume, type Filling, fillVolume, previewFill } from "./volume-fill.ts";
+import {
+  adoptVolume,
+  type Filling,
+  fillVolume,
+  type KeepFiles,
+  previewFill,
+} from "./volume-fill.ts";
+import { hideManifest } from "./volume-manifest.ts";
 import { isOutOfReach, VolumeReports } from "./volume-reports.ts";
 
+/** The end of the name that the volume of a project's path has. */
+const PATH_VOLUME = /-[0-9a-f]{6}$/;
 const SWEEP_MS = 5 * 60_000;
 /** Where a container also has the volumes that it mounts through a bind, so that they count as in use. */
 const VOLUMES_PATH = "/.swarmd";
@@ -99,6 +117,8 @@ export class ProjectFiles {
       const dir = await this.#createVolume(volume, signal);
       const parts = await this.#volumes.take(dir, async () => {
         await adoptVolume(dir, files);
+        // Also for a one-off task: an unfilled volume would follow the project.
+        if (isSeed(files.labels)) await fillVolume(dir, files, this.#keeper(mount, signal));
         const { differences, changes } = await previewFill(dir, files);
         if (differences !== "") notes.add(`volume ${mount.Source} ${differences}`);
         const differs = changes.some(path => isAtOrBelow(subpathOf(mount), path));
@@ -124,7 +144,7 @@ export class ProjectFiles {
     { mount, dir, files, changes }: DifferingVolume,
     signal: AbortSignal,
   ): Promise<readonly Mount[]> {
-    const fill = (copy: string): Promise<void> => fillVolume(copy, files);
+    const fill = (copy: string): Promise<void> => fillVolume(copy, files, null);
     const { copy, databases } = await this.#copies.create(assigned.task.id, dir, fill);
     const { Version } = await this.#deps.engine.docker(signal).version();
     const hasSubpaths = hasFeature(Version, VOLUME_SUBPATH);
@@ -152,7 +172,7 @@ export class ProjectFiles {
       const dir = await this.#directoryOf(mount.Source ?? "", signal);
       await this.#volumes.take(dir, async () => {
         const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
-        if (!isOneOff(work)) await fillVolume(dir, files);
+        if (!isOneOff(work)) await fillVolume(dir, files, this.#keeper(mount, signal));
         if (hasCopy) return;
         if (files.isFile) return linkMountedFile(dir);
         const path = subpathOf(mount);
@@ -160,6 +180,16 @@ export class ProjectFiles {
         await Directory.use(dir, root => createSubpath(root, path, isFile ? files.owner : null));
       });
     }
+  }
+
+  /** Each fill saves the files that it replaces in a folder that is named after the time. */
+  #keeper({ Source = "" }: Mount, signal: AbortSignal): KeepFiles {
+    return async (from, paths) => {
+      const dir = await this.#createVolume({ Source: replacedVolumeOf(Source) }, signal);
+      const time = new Date(this.#deps.clock.nowMs()).toISOString().replaceAll(/:|\.\d+/g, "");
+      const folder = basename(await mkdtemp(join(dir, `${time}-`)));
+      await Directory.use(dir, to => copyFiles({ from, to, folder }, paths, signal));
+    };
   }
 
   async #prepareData(
@@ -177,6 +207,7 @@ export class ProjectFiles {
       labels[KIND_LABEL] === "file" ? await this.#reader.ownerOf(Image, User, signal) : null;
     const writer = async () => (mount.ReadOnly ? null : this.#reader.ownerOf(Image, User, signal));
     const prepare = async (root: Directory): Promise<void> => {
+      await hideManifest(root);
       await createSubpath(root, path, user);
       if (!isOneOff(work)) await rememberData(root, path);
       await root.below(path, inner => grantAccess(inner, access, writer));
@@ -241,17 +272,41 @@ export class ProjectFiles {
     }, signal);
   }
 
+  /**
+   * Hides the manifests that running containers see: those that 0.5 has written, and those of volumes
+   * that have been moved or restored for a container which mounts them by their name.
+   */
+  async hideManifests(signal: AbortSignal): Promise<void> {
+    const { engine, logger } = this.#deps;
+    const containers = await engine.docker(signal).listContainers();
+    const names = containers.flatMap(({ Mounts }) => Mounts.flatMap(({ Name }) => Name ?? []));
+    for (const name of new Set(names.filter(one => PATH_VOLUME.test(one)))) {
+      try {
+        const volume = await inspectVolume(engine, name, signal);
+        if (volume === null || obstacleOf(volume) !== "") continue;
+        const dir = await dataFolderOf(volume);
+        await this.#volumes.take(dir, () => Directory.use(dir, hideManifest));
+      } catch (error) {
+        signal.throwIfAborted();
+        logger.warn("cannot look for a manifest in a volume", {
+          volume: name,
+          error: errorMessage(error),
+        });
+      }
+    }
+  }
+
   /** Sweeps until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#deps;
+    const postpone = (error: unknown): void => {
+      signal.throwIfAborted();
+      logger.info("unused project files are removed later", { error: errorMessage(error) });
+    };
     for (;;) {
+      await this.hideManifests(signal).catch(postpone);
       await sleep(clock, SWEEP_MS, signal);
-      try {
-        await this.sweep(signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        logger.info("unused project files are removed later", { error: errorMessage(error) });
-      }
+      await this.sweep(signal).catch(postpone);
     }
   }
 }

@@ -17,6 +17,7 @@ import { syncDir } from "../../files/durable.ts";
 import { removeTree } from "../../files/remove-tree.ts";
 import { parentOf } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
+import { copyManifest, manifestPathOf } from "./manifest-place.ts";
 import {
   createDirectory,
   createFile,
@@ -89,7 +90,8 @@ export class RunCopies {
     await removeTree(copy);
     await mkdir(dirname(copy), { recursive: true, mode: PRIVATE_DIRECTORY });
     const [inodes, databases] = await Directory.use(volume, root => linkAll(root, copy));
-    await fill(copy);
+    await copyManifest(volume, copy);
+    await fill(copy).finally(() => rm(manifestPathOf(copy), { force: true }));
     const entries = [...(await Directory.use(copy, listAll))].map(([path, found]) => {
       const inode = inodes.get(path) ?? "";
       return [path, stampOf(found, inode), inode] as const;

@@ -9,6 +9,7 @@ import {
   accessOf,
   DATA_PATHS_LABEL,
   dataPathsOf,
+  isSeed,
   traitsOf,
 } from "../../model/volumes/file-traits.ts";
 import {
@@ -17,6 +18,7 @@ import {
   NO_MANIFEST,
   parentOf,
   planFill,
+  SEEDED,
   SINGLE_FILE,
 } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
@@ -30,13 +32,14 @@ import {
 } from "./new-files.ts";
 import type { Unpacked } from "./unpacked-images.ts";
 import {
+  hideManifest,
   isEmpty,
   manifestOf,
   OWN_PREFIX,
-  removeTemporary,
+  removeEntry,
   saveManifest,
   storedManifest,
-  TEMPORARY,
+  temporaryOf,
 } from "./volume-manifest.ts";
 import { scanVolume, type VolumeScan } from "./volume-scan.ts";
 
@@ -57,6 +60,7 @@ interface Fill {
   readonly plan: FillPlan;
   /** For the directory of the volume itself. */
   readonly own: Access;
+  readonly temporary: string;
 }
 
 export interface FillPreview {
@@ -69,9 +73,10 @@ export interface FillPreview {
 /** Makes an empty volume one that follows the project. Without a manifest it would count as data. */
 export function adoptVolume(dir: string, files: Filling): Promise<void> {
   return Directory.use(dir, async root => {
+    await hideManifest(root);
     if ((await storedManifest(root)) !== null || !(await isEmpty(root))) return;
     if (!files.isFile) await setOwnership(root.handle, { ...files.owner, mode: files.mode });
-    await saveManifest(root, NO_MANIFEST, files.owner);
+    await saveManifest(root, NO_MANIFEST);
   });
 }
 
@@ -79,7 +84,8 @@ export function adoptVolume(dir: string, files: Filling): Promise<void> {
 export function previewFill(dir: string, files: Filling): Promise<FillPreview> {
   return Directory.use(dir, async root => {
     const manifest = await manifestFor(root, files);
-    if (manifest.data.includes("")) return { differences: HOLDS_DATA, changes: [] };
+    if (manifest.data.includes(""))
+      return { differences: isSeed(files.labels) ? "" : HOLDS_DATA, changes: [] };
     if (manifest.image === versionOf(files))
       return { differences: manifest.differences, changes: [] };
     const { after, during } = (await newFill(root, manifest, files)).plan;
@@ -87,18 +93,26 @@ export function previewFill(dir: string, files: Filling): Promise<FillPreview> {
   });
 }
 
+/** Saves these files of a volume, before they are replaced. */
+export type KeepFiles = (root: Directory, paths: readonly string[]) => Promise<void>;
+
 /** Gives a volume the files. It keeps all that containers have written. Only one call may run for it. */
-export function fillVolume(dir: string, files: Filling): Promise<void> {
+export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null): Promise<void> {
   return Directory.use(dir, async root => {
+    await hideManifest(root);
     for (let plans = 0; ; plans += 1) {
       const manifest = await manifestFor(root, files);
-      if (manifest.image === versionOf(files) || manifest.data.includes("")) return;
+      if (manifest.data.includes("")) return;
+      if (isSeed(files.labels) && manifest.image !== "")
+        return saveManifest(root, { ...manifest, image: SEEDED, data: [""] });
+      if (manifest.image === versionOf(files)) return;
       if (plans === PLANS_MAX) {
         throw new SwarmError("unavailable", "a container keeps changing the project's files");
       }
       const fill = await newFill(root, manifest, files);
-      await saveManifest(root, fill.plan.during, files.owner);
-      if (await carryOut(fill)) await saveManifest(root, fill.plan.after, files.owner);
+      if (fill.plan.untracked.length > 0) await keep?.(root, fill.plan.untracked);
+      await saveManifest(root, fill.plan.during);
+      if (await carryOut(fill)) await saveManifest(root, fill.plan.after);
     }
   });
 }
@@ -130,12 +144,13 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
   const data = dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path));
   const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree]);
   const plan = planFill(manifest, scan.tree, { image: versionOf(files), tree, data });
-  return { root, files, scan, plan, own };
+  return { root, files, scan, plan, own, temporary: await temporaryOf(root) };
 }
 
 /** Returns false if a container has changed one of the paths since the scan. */
 async function carryOut(fill: Fill): Promise<boolean> {
-  const { root, scan, plan, own } = fill;
+  const { root, scan, plan, own, temporary } = fill;
+  await removeEntry(temporary);
   if (Object.keys(own).length > 0) {
     const { uid, gid, mode } = await root.handle.stat();
     await setOwnership(root.handle, { uid, gid, mode, ...own });
@@ -195,7 +210,7 @@ interface Write {
 }
 
 async function write(
-  { root, files }: Fill,
+  { temporary, files }: Fill,
   { path, entry, old }: Write,
   dir: Directory,
   name: string,
@@ -209,7 +224,6 @@ async function write(
   if (old?.isDirectory())
     return (await dir.below(name, inner => setOwnership(inner.handle, ownership))) !== null;
   const source = files.isFile ? files.path : join(files.path, path);
-  const temporary = root.at(TEMPORARY);
   try {
     if (entry.kind === "directory") await createDirectory(temporary, ownership);
     else if (entry.kind === "link") await createLink(temporary, await readlink(source), ownership);
@@ -218,7 +232,7 @@ async function write(
     await rename(temporary, dir.at(name));
     return true;
   } finally {
-    await removeTemporary(root);
+    await removeEntry(temporary);
   }
 }
 

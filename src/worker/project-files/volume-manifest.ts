@@ -1,26 +1,42 @@
-import { opendir, rename, rmdir, unlink } from "node:fs/promises";
+import { lstat, opendir, readFile, rmdir, unlink } from "node:fs/promises";
+import { dirname } from "node:path";
 import { text } from "node:stream/consumers";
+import { orMissing } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
+import { replaceFile } from "../../files/durable.ts";
 import { MANIFEST, manifestText, readManifest } from "../../model/volumes/fill-manifest.ts";
 import { type FillManifest, NO_MANIFEST } from "../../model/volumes/fill-plan.ts";
-import type { FileOwner } from "../core/file-owner.ts";
 import type { Directory } from "./directory.ts";
-import { createFile } from "./new-files.ts";
+import { hasHiddenManifest, manifestPathOf } from "./manifest-place.ts";
 
-/** The manifest of a volume that follows its project. It is in the volume, so moves and backups keep it. */
+/** Reads and writes the manifest of a volume that follows its project. */
 
-/** Begins the names of swarmd's own files at the top of a volume. */
+/** Begins the names of swarmd's own files. */
 export const OWN_PREFIX = ".swarmd-files.";
-export const TEMPORARY = `${OWN_PREFIX}tmp`;
-const MANIFEST_MODE = 0o644;
+const TEMPORARY = `${OWN_PREFIX}tmp`;
 const MANIFEST_MAX_BYTES = 32 * MIB;
+
+/** The text of a manifest that has come with the data. COMPAT(0.5): it has kept all manifests there. */
+function packedText(root: Directory): Promise<string | null> {
+  return root.read(MANIFEST, MANIFEST_MAX_BYTES, content => text(content as AsyncIterable<Buffer>));
+}
 
 /** Null if the volume has none. */
 export async function storedManifest(root: Directory): Promise<FillManifest | null> {
-  const found = await root.read(MANIFEST, MANIFEST_MAX_BYTES, content =>
-    text(content as AsyncIterable<Buffer>),
-  );
+  // In this order, a manifest that is being hidden is found in one of its two places.
+  const packed = await packedText(root);
+  const found = (await orMissing(readFile(manifestPathOf(root.origin), "utf8"))) ?? packed;
   return found === null ? null : readManifest(found);
+}
+
+/** Takes swarmd's own files out of the data. */
+export async function hideManifest(root: Directory): Promise<void> {
+  const packed = await packedText(root);
+  if (packed === null) return;
+  if (!(await hasHiddenManifest(root.origin)))
+    await replaceFile(manifestPathOf(root.origin), packed);
+  for (const name of [TEMPORARY, MANIFEST]) await removeEntry(root.at(name));
+  await root.handle.sync();
 }
 
 export async function isEmpty(root: Directory): Promise<boolean> {
@@ -35,22 +51,18 @@ export async function manifestOf(root: Directory): Promise<FillManifest> {
   return stored ?? ((await isEmpty(root)) ? NO_MANIFEST : { ...NO_MANIFEST, data: [""] });
 }
 
-/** Programs that copy their whole directory must be able to read it. */
-export async function saveManifest(
-  root: Directory,
-  manifest: FillManifest,
-  owner: FileOwner,
-): Promise<void> {
-  await removeTemporary(root);
-  await createFile(root.at(TEMPORARY), [Buffer.from(manifestText(manifest))], {
-    ...owner,
-    mode: MANIFEST_MODE,
-  });
-  await rename(root.at(TEMPORARY), root.at(MANIFEST));
-  await root.handle.sync();
+export async function saveManifest(root: Directory, manifest: FillManifest): Promise<void> {
+  await replaceFile(manifestPathOf(root.origin), manifestText(manifest));
 }
 
-export async function removeTemporary(root: Directory): Promise<void> {
-  const found = await root.stat(TEMPORARY);
-  if (found !== null) await (found.isDirectory() ? rmdir : unlink)(root.at(TEMPORARY));
+/** Where a new file grows until its rename: beside the data, unless the data is a mount point. */
+export async function temporaryOf(root: Directory): Promise<string> {
+  const [own, parent] = await Promise.all([root.handle.stat(), lstat(dirname(root.origin))]);
+  return own.dev === parent.dev ? `${root.origin}${TEMPORARY}` : root.at(TEMPORARY);
+}
+
+/** Removes a file, a link or an empty directory, if there is one. */
+export async function removeEntry(path: string): Promise<void> {
+  const found = await orMissing(lstat(path));
+  if (found !== null) await (found.isDirectory() ? rmdir : unlink)(path);
 }

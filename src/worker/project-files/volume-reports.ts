@@ -11,7 +11,7 @@ import {
   type PathVolumeQuestion,
 } from "../../model/node/path-volumes.ts";
 import { PATH_LABEL } from "../../model/volumes/file-traits.ts";
-import { type FillManifest, sentSoFar } from "../../model/volumes/fill-plan.ts";
+import { type FillManifest, SEEDED, sentSoFar } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
 import { hasMountedFile } from "./mounted-file.ts";
 import { isEmpty, storedManifest } from "./volume-manifest.ts";
@@ -39,6 +39,9 @@ export class VolumeReports {
     if (obstacleOf(volume) !== "") return { ...none, facts: data };
     const read = async (root: Directory): Promise<PathVolumeAnswer> => {
       const manifest = await storedManifest(root);
+      // The content shows whether a container has written there. If none has, the path may become read-only.
+      if (manifest?.image === SEEDED && question.offset !== undefined)
+        return { ...(await this.#page(root, { ...manifest, data: [] }, question)), facts: data };
       if (manifest === null || manifest.data.includes(""))
         return { ...none, facts: (await isEmpty(root)) ? { ...data, holds: "nothing" } : data };
       const holds = (await hasMountedFile(dir, manifest)) ? "file" : "files";

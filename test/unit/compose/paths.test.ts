@@ -26,7 +26,7 @@ import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
 import { writeEarlierProject } from "../../support/earlier-project.ts";
 import { type Files, writeProject } from "../../support/project-files.ts";
-import { ProjectHost } from "../../support/project-host.ts";
+import { filesIn, ProjectHost } from "../../support/project-host.ts";
 
 const SQLITE = "SQLite format 3\0".padEnd(512);
 const isRoot = process.getuid?.() === 0;
@@ -283,11 +283,70 @@ t.test("the plan names what happens in a volume", async t => {
     { path: "photo", sent: file("1"), now: file("1") },
   ];
   const tree = new Map(["code", "conf", "new"].map(path => [path, file("2")]));
-  t.same(fillChanges(content, { image: "i", tree, data: [] }), [
+  t.same(fillChanges(content, { image: "i", tree, data: [] }, "v"), [
     "adds new",
     "replaces code",
+    "saves the old code, which git did not track, in volume v.replaced. If that is data, list it in x-swarmd.data",
     "removes old",
     "keeps photo, which the project no longer has, and git did not track",
     "keeps a container's version of conf",
   ]);
+});
+
+t.test("a folder that git ignores is data after its first fill", async t => {
+  for (const rule of ["uploads", "uploads/*\n!.gitkeep"]) {
+    const { host, checkout, up } = await aHost(t);
+    const clone = (files: Files) =>
+      track(checkout(["./uploads:/u"], { ".gitignore": rule, ...files }), ".");
+    await up(clone({ "uploads/logo": "production", "uploads/.gitkeep": "" }));
+    const laptop = clone({ "uploads/logo": "test", "uploads/cat": "test" });
+    for (const other of [laptop, clone({})]) t.same(await host.specsOf(other), host.deployed);
+    host.deployed = [];
+    t.same((await up(laptop)).seen(), { "/u/logo": "production", "/u/.gitkeep": "" }, "after down");
+  }
+});
+
+t.test(
+  "ignored build output is sent again with :ro, unless a container has written there",
+  async t => {
+    for (const isWritten of [false, true]) {
+      const { checkout, up } = await aHost(t);
+      const build = (mode: string, text: string) =>
+        track(checkout([`./dist:/d:${mode}`], { ".gitignore": "dist", "dist/app": text }), ".");
+      const { at } = await up(build("rw", "1"));
+      if (isWritten) writeFileSync(at("/d/upload"), "u");
+      for (const text of ["2", "3"])
+        t.same(
+          (await up(build("ro", text))).seen(),
+          isWritten ? { "/d/app": "1", "/d/upload": "u" } : { "/d/app": text },
+        );
+    }
+  },
+);
+
+t.test(
+  "a volume that follows gets ignored files, and the untracked ones that it loses are saved",
+  async t => {
+    const { host, checkout, up } = await aHost(t);
+    const version = (text: string, ignored: string) =>
+      track(
+        checkout(["./dist:/d"], { ".gitignore": ignored, "dist/js/app": text, "dist/index": text }),
+        ".",
+      );
+    await up(version("1", "js"));
+    t.same((await up(version("2", "dist"))).seen(), { "/d/js/app": "2", "/d/index": "2" });
+    const saved = filesIn(host.directoryOf(`${volumeOfPath("shop", "./dist")}.replaced`));
+    t.same(
+      [...saved].map(([path, text]) => [path.replace(/^[^/]+/, "TIME"), text]),
+      [["TIME/js/app", "1"]],
+    );
+  },
+);
+
+t.test("the files of the Finder and of Windows change nothing", async t => {
+  const { host, checkout } = await aHost(t);
+  const specs = (files: Files) =>
+    host.specsOf(checkout(["./init:/i:ro", "./uploads:/u"], { "init/1.sql": "", ...files }));
+  for (const name of [".DS_Store", "._1.sql", "Thumbs.db", "desktop.ini", "1.sql:Zone.Identifier"])
+    t.same(await specs({ [`init/${name}`]: "x", [`uploads/${name}`]: "x" }), await specs({}), name);
 });

@@ -28,6 +28,7 @@ import { ownerOf } from "../../../src/worker/core/file-owner.ts";
 import { DockerExecutor } from "../../../src/worker/docker/executor.ts";
 import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";
 import { NoNetworks } from "../../../src/worker/networks.ts";
+import { manifestPathOf, packManifest } from "../../../src/worker/project-files/manifest-place.ts";
 import { ProjectFiles } from "../../../src/worker/project-files/project-files.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 import { aTask } from "../../support/tasks.ts";
@@ -49,9 +50,7 @@ function tree(files: Readonly<Record<string, string | null>>): Entry[] {
 }
 
 function contentOf(dir: string): Record<string, string | null> {
-  const paths = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter(
-    path => path !== MANIFEST,
-  );
+  const paths = readdirSync(dir, { recursive: true, encoding: "utf8" });
   const read = (path: string): string | null =>
     lstatSync(path).isFile() ? readFileSync(path, "utf8") : null;
   return Object.fromEntries(paths.map(path => [path, read(join(dir, path))]));
@@ -74,7 +73,7 @@ async function aNode(t: Test) {
     reading: "",
     breaksOff: false,
     volume: null as unknown,
-    mounts: [] as readonly Mount[],
+    mounts: [] as readonly (Mount & { readonly Name?: string })[],
   };
   fake.all = async (request, response) => {
     const { pathname } = new URL(request.url ?? "", "http://engine");
@@ -84,6 +83,7 @@ async function aNode(t: Test) {
         .writeHead(body === null ? 404 : 200)
         .end(JSON.stringify(body ?? { message: "No such image" }));
     if (kind === "images") return answer(archives.has(name) ? { Id: name, Config: {} } : null);
+    if (name === "v.replaced") return answer({ Driver: "local", Mountpoint: dir });
     if (kind === "volumes" && name !== "create")
       return answer(state.volume && { Driver: "local", Mountpoint: data });
     if (kind === "volumes") {
@@ -284,10 +284,23 @@ t.test("without a valid manifest, no file is replaced", async t => {
   const { data, deploy } = await aNode(t);
   await deploy(tree({ a: "1" }));
   for (const [i, text] of ["", "{", '{"sent":[["a",{"kind":"x"}]]}', "null"].entries()) {
-    writeFileSync(join(data, MANIFEST), text);
+    writeFileSync(manifestPathOf(data), text);
     t.match(await deploy(tree({ a: "2", [`new${i}`]: "n" })), /container's version of a,/);
     t.match(contentOf(data), { a: "1", [`new${i}`]: "n" });
   }
+});
+
+t.test("the manifest of 0.5 leaves a running container's volume, which still follows", async t => {
+  const { data, state, deploy, projectFiles } = await aNode(t);
+  await deploy(tree({ a: "1" }));
+  await packManifest(data);
+  t.same(readdirSync(data).sort(), [MANIFEST, "a"]);
+  state.mounts = [{ Name: "shop_html-0a1b2c" }];
+  await projectFiles.hideManifests(signal);
+  t.same(contentOf(data), { a: "1" });
+  writeFileSync(join(data, MANIFEST), "a container cannot replace it");
+  await deploy(tree({ a: "2" }));
+  t.same(contentOf(data), { a: "2" });
 });
 
 t.test("links in a volume are not followed", async t => {
