@@ -5,7 +5,7 @@ import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import { writeImages } from "../lab/images.ts";
 import { clientAddr } from "../lab/plan.ts";
-import { prepareProgram, programChanges, programsUnavailable } from "../lab/programs.ts";
+import { importCommands, prepareProgram, programsUnavailable } from "../lab/programs.ts";
 import { must, plainEnv, type RunResult } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
@@ -70,12 +70,8 @@ t.test("everything comes back from the bucket", { skip }, async t => {
       ...WAIT,
     });
   await docker("load", "-q", "-i", images);
-  await docker(
-    "import",
-    ...programChanges("postgres"),
-    await prepareProgram("postgres"),
-    "shop/db:1",
-  );
+  for (const args of importCommands("postgres", await prepareProgram("postgres"), "shop/db:1"))
+    await docker(...args);
   await old.sh(`echo '${old.addr} ${SITE}' >>/etc/hosts`);
   await swarmd("edge", "on", ...authority.flags);
   await mkdir(join(lab.home, "shop"));

@@ -9,7 +9,7 @@ import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import { NEWEST_ENGINE, newestRoot, newestUnavailable, preparedUsr } from "../lab/engines.ts";
 import { clientAddr } from "../lab/plan.ts";
-import { importArgs, programsUnavailable } from "../lab/programs.ts";
+import { importProgram, programsUnavailable } from "../lab/programs.ts";
 import { must, plainEnv } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
 import { startLab } from "../support/e2e.ts";
@@ -30,8 +30,6 @@ const IS_NEWEST = process.env["SWARMD_LAB_ENGINE"] === NEWEST_ENGINE;
 const WORKFLOW = "examples/github/deploy.yml";
 /** A block is a file if the text before it ends with a name. Otherwise each line is a command. */
 const BLOCK = /(?:`(\S+)`:\n\n)?^```\w*\n(.*?)^```$/gms;
-/** The official image accepts other containers without this flag. */
-const OPEN_REDIS = `ENTRYPOINT ["sh", "-c", "exec $0 $* --protected-mode no"]`;
 
 /** Offers empty packages as security updates, and runs apt's daily job. Prints those that it installs. */
 const SECURITY_UPDATES = `mkdir /srv/security && cd /srv/security
@@ -133,7 +131,7 @@ t.test("getting started", { skip }, async t => {
   await first.sh(dnsRecord);
   const runtime = await runtimeFolder(process.arch === "arm64" ? "arm64" : "x64");
   await cp(runtime, join(lab.home, ".cache/swarmd", basename(runtime)), { recursive: true });
-  await desktop.docker([...(await importArgs("redis")), "redis:7", "--change", OPEN_REDIS], WAIT);
+  await importProgram("redis", [desktop], ["redis:7"]);
   await mkdir(join(lab.home, "shop"));
   await cp(join(release, NPM_FILE_NAME), join(lab.home, "shop", NPM_FILE_NAME));
   await sh(dockerSetup(desktop.dockerSocketPath));

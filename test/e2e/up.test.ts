@@ -7,7 +7,7 @@ import { BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN, HETZNER, PUBLIC_NETWORK } from "../lab/bare/providers.ts";
 import { writeImages } from "../lab/images.ts";
 import { clientAddr } from "../lab/plan.ts";
-import { importArgs } from "../lab/programs.ts";
+import { importCommands, prepareProgram } from "../lab/programs.ts";
 import { plainEnv, type RunResult } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
@@ -112,7 +112,8 @@ t.test(
     const oneLabel = `services: {web: {labels: {swarmd.host: ${site}}}}`;
     await writeFile(join(project, "compose.override.yaml"), oneLabel);
     const options = { env: { ...engine, PORT: String(PORT + 1) }, timeoutMs: TIMEOUT_MS };
-    await lab.onLaptop(["docker", ...(await importArgs("postgres")), "postgres:15"], options);
+    for (const args of importCommands("postgres", await prepareProgram("postgres"), "postgres:15"))
+      await lab.onLaptop(["docker", ...args], options);
     const compose = (...args: string[]): Promise<RunResult> =>
       lab.onLaptop(["env", "-C", project, program, "-H", first ?? "", "compose", ...args], options);
     t.match(await compose("up"), { code: 0, stdout: `web: https://${site}` });

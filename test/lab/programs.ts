@@ -19,12 +19,10 @@ interface ProgramImage {
   readonly setup?: string;
   /** As `docker import --change` takes them. */
   readonly changes: readonly string[];
+  readonly stopSignal?: string;
 }
 
-/**
- * A new server listens on its Unix socket only until the database is complete. `docker import` knows no
- * STOPSIGNAL, so the shell translates it.
- */
+/** A new server listens on its Unix socket only until the database is complete. */
 const POSTGRES = `#!/bin/sh
 set -e
 [ "$1" = postgres ] || exec "$@"
@@ -41,10 +39,56 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
   done
   pg_ctl -w stop
 fi
-"$@" -c "listen_addresses=*" -c jit=off &
-trap 'kill -INT $!' TERM
-wait $! || wait $!
+exec "$@" -c "listen_addresses=*" -c jit=off
 `;
+
+const MARIADB = `#!/bin/sh
+set -e
+[ "$1" = mariadbd ] || exec "$@"
+shift
+flags="--no-defaults --user=mysql --datadir=/var/lib/mysql --innodb-log-file-size=8M --skip-name-resolve"
+chown mysql: /var/lib/mysql
+if [ ! -d /var/lib/mysql/mysql ]; then
+  mariadb-install-db $flags --force --skip-test-db
+  echo "FLUSH PRIVILEGES; CREATE DATABASE $MARIADB_DATABASE;
+    GRANT ALL ON $MARIADB_DATABASE.* TO '$MARIADB_USER' IDENTIFIED BY '$MARIADB_PASSWORD';" |
+    mariadbd $flags --bootstrap
+fi
+exec mariadbd $flags "$@"
+`;
+
+const REDIS = `#!/bin/sh
+set -e
+[ "$1" = redis-server ] || exec "$@"
+[ "$(id -u)" = 0 ] || exec "$@" --protected-mode no
+chown -R redis .
+exec su -p redis -- "$0" "$@"
+`;
+
+/** Like the official images of databases, the script starts as root, and runs the server as user 999. */
+function serverSetup(user: string, folders: string, script: string): string {
+  return `sed -i s/^postgres:/${user}:/ etc/passwd etc/group
+mkdir -p ${folders}
+chown -R 999:999 ${folders}
+cat >usr/bin/start <<'END'
+${script}END
+chmod +x usr/bin/start`;
+}
+
+const START = `ENTRYPOINT ["/usr/bin/start"]`;
+
+/** PHP's own web server, which serves dot files as Apache does. WordPress calls no other server. */
+const WORDPRESS = `echo www-data:x:33:33::/:/bin/sh >>etc/passwd
+echo www-data:x:33: >>etc/group
+printf 'extension=%s\\n' mysqlnd mysqli ctype >etc/php.ini
+cat >usr/share/wordpress/wp-config.php <<'END'
+<?php
+foreach (['HOST', 'NAME', 'USER', 'PASSWORD'] as $key) define("DB_$key", getenv("WORDPRESS_DB_$key"));
+foreach (['WP_HTTP_BLOCK_EXTERNAL', 'DISABLE_WP_CRON', 'AUTOMATIC_UPDATER_DISABLED'] as $key) define($key, true);
+$table_prefix = 'wp_';
+require_once ABSPATH . 'wp-settings.php';
+END
+ln -sf "$(basename usr/bin/php[0-9]*)" usr/bin/php`;
 
 const PROGRAMS = {
   caddy: { packages: ["caddy"], changes: ["ENV HOME=/tmp"] },
@@ -62,26 +106,27 @@ const PROGRAMS = {
   lego: { packages: ["lego", "libstdc++6"], changes: [] },
   /** For a program that is mounted, and needs the dynamic loader. */
   libc: { packages: ["libc6"], changes: [] },
-  mariadb: { packages: ["mariadb-server-core", "mariadb-client"], changes: [] },
+  mariadb: {
+    packages: ["mariadb-server-core", "mariadb-client"],
+    setup: serverSetup("mysql", "var/lib/mysql run/mysqld", MARIADB),
+    changes: ["VOLUME /var/lib/mysql", START, `CMD ["mariadbd"]`],
+  },
   nodejs: { packages: ["nodejs"], changes: [] },
   postgres: {
     packages: ["postgresql"],
     setup: `ln -s usr/lib/postgresql/*/bin postgresql
-mkdir -p var/lib/postgresql/data run/postgresql
-chown -R 999:999 var/lib/postgresql run/postgresql
-cat >usr/bin/start <<'END'
-${POSTGRES}END
-chmod +x usr/bin/start`,
+${serverSetup("postgres", "var/lib/postgresql var/lib/postgresql/data run/postgresql", POSTGRES)}`,
     changes: [
       "ENV PATH=/postgresql:/usr/sbin:/usr/bin PGDATA=/var/lib/postgresql/data",
-      ...[`ENTRYPOINT ["/usr/bin/start"]`, `CMD ["postgres"]`],
+      ...["VOLUME /var/lib/postgresql/data", START, `CMD ["postgres"]`],
     ],
+    stopSignal: "SIGINT",
   },
   prometheus: { packages: ["prometheus"], changes: [`ENTRYPOINT ["prometheus"]`] },
   redis: {
     packages: ["redis-server"],
-    setup: "mkdir data",
-    changes: ["WORKDIR /data", `CMD ["redis-server", "--protected-mode", "no"]`],
+    setup: serverSetup("redis", "data", REDIS),
+    changes: ["WORKDIR /data", "VOLUME /data", START, `CMD ["redis-server"]`],
   },
   registry: {
     packages: ["docker-registry"],
@@ -107,6 +152,17 @@ ssh-keygen -A
 exec /usr/sbin/sshd -D -e -f /dev/null -p "$PORT"
 END`,
     changes: [`CMD ["sh", "/start"]`],
+  },
+  wordpress: {
+    // Without a small web server in the list, apt would choose Apache.
+    packages: ["wordpress", "php-cli", "micro-httpd"],
+    setup: WORDPRESS,
+    changes: [
+      "USER www-data",
+      "WORKDIR /usr/share/wordpress",
+      `CMD ["php", "-c", "/etc/php.ini", "-S", "0.0.0.0:8080"]`,
+    ],
+    stopSignal: "SIGINT",
   },
 } satisfies Readonly<Record<string, ProgramImage>>;
 
@@ -151,29 +207,40 @@ export function programsUnavailable(): string | null {
   return "apt-get is missing, and images of real programs are made of Debian's packages.";
 }
 
-/** The flags of `docker import` for the program's archive. */
-export function programChanges(program: Program): readonly string[] {
-  return PROGRAMS[program].changes.flatMap(change => ["--change", change]);
-}
-
 /** Gives the Engines of these hosts the image of a program, with these tags. */
 export async function importProgram(
   program: Program,
   hosts: readonly LabHost[],
-  tags: readonly string[],
+  [tag = program, ...others]: readonly string[],
 ): Promise<void> {
-  const args = await importArgs(program);
+  const commands = [
+    ...importCommands(program, await prepareProgram(program), tag),
+    ...others.map(other => ["tag", tag, other]),
+  ];
   await Promise.all(
     hosts.map(async host => {
-      const id = await host.docker(args, { timeoutMs: TIMEOUT_MS });
-      for (const tag of tags) await host.docker(["tag", id.trim(), tag]);
+      for (const args of commands) await host.docker(args, { timeoutMs: TIMEOUT_MS });
     }),
   );
 }
 
-/** The arguments with which `docker` imports the image of a program. */
-export async function importArgs(program: Program): Promise<readonly string[]> {
-  return ["import", ...programChanges(program), await prepareProgram(program)];
+/** The arguments of the `docker` commands that make an image of the program's archive. */
+export function importCommands(
+  program: Program,
+  archive: string,
+  tag: string,
+): readonly (readonly string[])[] {
+  const { changes, stopSignal }: ProgramImage = PROGRAMS[program];
+  const first = ["import", ...changes.flatMap(change => ["--change", change]), archive, tag];
+  if (stopSignal === undefined) return [first];
+  // `docker import` knows no STOPSIGNAL, and a commit takes that of its container.
+  const name = `import-${program}`;
+  return [
+    first,
+    ["create", "--name", name, "--stop-signal", stopSignal, tag],
+    ["commit", name, tag],
+    ["rm", "-v", name],
+  ];
 }
 
 /** Makes the image's archive unless it is here; returns its path. */

@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { BareHost, BareHosts } from "../lab/bare/hosts.ts";
 import { writeImages } from "../lab/images.ts";
-import { prepareProgram, programChanges } from "../lab/programs.ts";
+import { importCommands, prepareProgram } from "../lab/programs.ts";
 import { type DockerSwarm, upload } from "./docker-swarm.ts";
 import { eventually } from "./eventually.ts";
 
@@ -155,7 +155,8 @@ async function loadImages(
   ] as const;
   for (const [host, program, name] of programs) {
     const archive = await upload(host, await prepareProgram(program), "program.tar");
-    await host.exec(["docker", "import", ...programChanges(program), archive, name], WAIT);
+    for (const args of importCommands(program, archive, name))
+      await host.exec(["docker", ...args], WAIT);
   }
   await first.sh(`echo '${HTPASSWD}' >/srv/htpasswd`);
   const auth = ["REGISTRY_AUTH_HTPASSWD_REALM=shop", "REGISTRY_AUTH_HTPASSWD_PATH=/srv/htpasswd"];
