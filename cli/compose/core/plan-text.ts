@@ -3,12 +3,15 @@ import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
 import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { unscoped } from "../../../src/model/state/stack-names.ts";
+import { isAnonymousVolume } from "./names.ts";
 import type { Notes, ServiceNote } from "./notes.ts";
 import type { Project } from "./project.ts";
 import type { Translation } from "./translate.ts";
 
 /** Begins the line of a service that does not get the image which the user may expect. */
 export const KEEPS_IMAGE = "keeps its image";
+
+const FOR_CACHES = ". For a cache, add the label swarmd.data=disposable";
 
 export interface PlanFacts {
   readonly project: Pick<Project, "name" | "files" | "envFiles">;
@@ -34,7 +37,7 @@ export function projectPlanText({
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ["Images and files", sources],
     ["Data", dataLines(translation, outcome)],
-    ["Cannot fail over", tieLines(notes, outcome)],
+    ["Cannot fail over", [...tieLines(notes, outcome), ...lossLine(name, notes, outcome)]],
     ["Stops for each update", noteLines(notes.stopping)],
     ["Open on every address of the hosts, also public ones", portLines(name, translation)],
     [
@@ -124,7 +127,7 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
       const why =
         filled.length === volumes.length
           ? `may write to ${shown}. If it only reads, add :ro`
-          : `data in ${volumes.join(", ")}`;
+          : `data in ${volumes.join(", ")}${volumes.every(isAnonymousVolume) ? FOR_CACHES : ""}`;
       return { service, why };
     });
   const byHost = tied.map(({ service, why }) => ({
@@ -132,6 +135,20 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
     why: `${why}, so it stays on ${host}`,
   }));
   return noteLines([...byHost, ...byData]);
+}
+
+/** The hosts that the project needs. New volumes go to the others if they can, so they may add none. */
+function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome): readonly string[] {
+  const free = data.filter(
+    ({ service, volumes }) => volumes.length > 0 && !tied.some(one => one.service === service),
+  );
+  const homes = free.flatMap(({ volumes }) => volumes.flatMap(name => outcome.volumes[name] ?? []));
+  const known = [...new Set([...homes, outcome.host])].filter(Boolean).sort();
+  const hosts = [...known, ...(homes.includes("") ? ["the host of its new volumes"] : [])];
+  if (hosts.length === 0) return [];
+  const names = free.map(one => one.service).join(", ");
+  const cure = `. To fail over, add the label swarmd.data=standby to ${names}`;
+  return [`${stack} cannot lose ${hosts.join(" or ")}${free.length > 0 ? cure : ""}`];
 }
 
 function noteLines(notes: readonly ServiceNote[]): readonly string[] {

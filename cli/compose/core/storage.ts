@@ -1,11 +1,15 @@
+import { isDatabaseDirectory } from "../../../src/model/service/database-servers.ts";
 import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
+import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { FILES_LABEL } from "../../../src/model/service/options/project-files.ts";
+import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import {
   ACCESS_LABEL,
   DATA_PATHS_LABEL,
   PATH_LABEL,
 } from "../../../src/model/volumes/file-traits.ts";
+import { isStep } from "../../compose-file/core/depends-on.ts";
 import { type Dict, dictOf, listOf, textOf } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
 import {
@@ -17,15 +21,17 @@ import {
 } from "../../compose-file/core/model.ts";
 import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
 import { uniqueName } from "./names.ts";
+import type { Differ } from "./notes.ts";
 import type { Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
-import { hasReplicas, serviceOfContainer, withServices } from "./services.ts";
+import { hasReplicas, isJob, serviceOfContainer, withServices } from "./services.ts";
 import type { ReadyImage } from "./sources.ts";
 
 /** Gives all data a volume with a name, and replaces the mounts of the project's paths. */
 
 export interface StorageDeps {
   readonly project: Project;
+  readonly differ: Differ;
   /** The image in the cluster for a source of files. */
   filesOf(source: string): Pick<ReadyImage, "image" | "labels">;
   /** The paths that the image of a service declares as volumes. */
@@ -133,6 +139,8 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
   const { file, paths } = planned;
   const { project } = deps;
   const done = new Map<string, readonly ServiceVolume[]>();
+  /** `SERVICE TARGET` for the volumes that only an image asks for. */
+  const ofImages = new Set<string>();
   const mountsOf = (name: string): readonly ServiceVolume[] => {
     const known = done.get(name);
     if (known !== undefined) return known;
@@ -157,6 +165,9 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
     const ofImage = deps.volumesOf(name).map(path => ({ type: "volume", target: cleanPath(path) }));
     const taken = new Set(mountTargets({ ...service, volumes: own }));
     const all = [...own];
+    for (const { target } of ofImage)
+      if (!taken.has(target) && !lent.some(one => one.target === target))
+        ofImages.add(`${name} ${target}`);
     for (const mount of [...lent.reverse(), ...ofImage]) {
       if (!taken.has(mount.target ?? "")) all.push(mount);
       taken.add(mount.target ?? "");
@@ -165,7 +176,21 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
     done.set(name, mounts);
     return mounts;
   };
-  const changed = withServices(file, (service, name) => ({ ...service, volumes: mountsOf(name) }));
+  const changed = withServices(file, (service, name) => {
+    const whole = { ...service, volumes: mountsOf(name) };
+    const local = localVolumes(file, whole);
+    const labels = { ...service.labels, ...service.deploy?.labels };
+    const runsToEnd = isJob(service) || isStep(file, name) || CRON_LABEL in labels;
+    const isFree =
+      local.length > 0 && local.every(({ target }) => ofImages.has(`${name} ${target}`));
+    if (!runsToEnd || !isFree || DATA_LABEL in labels) return whole;
+    // Such a job often runs only the client of a database's image.
+    for (const { target = "" } of local.filter(one => !isDatabaseDirectory(one.target ?? "")))
+      deps.differ(
+        `job ${name}: the image's volume ${target} is not kept. To keep it, list it in volumes`,
+      );
+    return { ...whole, labels: { ...service.labels, [DATA_LABEL]: "disposable" } };
+  });
   const generated = [...done.values()]
     .flat()
     .flatMap(({ type, source = "" }): readonly [string, Dict][] =>

@@ -201,6 +201,7 @@ export function translate(
   const planned = projectPaths(project, inspect, memory);
   const stored = withStorage(planned, {
     project,
+    differ,
     filesOf: readyOf,
     volumesOf: service => readyOf(sourceOf(service)).volumes,
   });

@@ -1,8 +1,10 @@
 import { addTo, groupBy } from "../../base/group-by.ts";
 import { isIn, remembered } from "../../base/lookups.ts";
+import { compareText } from "../../base/text.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { homesOf, isHome } from "../../model/volumes/homes.ts";
@@ -19,6 +21,7 @@ import {
   isRemote,
   isSpread,
   keepsData,
+  type Mounting,
   mountedNames,
   namesOfSlot,
   usersOf,
@@ -62,6 +65,7 @@ export class DataNeeds {
   readonly #kept = new Map<string, boolean>();
   /** By the name of a volume. */
   readonly #groups = new Map<string, KnownGroup>();
+  #projects: ReadonlyMap<string, readonly Service[]> | undefined;
 
   constructor(view: StateView) {
     this.#view = view;
@@ -99,6 +103,29 @@ export class DataNeeds {
       preferred: this.#preferred(task, [...plain], spread),
       isSpread: spread,
     };
+  }
+
+  /**
+   * The nodes with the kept volumes of the service's compose project, that with most of them first. A site
+   * needs all of its data, so each further host of that data is one more that it cannot lose.
+   */
+  nodesOfProject(service: Mounting): readonly string[] {
+    const view = this.#view;
+    const projectOf = ({ spec }: Mounting): string =>
+      readService(spec).isCompose ? stackOf(spec.Labels) : "";
+    // Replicas with a volume each are meant to spread.
+    const sharedBy = (one: Mounting): readonly string[] =>
+      readService(one.spec).stateful
+        ? []
+        : [...mountedNames(one)].flatMap(([name, slot]) =>
+            slot === null && this.#isKept(name) ? name : [],
+          );
+    if (projectOf(service) === "" || sharedBy(service).length === 0) return [];
+    this.#projects ??= groupBy(view.table("services").unordered(), projectOf);
+    const names = new Set(this.#projects.get(projectOf(service))?.flatMap(sharedBy));
+    return [...this.#homesOf([...names], name => homesOf(view, name))]
+      .sort(([a, here], [b, there]) => there.length - here.length || compareText(a, b))
+      .map(([id]) => id);
   }
 
   /** Notes a placement of this plan. */

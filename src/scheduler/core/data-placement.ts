@@ -1,4 +1,5 @@
 import type { NamedSpec } from "../../model/api/service-spec.ts";
+import { isUnderPressure } from "../../model/state/disk.ts";
 import { AVAILABILITY_LABEL } from "../../model/state/old-swarm.ts";
 import { isRebooting } from "../../model/state/reboot.ts";
 import type { Task } from "../../model/state/rows.ts";
@@ -127,11 +128,25 @@ export class DataPlacement {
       return { wait: homeWait(view, task, { nodeId, volumes: need.plain }, nodeUnsuitable(why)) };
     }
     const left = need.isSpread ? [] : [...need.kept, ...need.plain];
-    const choice = choose(avoiding(view, wanted, left), task);
+    const avoided = avoiding(view, wanted, left);
+    const choice = this.#besideProject(avoided, task) ?? choose(avoided, task);
     if (!("node" in choice)) return { wait: noSuitableNode(choice), why: choice };
     const copies = need.kept.flatMap(name => recordOn(view, choice.node.id, name) ?? []);
     const moved = copies.find(copy => readVolume(copy).state === "moved");
     return moved === undefined ? choice : { wait: oldCopyWait(view, moved) };
+  }
+
+  /** A node that has other data of the task's project, and room. The user's own rules come first. */
+  #besideProject(group: TaskGroup, { serviceId }: Task): NodeInfo | undefined {
+    const { view, cluster } = this.#deps;
+    const service = view.table("services").get(serviceId);
+    if (service === undefined || group.affinity !== null) return undefined;
+    return this.#needs
+      .nodesOfProject(service)
+      .flatMap(id => (group.lastResorts.has(id) ? [] : (cluster.get(id) ?? [])))
+      .find(
+        info => !isUnderPressure(info.node.description?.disk) && dataRefusal(group, info) === null,
+      );
   }
 
   /** The group with the demand of all users. The scheduler examines the nodes once for each object. */

@@ -423,3 +423,19 @@ t.test("a volume whose name looks like a drive is refused", async t => {
   const text = `services: {web: {image: a, volumes: ["v:/v"]}}\nvolumes: {v: {}}`;
   await t.rejects(translated(t, text), /"v:\/v" is a path of Windows/);
 });
+
+t.test("the volume of an image ties a server to its host, and no job", async t => {
+  const { spec, notes } = await translated(
+    t,
+    `services:
+  server: {image: db, depends_on: {step: {condition: service_completed_successfully}}}
+  step: {image: db}
+  nightly: {image: db, labels: {swarmd.cron: "0 3 * * *"}}
+  dump: {image: db, labels: {swarmd.cron: "0 3 * * *"}, volumes: [/var/db]}`,
+  );
+  t.same(
+    ["server", "step", "nightly", "dump"].map(name => spec(name).Labels?.["swarmd.data"]),
+    ["keep", "disposable", "disposable", "keep"],
+  );
+  t.match(notes.differences.join(), "job nightly: the image's volume /var/db is not kept");
+});

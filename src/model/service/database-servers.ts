@@ -1,0 +1,147 @@
+import { remembered } from "../../base/lookups.ts";
+import { keyValue } from "../../base/text.ts";
+import type { Mount, ServiceSpec } from "../api/service-spec.ts";
+import { hasMounts } from "./local-volumes.ts";
+import { IMAGE_VOLUMES_LABEL } from "./options/compose.ts";
+import { readService, type ServiceSettings } from "./read-service.ts";
+
+/**
+ * Finds the directories on which a service runs a database server. The servers' own locks do not hold
+ * between containers: PostgreSQL, for one, looks for a process id, which it cannot see in another container.
+ */
+
+interface ServerKind {
+  readonly program: RegExp;
+  /** The last part of the names of images that run it by default. */
+  readonly image: RegExp;
+  /** Where these images keep the data. */
+  readonly directories: readonly string[];
+  /** Finds another directory in the command. */
+  readonly flag: RegExp;
+  /** Names another directory. */
+  readonly variable?: string;
+}
+
+const KINDS: readonly ServerKind[] = [
+  {
+    program: /^(?:postgres|postmaster)$/,
+    image: /^(?:postgres|postgresql|postgis|pgvector|timescaledb)$/,
+    directories: ["/var/lib/postgresql", "/bitnami/postgresql"],
+    flag: /(?:^|\s)(?:-D ?|data_directory=)([^\s;]+)/,
+    variable: "PGDATA",
+  },
+  {
+    program: /^(?:mysqld|mariadbd)(?:[-_]safe)?$/,
+    image: /^(?:mysql|mariadb|percona)(?:-server)?$/,
+    directories: ["/var/lib/mysql", "/bitnami/mysql", "/bitnami/mariadb"],
+    flag: /--datadir[= ]([^\s;]+)/,
+  },
+  {
+    program: /^mongod$/,
+    image: /^mongo(?:db)?$/,
+    directories: ["/data/db", "/bitnami/mongodb"],
+    flag: /--dbpath[= ]([^\s;]+)/,
+  },
+  {
+    program: /^(?:redis|valkey)-server$/,
+    image: /^(?:redis|valkey)$/,
+    directories: ["/data", "/bitnami/redis", "/bitnami/valkey"],
+    flag: /--dir ([^\s;]+)/,
+  },
+];
+
+/** Many other programs use `/data` too. Below PostgreSQL's home, archives and keys are not the database. */
+const TELLING_DIRECTORIES = [
+  /^\/var\/lib\/(?:mysql|postgresql(?:\/data|\/\d+(?:\/\w+)?)?)\/?$/,
+  /^\/data\/(?:db|configdb)\/?$/,
+  /^\/bitnami\/(?:postgresql|mysql|mariadb|mongodb|redis|valkey)(?:\/data)?\/?$/,
+];
+/** What may stand before the program in a command. */
+const WRAPPERS =
+  /^(?:(?:\S*sh -\w*c|exec|then|else|env|\w+=\S*|\S*entrypoint\S*|(?:gosu|su-exec) \S+)\s+)*/;
+
+/** Whether only the images of databases use this path. */
+export function isDatabaseDirectory(path: string): boolean {
+  return TELLING_DIRECTORIES.some(pattern => pattern.test(path));
+}
+
+export interface DatabaseDirectory {
+  /** Begins with the name of a volume, with a path of the hosts, or with `//` and a file server. */
+  readonly place: string;
+  readonly mount: Mount;
+  /** False if only the mount's target suggests a server. A tool for backups may have the same. */
+  readonly isCertain: boolean;
+}
+
+export function commandOf({ container }: ServiceSettings): string {
+  return [...(container.Command ?? []), ...(container.Args ?? [])].join(" ").trim();
+}
+
+/** Whether one of the paths is the other or lies below it. */
+export function overlaps(a: string, b: string): boolean {
+  return contains(a, b) || contains(b, a);
+}
+
+function contains(directory: string, path: string): boolean {
+  return `${path}/`.startsWith(`${directory.replace(/\/$/, "")}/`);
+}
+
+function kindOf(service: ServiceSettings): ServerKind | undefined {
+  const command = commandOf(service);
+  if (/--(?:version|help)\b/.test(command)) return undefined;
+  const lastPart = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+  if (command !== "" && !command.startsWith("-")) {
+    const programs = command
+      .split(/[;&|\n]+/)
+      .map(part => lastPart(part.trim().replace(WRAPPERS, "").split(/\s/, 1)[0] ?? ""));
+    return KINDS.find(({ program }) => programs.some(one => program.test(one)));
+  }
+  const [name = ""] = lastPart(service.image).split(/[:@]/, 1);
+  // An image that is built from an official one has its VOLUME.
+  const declared = (service.labels[IMAGE_VOLUMES_LABEL] ?? "")
+    .split("\n")
+    .filter(isDatabaseDirectory);
+  return KINDS.find(
+    ({ image, directories }) =>
+      image.test(name) || declared.some(path => directories.some(one => contains(one, path))),
+  );
+}
+
+/** Null if the mount has no data that another container could have too. */
+function placeOf({ Type = "volume", Source = "", ReadOnly, VolumeOptions }: Mount): string | null {
+  if (ReadOnly || Source === "" || !["volume", "bind"].includes(Type)) return null;
+  const { device = "", o = "", type } = VolumeOptions?.DriverConfig?.Options ?? {};
+  if (type === "tmpfs") return null;
+  const remote = device.includes(":") && `//${/\baddr=([^,]+)/.exec(o)?.[1] ?? ""}${device}`;
+  return `${remote || device || Source}/${VolumeOptions?.Subpath ?? ""}`.replace(/\/+$/, "");
+}
+
+function readDirectories(service: ServiceSettings): readonly DatabaseDirectory[] {
+  const kind = kindOf(service);
+  const variables = new Map(service.env.map(keyValue));
+  const chosen = [
+    kind?.flag.exec(commandOf(service))?.[1],
+    variables.get(kind?.variable ?? ""),
+  ].find(path => path?.startsWith("/"));
+  const directories = chosen === undefined ? (kind?.directories ?? []) : [chosen];
+  const deepestFirst = service.mounts.toSorted(
+    (a, b) => (b.Target?.length ?? 0) - (a.Target?.length ?? 0),
+  );
+  const holders = new Map(
+    directories.map(path => [deepestFirst.find(({ Target = "" }) => contains(Target, path)), path]),
+  );
+  return service.mounts.flatMap(mount => {
+    const [place, { Target = "" }] = [placeOf(mount), mount];
+    const path =
+      holders.get(mount) ?? (chosen === undefined && isDatabaseDirectory(Target) ? Target : null);
+    if (place === null || path === null) return [];
+    const below = path.slice(Target.replace(/\/$/, "").length).replace(/\/$/, "");
+    return { place: place + below, mount, isCertain: kind !== undefined };
+  });
+}
+
+const known = new WeakMap<ServiceSpec, readonly DatabaseDirectory[]>();
+
+export function databaseDirectories(spec: ServiceSpec): readonly DatabaseDirectory[] {
+  return hasMounts(spec) ? remembered(known, spec, () => readDirectories(readService(spec))) : [];
+}
