@@ -1,6 +1,7 @@
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
+import { claimedVolumes, wasOfOtherProject } from "../../src/model/volumes/owners.ts";
 import { changeEach } from "../changes.ts";
 import { dictOf } from "../compose-file/core/dict.ts";
 import { volumeOf } from "../compose-file/core/model.ts";
@@ -37,9 +38,11 @@ function ownerTest(
     ...Object.keys({ ...file.services, ...unselected }).map(name => scoped(stack, name)),
     ...deployed.map(({ Name }) => Name),
   ]);
+  const claimed = new Set(deployed.flatMap(claimedVolumes));
   return ({ name, service }) =>
     isExternal.has(name)
-      ? isExternal.get(name) === false
+      ? isExternal.get(name) === false &&
+        (claimed.has(name) || !wasOfOtherProject(stack, name, service))
       : isAnonymousVolume(name) && services.has(service);
 }
 

@@ -2,9 +2,11 @@ import { isIn } from "../../base/lookups.ts";
 import { isLimited, roleOn } from "../../model/access/projects.ts";
 import type { NamedRequest } from "../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { claimedVolumes, otherClaimant, wasOfOtherProject } from "../../model/volumes/owners.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
@@ -13,6 +15,23 @@ import { answered, readyNodes, reportsOf } from "../ops/volumes/volume-reports.t
 
 export function keptVolumesOf(spec: NamedSpec): readonly string[] {
   return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
+}
+
+/** Refuses a volume of another project, unless the file calls it external or the project has it already. */
+export function checkOwners(view: StateView, stack: string, { Services }: NamedRequest): void {
+  for (const name of new Set(Services.flatMap(claimedVolumes))) {
+    const users = view.servicesMounting(name);
+    if (users.some(({ spec }) => stackOf(spec.Labels) === stack)) continue;
+    const earlier = users.length > 0 ? [] : homesOf(view, name).map(home => home.serviceName);
+    const owner =
+      otherClaimant(view, stack, name)?.spec.Name ??
+      earlier.find(service => wasOfOtherProject(stack, name, service));
+    if (owner === undefined) continue;
+    refusePlainly(
+      `volume ${name} has the data of ${owner}, of another project. To give ${stack} its own volume, ` +
+        "put a variable into the volume's name in the file. To use that data, declare the volume as external",
+    );
+  }
 }
 
 interface FoundVolumes {

@@ -50,7 +50,7 @@ import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
 import { backupPlan, dataBeforeRelease } from "./backups.ts";
-import { backupNotes, locateKeptVolumes } from "./data-places.ts";
+import { backupNotes, checkOwners, locateKeptVolumes } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
@@ -184,6 +184,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const { stack, ids, isRun, live, backup } = deployment;
   checkDataIsWhole(live.view, stack);
   checkWriters(ctx.view, deployment);
+  checkOwners(ctx.view, stack, deployment.request);
   const { steps, services } = await stepsOf(ctx, deployment);
   // Deploying the old version again acknowledges a rollback, which is a problem until then.
   const wasRolledBack = releasesOf(live.view, stack).at(-1)?.state === "rolled back";

@@ -18,7 +18,10 @@ export function checkProjectName(project: string): void {
   if (project === "" || PROJECT.test(project)) return;
   throw new SwarmError(
     "invalid_argument",
-    `'${project}' is not a valid project name: use up to 63 letters, digits, dots and hyphens`,
+    `'${project}' is not a valid project name: use up to 63 letters, digits, dots and hyphens` +
+      (project.includes("_")
+        ? `. An underscore ends the project, so a key for ${project.split("_", 1)[0]} covers it`
+        : ""),
   );
 }
 

@@ -1,6 +1,7 @@
 import { deepEqual } from "../../../base/deep-equal.ts";
 import type { NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
 import type { ConflictKind } from "../../../model/service/conflicts.ts";
+import { databaseDirectories } from "../../../model/service/database-servers.ts";
 import { conflictsOfOptions } from "../../../model/service/options/all-options.ts";
 import { findPortConflict, portConflictMessage } from "../../../model/service/published-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -18,6 +19,7 @@ import { checkHostNames } from "./host-names.ts";
 import { checkImagePlatform } from "./image-platform.ts";
 import { checkPayloads } from "./payloads.ts";
 import { checkReferences } from "./references.ts";
+import { checkSecondServers } from "./second-servers.ts";
 import { checkSharedVolumes, checkSlotVolumes } from "./slot-volumes.ts";
 import { checkStandby } from "./standbys.ts";
 import { checkStartOrder } from "./start-order.ts";
@@ -45,6 +47,7 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
   },
   addresses: (view, { id, spec }) => checkFixedAddresses(view, spec, id),
   volumes: (view, { id, spec, present }) => {
+    checkSecondServers(view, { id, spec }, present);
     checkSlotVolumes(view, spec, id);
     checkSharedVolumes(view, { id, spec }, present);
   },
@@ -61,7 +64,7 @@ function conflictKindsOf(spec: ServiceSpec): readonly ConflictKind[] {
   const hasPorts = service.ports.length > 0 || service.usesIngress;
   const kinds = new Set(conflictsOfOptions(service));
   if (hasPorts) kinds.add("ports");
-  if (mayHaveLocalVolumes(spec)) kinds.add("volumes");
+  if (mayHaveLocalVolumes(spec) || databaseDirectories(spec).length > 0) kinds.add("volumes");
   return [...kinds];
 }
 

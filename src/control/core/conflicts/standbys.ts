@@ -1,9 +1,9 @@
-import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { type NamedSpec, NO_SPEC } from "../../../model/api/service-spec.ts";
 import { STANDBY_LABEL } from "../../../model/service/options/standby.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { MOVED_AT_ONCE_MAX } from "../../../model/volumes/moves.ts";
-import { type Mounting, mountedNames } from "../../../model/volumes/users.ts";
+import { type Mounting, mountedNames, withCompanions } from "../../../model/volumes/users.ts";
 import { lackOf } from "../../../standby/core/places.ts";
 import { rpcError } from "../errors.ts";
 import { visibleServices } from "../lookup.ts";
@@ -12,13 +12,24 @@ import { visibleServices } from "../lookup.ts";
 const STANDBYS_MAX = 50;
 
 /** Refuses a new standby while a node is too old for it, or a node that may run it lacks something. */
-export function checkStandby(view: StateView, { id, spec }: Mounting, present?: ServiceSpec): void {
+export function checkStandby(
+  view: StateView,
+  { id, spec }: Mounting,
+  present: NamedSpec = NO_SPEC,
+): void {
   if (mountedNames({ id, spec }).size > MOVED_AT_ONCE_MAX)
     refuse(`at most ${MOVED_AT_ONCE_MAX} volumes fail over together`);
-  if (readService(present).hasStandby) return;
-  const others = [...visibleServices(view)].filter(one => readService(one.spec).hasStandby);
-  if (others.length >= STANDBYS_MAX)
+  // A service without a volume gets no standby, so it must not take the place of one.
+  const counts = (one: Mounting): boolean =>
+    readService(one.spec).hasStandby &&
+    withCompanions(view, one).some(part => mountedNames(part).size > 0);
+  const isAdded = counts({ id, spec }) && !counts({ id, spec: present });
+  if (
+    isAdded &&
+    [...visibleServices(view)].filter(one => one.id !== id && counts(one)).length >= STANDBYS_MAX
+  )
     refuse(`at most ${STANDBYS_MAX} services of a cluster can have it`);
+  if (readService(present).hasStandby) return;
   const { placement } = readService(spec);
   for (const node of view.table("nodes").all()) {
     const lack = node.description === null ? "" : lackOf(node);

@@ -14,7 +14,7 @@ import { receiverProblems } from "./receivers.ts";
 import { releaseProblems, restoreProblems } from "./releases.ts";
 import { serviceProblems, siteProblems } from "./services.ts";
 import { standbyProblems, withLiveStandby } from "./standbys.ts";
-import { oldCopyProblems } from "./volumes.ts";
+import { oldCopyProblems, sharedDataProblems } from "./volumes.ts";
 
 /** What the replicated state does not contain. */
 export interface ProblemFacts {
@@ -46,6 +46,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...poolProblems(view),
     ...networkProblems(view),
     ...oldCopyProblems(view),
+    ...sharedDataProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
     ...failoverProblems(view, nowMs),
     ...restoreProblems(view),

@@ -1,11 +1,16 @@
 import type { Problem } from "../../../model/answers/problem.ts";
+import { hasMounts } from "../../../model/service/local-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { tasksMounting } from "../../../model/volumes/homes.ts";
+import { claimedVolumes, otherClaimant } from "../../../model/volumes/owners.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { doubtText, hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { isUp } from "../../../orchestrator/core/nodes.ts";
+import { databaseServices, secondServers } from "../conflicts/second-servers.ts";
+import { visibleServices } from "../lookup.ts";
 
 /** Services whose data is not the newest, after the restore of an older state. One volume stands for all. */
 export function oldCopyProblems(view: StateView): readonly Problem[] {
@@ -36,4 +41,38 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
     }
   }
   return [...problems.values()];
+}
+
+/** What a new deployment would be refused for: two servers on one directory, or two owners of a volume. */
+export function sharedDataProblems(view: StateView): readonly Problem[] {
+  const databases = databaseServices(view);
+  return [...visibleServices(view)].flatMap((service): Problem | [] => {
+    const { id, spec } = service;
+    if (!hasMounts(spec) || readService(spec).isJob) return [];
+    const owner = spec.Name;
+    const base = {
+      key: `shared-data/${id}`,
+      kind: "data",
+      command: `swarmd service inspect --pretty ${owner}`,
+      link: "#/storage",
+      owner,
+    } as const;
+    const [second] = secondServers(view, service, databases);
+    if (second !== undefined) {
+      const text = `${owner} can run a second database server on ${second.place}, ${second.how}`;
+      return { ...base, level: "urgent", text, detail: `That destroys data. ${second.remedy}` };
+    }
+    for (const name of readService(spec).isCompose ? claimedVolumes(spec) : []) {
+      const other = otherClaimant(view, stackOf(spec.Labels), name);
+      if (other === undefined) continue;
+      const text = `${owner} shares volume ${name} with ${other.spec.Name}, of another project`;
+      return {
+        ...base,
+        level: "warning",
+        text,
+        detail: "If that is intended, declare the volume as external in one of the two files",
+      };
+    }
+    return [];
+  });
 }

@@ -1,0 +1,172 @@
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import {
+  commandOf,
+  type DatabaseDirectory,
+  databaseDirectories,
+  overlaps,
+} from "../../../model/service/database-servers.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { activeScale } from "../../../model/service/replicas.ts";
+import type { Node, Service } from "../../../model/state/rows.ts";
+import { stackOf, unscoped } from "../../../model/state/stack-names.ts";
+import { isTerminal } from "../../../model/state/task-state.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import {
+  isKept,
+  isRemote,
+  keepsData,
+  type Mounting,
+  tasksAtOnce,
+} from "../../../model/volumes/users.ts";
+import { rpcError } from "../errors.ts";
+import { visibleServices } from "../lookup.ts";
+
+/** Two database servers on one directory destroy its data (docs/design/volumes.md). */
+
+export interface SecondServer {
+  /** `volume NAME` or a path. */
+  readonly place: string;
+  /** The service of the other server. Null if it is another task of the same service. */
+  readonly other: Service | null;
+  /** Continues "a second database server on PLACE, ". */
+  readonly how: string;
+  readonly remedy: string;
+}
+
+function countOf(spec: NamedSpec): number {
+  return activeScale(spec)?.max ?? tasksAtOnce({ service: { spec }, slot: null });
+}
+
+function nodesFor(view: StateView, spec: NamedSpec): readonly Node[] {
+  return view.table("nodes").unordered().filter(readService(spec).placement.meets);
+}
+
+/** Whether all tasks get the same directory, and not each that of its own host. */
+function isUnique(view: StateView, spec: NamedSpec, { place, mount }: DatabaseDirectory): boolean {
+  const { Type, Source = "" } = mount;
+  if (Type === "bind") return false;
+  return (
+    place.startsWith("//") || keepsData({ spec }) || isKept(view, Source) || isRemote(view, Source)
+  );
+}
+
+function shown({ place }: DatabaseDirectory): string {
+  return place.startsWith("/") ? place : `volume ${place}`;
+}
+
+function ownTasks(
+  view: StateView,
+  spec: NamedSpec,
+  directory: DatabaseDirectory,
+): readonly SecondServer[] {
+  const { startsFirst, isGlobal, placement } = readService(spec);
+  const nodes = nodesFor(view, spec).length;
+  const count = isGlobal ? nodes : countOf(spec);
+  const isCrowded =
+    isUnique(view, spec, directory) || (count > nodes && placement.maxReplicas !== 1);
+  const base = { place: shown(directory), other: null };
+  const found: SecondServer[] = [];
+  if (count > 1 && isCrowded && !/\.(?:Task|Node)\./.test(directory.place)) {
+    found.push({
+      ...base,
+      how: "in another replica",
+      remedy: "Run one replica. For failover, add the label swarmd.data=standby",
+    });
+  }
+  if (startsFirst && directory.isCertain && !/\.Task\.(?:ID|Name)/.test(directory.place)) {
+    found.push({
+      ...base,
+      how: "in each update",
+      remedy: "Remove order: start-first from the service",
+    });
+  }
+  return found;
+}
+
+/** Copies of one service run the same program, whatever that is. */
+function areCopies(a: NamedSpec, b: NamedSpec): boolean {
+  const nameOf = ({ Name, Labels }: NamedSpec): string => unscoped(stackOf(Labels), Name);
+  const [one, other] = [readService(a), readService(b)];
+  return (
+    nameOf(a) === nameOf(b) || (one.image === other.image && commandOf(one) === commandOf(other))
+  );
+}
+
+/** A job counts only while it runs, and meets only what runs: it may prepare the data for a server. */
+function mayRunBeside(view: StateView, spec: NamedSpec, other: Service): boolean {
+  const tasks = view.tasksOfService(other.id);
+  if (tasks.some(({ status }) => !isTerminal(status.state))) return true;
+  const isStep = (one: NamedSpec): boolean =>
+    readService(one).isJob && readService(one).oneOff === null;
+  if (isStep(spec) || isStep(other.spec)) return false;
+  return readService(other.spec).isJob ? tasks.length === 0 : countOf(other.spec) > 0;
+}
+
+/** The services among which `secondServers` looks. */
+export function databaseServices(view: StateView): readonly Service[] {
+  return [...visibleServices(view)].filter(({ spec }) => databaseDirectories(spec).length > 0);
+}
+
+/** The ways in which the service runs a database server on a directory that has one. */
+export function secondServers(
+  view: StateView,
+  { id, spec }: Mounting,
+  all: readonly Service[],
+): readonly SecondServer[] {
+  if (countOf(spec) === 0) return [];
+  return databaseDirectories(spec).flatMap(own => {
+    const meets = (other: Service, theirs: DatabaseDirectory): boolean =>
+      // An external volume has the name, but not the options.
+      (overlaps(own.place, theirs.place) || isSameMount(own, theirs)) &&
+      !own.place.includes(".Service.") &&
+      ((own.isCertain && theirs.isCertain) || areCopies(spec, other.spec)) &&
+      mayRunBeside(view, spec, other) &&
+      (isUnique(view, spec, own) ||
+        nodesFor(view, spec).some(readService(other.spec).placement.meets));
+    const others = all.filter(
+      other => other.id !== id && databaseDirectories(other.spec).some(one => meets(other, one)),
+    );
+    const remedy =
+      readService(spec).oneOff === null
+        ? "Give each its own volume, or stop the other first"
+        : "Use swarmd compose exec, or stop the service first";
+    return [
+      ...ownTasks(view, spec, own),
+      ...others.map(other => ({
+        place: shown(own),
+        other,
+        how: `beside ${other.spec.Name}`,
+        remedy,
+      })),
+    ];
+  });
+}
+
+function isSameMount({ mount: a }: DatabaseDirectory, { mount: b }: DatabaseDirectory): boolean {
+  return a.Source === b.Source && !a.VolumeOptions?.DriverConfig !== !b.VolumeOptions?.DriverConfig;
+}
+
+/**
+ * Refuses a second server if a compose project has one of the two. What the service does already is
+ * accepted, and so is what swarm mode accepts between stacks. `swarmd status` reports both.
+ */
+export function checkSecondServers(
+  view: StateView,
+  { id, spec }: Mounting,
+  present?: NamedSpec,
+): void {
+  if (databaseDirectories(spec).length === 0) return;
+  const all = databaseServices(view);
+  const old =
+    present === undefined || countOf(spec) > countOf(present)
+      ? []
+      : secondServers(view, { id, spec: present }, all);
+  for (const { place, other, how, remedy } of secondServers(view, { id, spec }, all)) {
+    if (old.some(one => one.place === place && one.how === how)) continue;
+    if (!readService(spec).isCompose && !readService(other?.spec).isCompose) continue;
+    throw rpcError(
+      "failed_precondition",
+      `${spec.Name} would run a second database server on ${place}, ${how}, which destroys data. ${remedy}`,
+    );
+  }
+}
