@@ -54,6 +54,12 @@ export const RELEASES: readonly Release[] = [
     failsWithOwnRoot: false,
     hasSites: true,
   },
+  {
+    name: "0.5.0 (1a867a7b)",
+    commit: "1a867a7bf7d353e9517b1fd332787fd8555a9c59",
+    failsWithOwnRoot: false,
+    hasSites: true,
+  },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */
