@@ -163,10 +163,11 @@ install_obstacle() {
 }
 
 # For the tests of backups: Debian 12's rclone is too old to be an S3 server, and its restic is the oldest.
-prepare_bucket_programs() {
+# For the tests of clients: Debian has neither docker 29 nor docker compose 2.
+prepare_conda_programs() {
   if [ "${CI:-}" != true ] && [ "$part" != kernel ] || ! has micromamba; then return; fi
-  for name in rclone restic; do
-    [ ! -x "$CACHE/$name/bin/$name" ] || continue
+  for name in rclone restic docker-cli docker-compose; do
+    [ ! -x "$CACHE/$name/bin/${name%-cli}" ] || continue
     say "installing $name from conda-forge into $CACHE/$name"
     micromamba create --yes --quiet --prefix "$CACHE/$name" --channel conda-forge "$name" >&2 ||
       die "micromamba could not install $name"
@@ -174,7 +175,7 @@ prepare_bucket_programs() {
 }
 
 prepare_lab() {
-  prepare_bucket_programs
+  prepare_conda_programs
   missing=$(missing_packages)
   [ -n "$missing" ] || return 0
   obstacle=$(install_obstacle)

@@ -2,9 +2,13 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import Docker from "dockerode";
 import t, { type Test } from "tap";
+import type { StackStatus } from "../../src/model/answers/stack-views.ts";
+import { readService } from "../../src/model/service/read-service.ts";
 import type { LabHost } from "../lab/lab.ts";
 import { run } from "../lab/run.ts";
+import { condaProgram } from "../support/conda.ts";
 import {
+  api,
   containersOf,
   labUnavailable,
   must,
@@ -46,6 +50,9 @@ t.test("clients", { skip }, async t => {
   await t.test("dockerode", t => dockerode(t, m1));
   await t.test("a container can mount the socket", t => mountedSocket(t, m1));
   await t.test("a stack is deployed, redeployed, pruned and removed", t => stacks(t, m1));
+  await t.test("the machine's docker", t => commandLine(t, m1, "docker"));
+  const { path, lack } = condaProgram("docker-cli", "docker");
+  await t.test("docker 29", { skip: lack }, t => commandLine(t, m1, path));
 });
 
 async function dockerPy(t: Test, host: LabHost, python: string): Promise<void> {
@@ -203,4 +210,45 @@ async function stacks(t: Test, m1: LabHost): Promise<void> {
   t.match(failed, { code: 1, stdout: "", stderr: 'service bad: undefined network "nowhere"\n' });
   t.equal((await untilRunning(m1, "st_app", 2)).length, 2, "both tasks still run");
   t.match(await must(m1, "stack", "rm", "st"), /^Removing service st_app$/m);
+}
+
+/** A rebuilt image is deployed if the user names it, and by no other update. */
+async function commandLine(t: Test, m1: LabHost, program: string): Promise<void> {
+  const docker = (line: string, input = ""): Promise<string> =>
+    m1.exec([program, "-H", `unix://${m1.socketPath}`, ...line.split(" ")], {
+      input,
+      timeoutMs: PROGRAM_TIMEOUT_MS,
+    });
+  const deploy = (flag: string) =>
+    docker(
+      `stack deploy --resolve-image ${flag} -c - cli`,
+      "services: {web: {image: 'own:1', stop_grace_period: 0s}}",
+    );
+  const rebuild = (version: number, tag = "own:1") =>
+    m1.docker(["tag", `swarmd/web:${version}`, tag]);
+  const pinned = async (): Promise<string> =>
+    readService((await api<StackStatus>(m1, "GET", "/swarmd/v1/stacks/cli?specs=true")).specs[0])
+      .image;
+  await rebuild(1);
+  await deploy("always");
+  const first = await pinned();
+  t.match(first, /^own:1@sha384:/);
+  const [task] = await untilRunning(m1, "cli_web", 1);
+  await docker("service update -d --image own:1 cli_web");
+  await rebuild(2);
+  await docker("service update -d --label-add a=b cli_web");
+  await docker("service scale -d cli_web=1");
+  t.equal((await docker("service ps -q --no-trunc cli_web")).trim(), task?.ID);
+  await deploy("changed");
+  t.equal(await pinned(), first);
+  t.notMatch((await docker("service inspect cli_web")) + (await docker("service ls")), "sha384");
+
+  await docker("service update -q --image own:1 cli_web");
+  t.match(await must(m1, "exec", "cli_web.1", "wget", "-qO-", "http://127.0.0.1/"), " v2 ");
+  await docker("service rollback -d cli_web");
+  t.equal(await pinned(), first);
+  await rebuild(2, "own:2");
+  await docker("service update -d --image own:2 cli_web");
+  t.match(await pinned(), /^own:2@sha384:/);
+  await must(m1, "stack", "rm", "--detach=false", "cli");
 }

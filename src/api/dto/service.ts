@@ -1,5 +1,9 @@
 import type { ServiceView } from "../../control/views.ts";
+import { withRawImage, withRawPlatforms } from "../../model/api/raw-spec.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { fieldsOf } from "../../model/api/untrusted.ts";
 import { withReplicas } from "../../model/service/edit-spec.ts";
+import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { replicasOf } from "../../model/service/replicas.ts";
 import {
@@ -16,7 +20,7 @@ import { metaDto, optional, timeText } from "./common.ts";
 /** Docker's `Service`. */
 export function serviceDto(
   view: ServiceView,
-  options: { readonly insertDefaults: boolean } = { insertDefaults: false },
+  options: { readonly insertDefaults?: boolean; readonly showsPin?: boolean } = {},
 ): object {
   const { service, status } = view;
   const update = waitingUpdate(service) ?? service.updateStatus;
@@ -27,7 +31,7 @@ export function serviceDto(
   const spec = options.insertDefaults ? withDefaults(present) : present;
   return {
     ...metaDto(service),
-    Spec: serviceSpecDto(spec),
+    Spec: options.showsPin ? pinnedSpecDto(spec) : serviceSpecDto(spec),
     ...(service.previousSpec ? { PreviousSpec: serviceSpecDto(service.previousSpec) } : {}),
     Endpoint: endpointDto(service.endpoint),
     ...(update ? { UpdateStatus: updateStatusDto(update) } : {}),
@@ -43,6 +47,15 @@ export function serviceDto(
         }),
     ...jobStatusDto(service),
   };
+}
+
+/** With the digest and the platforms of an image that no registry has. */
+function pinnedSpecDto(spec: ServiceSpec): object {
+  const { image, placement } = readService(spec);
+  const dto = serviceSpecDto(spec);
+  return isClusterImage(image)
+    ? withRawPlatforms(withRawImage(fieldsOf(dto), image), placement.platforms)
+    : dto;
 }
 
 function endpointDto(endpoint: Service["endpoint"]): object {

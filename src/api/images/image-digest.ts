@@ -9,6 +9,18 @@ import { nameWithTag, ownImage, pinned } from "./distribution.ts";
 /** Since this version of the API, clients look up the digest themselves. */
 const CLIENTS_ASK_SINCE = 30;
 
+/** From this version on, `docker service update --image` looks up no digest (docker/cli#7302). */
+const CLI_SKIPS_LOOK_UP_SINCE = 29;
+
+/**
+ * Whether the manager looks up the images of this client's updates. The client must see the digests of
+ * all images then: only so does a name without a digest mean that the user has typed it.
+ */
+export function needsLookUp({ request }: Exchange): boolean {
+  const [, major] = /^Docker-Client\/v?(\d+)\./.exec(request.headers["user-agent"] ?? "") ?? [];
+  return Number(major) >= CLI_SKIPS_LOOK_UP_SINCE;
+}
+
 /** A spec for the cluster, and the warnings for its client. */
 export interface PinnedSpec {
   readonly spec: object;
@@ -32,16 +44,19 @@ export async function pinImage(
 ): Promise<PinnedSpec> {
   const given = fieldsOf(spec);
   const image = rawImage(given);
-  const asksItself = atLeast(exchange.version, CLIENTS_ASK_SINCE);
-  const isOwnWanted = exchange.query.get("ownImage") === "true";
+  const isTyped = present !== "" && image !== present && needsLookUp(exchange);
+  // A service without a digest may be meant to have none, as with --no-resolve-image.
+  const asksItself =
+    atLeast(exchange.version, CLIENTS_ASK_SINCE) && !(isTyped && present.includes("@"));
+  const isOwnWanted = isTyped || exchange.query.get("ownImage") === "true";
   // The cluster refuses an invalid name a moment later, with Docker's text.
   if ((asksItself && !isOwnWanted) || nameWithTag(image) === null) return { spec, warnings: [] };
   const found = await (asksItself ? ownImage : pinned)(exchange, image);
   if (found === null) return { spec, warnings: asksItself ? [] : [noDigestText(image)] };
   const withDigest = withRawImage(given, found.image);
-  if (!isClusterImage(found.image)) return { spec: withDigest, warnings: [] };
+  if (!isClusterImage(found.image) && !isTyped) return { spec: withDigest, warnings: [] };
   // By its bare name, an unchanged image keeps the platforms that are stored for it, so nothing restarts.
-  if (found.image === present)
+  if (found.image === present && isClusterImage(present))
     return { spec: withRawImage(given, givenName(present)), warnings: [] };
   return { spec: withRawPlatforms(withDigest, found.platforms), warnings: [] };
 }

@@ -13,6 +13,7 @@ import {
   textParam,
   versionParam,
 } from "../http/query.ts";
+import { needsLookUp } from "../images/image-digest.ts";
 import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 import { readServiceSpec, writeService } from "../service-write.ts";
 
@@ -22,14 +23,18 @@ async function listServices(exchange: Exchange): Promise<void> {
   const status = atLeast(exchange.version, 41) && strictBoolParam(exchange.query, "status");
   const control = exchange.control();
   const services = await control.call("service.list", { filters, status }, exchange.signal);
-  await replyList(exchange.response, services, service => serviceDto(service));
+  // `docker stack deploy` updates what it has listed. `docker service ls` asks for the status.
+  const showsPin = !status && needsLookUp(exchange);
+  await replyList(exchange.response, services, service => serviceDto(service, { showsPin }));
 }
 
 async function inspect(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
   const insertDefaults = strictBoolParam(exchange.query, "insertDefaults");
   const service = await exchange.run("service.get", { ref });
-  exchange.reply(200, serviceDto({ service, status: null }, { insertDefaults }));
+  // `docker service inspect` asks for the defaults, and an update does not.
+  const showsPin = !insertDefaults && needsLookUp(exchange);
+  exchange.reply(200, serviceDto({ service, status: null }, { insertDefaults, showsPin }));
 }
 
 async function create(exchange: Exchange): Promise<void> {
