@@ -2,7 +2,8 @@ import { allOf } from "../../src/base/async.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
-import { type LogFlags, printLogs, tailQuery } from "../service/logs.ts";
+import { printWithKept } from "../service/kept-logs.ts";
+import { type LogFlags, tailQuery } from "../service/logs.ts";
 import { sinceSeconds } from "../since.ts";
 import { type PlacedTask, tasksWithWarnings } from "./hosts.ts";
 import { openDeployed, type ProjectFlags } from "./open.ts";
@@ -43,19 +44,20 @@ export async function logs(
     ...flags,
     ...(isLimited && { withoutTasks: replacedTasks(tasks) }),
     raw: !flags.logPrefix,
+    isOneStream: true,
     resolve: true,
     taskIds: false,
     trunc: true,
   };
-  const print = (name: string): Promise<void> => printLogs(context, name, options);
-  if (flags.follow === true) {
-    await allOf(services.map(print));
-    return;
-  }
-  const failures: string[] = [];
-  for (const name of services) {
-    if (context.signal.aborted) return;
-    await print(name).catch((error: unknown) => failures.push(`${name}: ${faultText(error)}`));
-  }
-  if (failures.length > 0) throw new CliError(failures.join("\n"));
+  const failed: string[] = [];
+  const print = (name: string): Promise<void> =>
+    printWithKept(context, name, options).catch((error: unknown) => {
+      if (context.signal.aborted) return;
+      // The other logs may never end.
+      context.warn(`${name}: ${faultText(error)}`);
+      failed.push(name);
+    });
+  if (flags.follow === true) await allOf(services.map(print));
+  else for (const name of services) if (!context.signal.aborted) await print(name);
+  if (failed.length > 0) throw new CliError(`the logs of ${failed.join(", ")} are not complete`);
 }

@@ -20,6 +20,14 @@ export async function printAllLogs(
   if (flags.follow === true && flags.until !== undefined) {
     throw new CliError("--until cannot be used with --follow");
   }
+  await printWithKept(context, ref, flags);
+}
+
+export async function printWithKept(
+  context: CliContext,
+  ref: string,
+  flags: LogFlags,
+): Promise<void> {
   const source = await findSource(context.client(), ref);
   // With --tail, users want the latest lines, and not some of each task that there ever was.
   const isTail = tailQuery(flags.tail) !== "all";
@@ -57,7 +65,10 @@ async function printKept(
     const label = flags.raw === true ? "" : `${visibleCell(nameOf(log, flags))}    | `;
     for (const [timestampNs, stream, text] of lines.slice(skipped)) {
       const stamp = flags.timestamps === true ? `${logTime(timestampNs)} ` : "";
-      context.raw(stamp + label + text, stream === "stderr" ? stream : "stdout");
+      context.raw(
+        stamp + label + text,
+        stream === "stderr" && !flags.isOneStream ? stream : "stdout",
+      );
     }
   }
 }

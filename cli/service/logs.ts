@@ -23,6 +23,8 @@ export interface LogFlags {
   readonly timestamps?: boolean;
   /** The ids of tasks whose lines are left out. */
   readonly withoutTasks?: ReadonlySet<string>;
+  /** What tasks have written to standard error goes to standard output too. */
+  readonly isOneStream?: boolean;
 }
 
 const PREFIX = "com.docker.swarm.";
@@ -150,7 +152,7 @@ export async function printSource(
     for await (const frame of frames(response)) {
       const text = Buffer.from(frame.data).toString("utf8");
       const line = raw ? text : await neat(names, text, flags);
-      context.raw(line, frame.stderr ? "stderr" : "stdout");
+      context.raw(line, frame.stderr && !flags.isOneStream ? "stderr" : "stdout");
     }
   } catch (error) {
     if (isNotAbort(error)) throw error;

@@ -2,7 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { createServer, type Server } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { finished, pipeline } from "node:stream/promises";
@@ -18,6 +18,8 @@ const POLL_MS = 20;
 const MAX_OUTPUT_BYTES = 4 * 1024 * 1024;
 /** A Unix socket's path has about 104 bytes on macOS, and ssh adds 17 while it makes the socket. */
 const MAX_FOLDER_CHARS = 60;
+/** sshd allows 10 sessions in a connection by default. The rest is for scripts. */
+const JOINED_MAX = 8;
 const LOST = 255;
 const CONNECT_S = 15;
 /** A proxy command that ssh has started can outlive it, and keep its standard error open. */
@@ -73,6 +75,11 @@ export class SshConnection {
   readonly #master: TiedSsh;
   readonly #errors: () => string;
   readonly #servers: Server[] = [];
+  readonly #options: SshOptions;
+  /** The sessions that carry connections to a socket. */
+  #joined = 0;
+  /** A further connection, for the sessions that do not fit into this one. */
+  #next: SshConnection | null = null;
   #sockets = 0;
   #ended = false;
   /** Words before a command that root must run. */
@@ -82,6 +89,7 @@ export class SshConnection {
 
   private constructor(host: SshHost, options: SshOptions) {
     this.#host = host;
+    this.#options = options;
     const base = tmpdir().length > MAX_FOLDER_CHARS ? "/tmp" : tmpdir();
     this.#folder = mkdtempSync(join(base, "swarmd-"));
     const file = join(this.#folder, "config");
@@ -190,7 +198,9 @@ export class SshConnection {
     const path = this.#newSocketPath();
     const command = joinCommand(socket);
     const server = createServer({ allowHalfOpen: true }, client => {
-      joinSocket(client, this.#asRoot(command));
+      client.on("error", () => client.destroy());
+      // The request fails, and its command says so.
+      this.#join(client, command).catch(() => client.destroy());
     });
     this.#servers.push(server);
     server.listen(path);
@@ -198,7 +208,28 @@ export class SshConnection {
     return path;
   }
 
+  async #join(client: Socket, command: readonly string[]): Promise<void> {
+    if (client.destroyed) return;
+    if (this.#joined < JOINED_MAX) {
+      this.#joined += 1;
+      const session = this.#asRoot(command).once("close", () => {
+        this.#joined -= 1;
+      });
+      return joinSocket(client, session);
+    }
+    if (this.#next === null || this.#next.hasEnded) {
+      this.#next?.close();
+      this.#next = new SshConnection(this.#host, this.#options);
+    }
+    const next = this.#next;
+    next.#elevation = this.#elevation;
+    next.#password = this.#password;
+    await next.#ready();
+    await next.#join(client, command);
+  }
+
   close(): void {
+    this.#next?.close();
     for (const server of this.#servers) server.close();
     this.#master.end();
     rmSync(this.#folder, { recursive: true, force: true });

@@ -6,8 +6,8 @@ import type { Test } from "tap";
 
 /**
  * An ssh whose hosts are this machine. It shares a connection and forwards sockets, and a session
- * answers only the question for its user. The host "away" is unreachable, and "guest" has no sudo. The
- * real ssh checks all arguments, and prints the settings.
+ * answers only the question for its user. The host "away" is unreachable, and "guest" has no sudo. A
+ * session of "joins" names its connection. The real ssh checks all arguments, and prints the settings.
  */
 const PROGRAM = `#!${process.execPath}
 const { execFileSync } = require("node:child_process");
@@ -20,6 +20,7 @@ const settings = execFileSync(real, ["-G", "-F", folder + "/config", ...args]);
 if (args.includes("-G")) process.stdout.write(settings);
 else if (args.includes("-M")) share();
 else if (args.includes("-O")) connect(after("-S")).end(after("-L")).resume();
+else if (after("--") === "joins") process.stdin.resume(), process.stdout.write("-- swarmd --\\n" + after("-S"));
 else if (args.at(-1) !== "-s") process.exit(1);
 else process.stdin.resume().on("end", () => console.log(after("--") === "guest" ? "no sudo" : "root"));
 

@@ -1,5 +1,7 @@
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir, userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import t from "tap";
@@ -8,6 +10,7 @@ import { hostOf, routeTo } from "../../../cli/hosts/routes.ts";
 import { parseSshHost, sshUrl } from "../../../cli/ssh/address.ts";
 import { SshConnection } from "../../../cli/ssh/connection.ts";
 import type { ApiNode } from "../../../cli/types.ts";
+import { groupBy } from "../../../src/base/group-by.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 import { WITHOUT_SSH as skip, withFakeSsh } from "../../support/fake-ssh.ts";
@@ -155,4 +158,21 @@ Host gate
     "the own jump host comes first",
   );
   t.equal(await urlOf("root@10.0.0.7 via a as other"), "ssh://root@10.0.0.7?via=a");
+});
+
+t.test("no connection gets more sessions than sshd allows", { skip }, async t => {
+  withFakeSsh(t);
+  const connection = await SshConnection.open(parseSshHost("ssh://joins"), {
+    asks: false,
+    acceptsNewKeys: false,
+  });
+  t.teardown(() => connection.close());
+  const path = await connection.reach("/run/swarmd.sock");
+  const clients = Array.from({ length: 11 }, () => connect(path));
+  const names = await Promise.all(clients.map(async one => String(await once(one, "data"))));
+  for (const one of clients) one.destroy();
+  t.same(
+    [...groupBy(names, String).values()].map(({ length }) => length),
+    [8, 3],
+  );
 });
