@@ -52,12 +52,25 @@ done
 echo 1 >all/forwarding
 `;
 /**
+ * An Engine with the nftables back end has no rules in iptables, so the policy alone would cut its
+ * containers off. Its own table still filters what these rules let pass.
+ */
+export function dropForwarding(iptables: "iptables" | "ip6tables"): string {
+  return `if nft list table ip docker-bridges >/dev/null 2>&1; then
+    for match in "-i docker+" "-o docker+" "-i br-+" "-o br-+"; do
+      ${iptables} -w -C FORWARD $match -j ACCEPT 2>/dev/null ||
+        ${iptables} -w -A FORWARD $match -j ACCEPT || :
+    done
+  fi
+  ${iptables} -w -P FORWARD DROP || :`;
+}
+/**
  * A host that did not route before must route for containers only. If forwarding is on already, an
  * Engine that starts later does not change the policy.
  */
 const HOST_SYSCTLS = `cd /proc/sys/net/ipv4
 if [ "$(cat ip_forward)" = 0 ]; then
-  iptables -w -P FORWARD DROP || :
+  ${dropForwarding("iptables")}
   echo 1 >ip_forward
 fi
 echo 1 >conf/${UPLINK.hostDevice}/route_localnet
@@ -67,7 +80,7 @@ echo 0 >conf/${UPLINK.hostDevice}/send_redirects
 /** A routing host ignores router advertisements unless accept_ra is 2. */
 const HOST_SYSCTLS6 = `cd /proc/sys/net/ipv6/conf || exit 1
 if [ "$(cat all/forwarding)" = 0 ]; then
-  ip6tables -w -P FORWARD DROP || :
+  ${dropForwarding("ip6tables")}
   for f in */accept_ra; do if [ "$(cat $f)" = 1 ]; then echo 2 >$f; fi; done
   echo 1 >all/forwarding
 fi
