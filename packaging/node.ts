@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { cacheFolder } from "./cache.ts";
 import { withoutSymbols } from "./elf.ts";
@@ -43,9 +43,15 @@ export async function fetchNode(
 ): Promise<Packed> {
   const name = `node-linux-${architecture}@${version}`;
   await mkdir(folder, { recursive: true });
-  const { stdout } = await run("npm", ["pack", "--json", "--pack-destination", folder, name], {
-    maxBuffer: Number.POSITIVE_INFINITY,
-  });
+  const { stdout } = await run(
+    "npm",
+    ["pack", "--json", "--pack-destination", resolve(folder), name],
+    {
+      // In the user's project, npm would obey its .npmrc and the devEngines of its package.json.
+      cwd: folder,
+      maxBuffer: Number.POSITIVE_INFINITY,
+    },
+  );
   // npm 11 prints a list, and npm 12 an object by the package's name.
   const [packed] = Object.values(JSON.parse(stdout) as Readonly<Record<string, Packed>>);
   if (packed === undefined) throw new Error(`npm pack ${name} made no package`);

@@ -10,6 +10,7 @@ import type { CliContext } from "../context.ts";
 import { isBuildxAlias } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import type { DockerEngine, LocalDocker, LocalImage } from "../local-docker.ts";
+import { architectureOf } from "./core/architectures.ts";
 import { dockerfileFlag, mayNeed } from "./core/build-order.ts";
 import type { Build } from "./core/sources.ts";
 
@@ -18,6 +19,8 @@ const BUILDS_AT_ONCE = 2;
 const LAST_LINES = 30;
 /** BuildKit or the classic builder runs a command or downloads a layer, which may take long. */
 const AT_WORK = /^#\d+ (?:\d+\.\d+ |sha256:\w+ .* \/ )|^ ---> Running in |: Pulling from /;
+const FOREIGN_NEEDS =
+  "That needs the plugin buildx, and emulation for RUN steps. To check both: docker buildx ls";
 const TAG_BYTES = 6;
 const ON_THE_MANAGER =
   "No Docker Engine of this machine answers, so the manager builds. That needs the role admin.";
@@ -126,7 +129,10 @@ export class Builds {
     const docker = spawn("docker", args, { cwd, env, signal });
     const last: string[] = [];
     let isShown = !quiet && showsCachedBuilds;
-    if (!quiet) this.#context.warn(`Building ${order.title}`);
+    const architecture = order.platform ? architectureOf(order.platform) : order.architecture;
+    const isForeign = architecture !== builder.architecture;
+    if (!quiet)
+      this.#context.warn(`Building ${order.title}${isForeign ? ` for linux/${architecture}` : ""}`);
     for (const input of [docker.stdout, docker.stderr]) {
       createInterface({ input }).on("line", (text: string) => {
         const line = stripVTControlCharacters(text);
@@ -142,7 +148,12 @@ export class Builds {
     const [code] = await once(docker, "close");
     if (code === 0) return;
     const hint = builder.isCluster && quiet ? [ON_THE_MANAGER] : [];
-    throw new CliError([...hint, ...last, `the build of ${order.title} failed`].join("\n"));
+    const needs = isForeign
+      ? [`It builds for ${architecture} on ${builder.architecture}. ${FOREIGN_NEEDS}`]
+      : [];
+    throw new CliError(
+      [...hint, ...last, `the build of ${order.title} failed`, ...needs].join("\n"),
+    );
   }
 }
 

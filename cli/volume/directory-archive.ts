@@ -11,7 +11,11 @@ const END_BYTES = 64 * 1024;
 export const CHANGED = "a file changed meanwhile. Stop what writes to it first";
 
 export function importFailure(path: string, reason: string): CliError {
-  const remedy = /permission denied/i.test(reason) ? ". Run the command with sudo -E" : "";
+  // sudo-rs ignores -E, and root has neither the user's contexts nor the user's programs.
+  const sudo = 'sudo env PATH="$PATH" DOCKER_CONFIG="$HOME/.docker"';
+  const remedy = /permission denied/i.test(reason)
+    ? `. Run the command as root: put ${sudo} before it`
+    : "";
   return new CliError(`${path} was not imported: ${reason}${remedy}`);
 }
 
