@@ -39,7 +39,8 @@ for host in $DNS_HOSTS; do
 done
 
 # Not on all addresses, because systemd-resolved has port 53 of 127.0.0.53.
-listen=$(for address in $sources; do echo "\"$address\""; done | sort -u | tr '\n' ' ')
+# A host with a route for IPv6 may have only a link-local address, at which gdnsd cannot listen.
+listen=$(for address in $sources; do echo "\"$address\""; done | sed '/^"fe80:/d' | sort -u | tr '\n' ' ')
 [ -n "$listen" ] || fail "this host has no route to an address in DNS_HOSTS"
 
 mkdir -p /etc/gdnsd/zones

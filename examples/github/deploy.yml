@@ -7,6 +7,7 @@
 #
 # In the settings of the repository, add
 #   - the secret SWARMD_KEY, with the output of `base64 < ~/ci.tar`;
+#   - the secret ENV_FILE, with the content of production's .env, if the project has one;
 #   - the variable SWARMD_PACKAGE, with a URL of swarmd-VERSION.tgz.
 name: Deploy
 
@@ -51,6 +52,11 @@ jobs:
         env:
           SWARMD_KEY: ${{ secrets.SWARMD_KEY }}
         run: echo "$SWARMD_KEY" | base64 -d | docker context import cluster -
+      # git does not have .env. Without the secret there is no file, and swarmd refuses to empty variables.
+      - name: Write the variables
+        env:
+          ENV_FILE: ${{ secrets.ENV_FILE }}
+        run: if [ -n "$ENV_FILE" ]; then printf '%s\n' "$ENV_FILE" >.env; fi
       - name: Deploy
         env:
           BUILDX_BUILDER: ${{ steps.buildx.outputs.name }}

@@ -212,6 +212,7 @@ t.test("getting started", { skip }, async t => {
     const steps = shellSteps(WORKFLOW, {
       "vars.SWARMD_PACKAGE": `file://${join(release, NPM_FILE_NAME)}`,
       "secrets.SWARMD_KEY": await sh("base64 < ~/ci.tar"),
+      "secrets.ENV_FILE": "",
       "steps.buildx.outputs.name": "desktop",
     });
     const deployOn = async (runner: string): Promise<string> => {
