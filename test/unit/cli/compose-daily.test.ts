@@ -121,9 +121,10 @@ t.test("a host that is down is named, and the rest is done", async t => {
     changed: ["web", "db"],
     error: { message: /host m3 is down.*\nThese may still run/ },
   });
-  const { seen, error } = await compose(t, "compose logs", undefined, tasks);
+  const { seen, error, err } = await compose(t, "compose logs", undefined, tasks);
   t.equal(seen.filter(({ url }) => url.includes("/logs")).length, 3, "after a failure too");
-  t.match(error?.message, /^shop_db: /);
+  t.match(err, /^shop_db: /m);
+  t.match(error?.message, /^the logs of shop_db, .* are not complete/);
 });
 
 t.test("pull leaves the new image for the next up", async t => {
