@@ -1,4 +1,4 @@
-import { DAEMON_FLAGS, UNREACHABLE_DEBUGGER } from "../src/base/node-flags.ts";
+import { DAEMON_ENV, DAEMON_FLAGS, UNREACHABLE_DEBUGGER } from "../src/base/node-flags.ts";
 
 /**
  * The flags of Node.js for all commands.
@@ -15,7 +15,8 @@ export const NODE_FLAGS = [...DAEMON_FLAGS, ...COMMAND_FLAGS] as const;
 
 /** Returns a line of the shell that runs the script with its arguments. */
 export function startLine(node: string, script: string): string {
-  const heap = `[ "$1" != daemon ] || heap="${DAEMON_FLAGS.join(" ")}"`;
+  const env = Object.entries(DAEMON_ENV).map(([name, value]) => `export ${name}=${value};`);
+  const heap = `[ "$1" != daemon ] || { ${env.join(" ")} heap="${DAEMON_FLAGS.join(" ")}"; }`;
   return `heap=; ${heap}; exec ${node} $heap ${COMMAND_FLAGS.join(" ")} ${script} "$@"`;
 }
 

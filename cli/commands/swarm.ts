@@ -3,7 +3,7 @@ import { openSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
-import { DAEMON_FLAGS } from "../../src/base/node-flags.ts";
+import { DAEMON_ENV, DAEMON_FLAGS } from "../../src/base/node-flags.ts";
 import { collect } from "../argv.ts";
 import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -76,7 +76,8 @@ export async function ensureDaemon(context: CliContext): Promise<void> {
     "--socket",
     client.host.slice("unix://".length),
   ];
-  spawn(process.execPath, args, { detached: true, stdio: ["ignore", log, log] }).unref();
+  const env = { ...process.env, ...DAEMON_ENV };
+  spawn(process.execPath, args, { env, detached: true, stdio: ["ignore", log, log] }).unref();
   context.warn(`started the swarmd daemon, logging to ${DAEMON_LOG}`);
   const wait = { afterwards: `See ${DAEMON_LOG}`, timeout: START_TIMEOUT, everyMs: START_POLL_MS };
   await follow(context, wait, () => client.ping());

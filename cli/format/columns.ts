@@ -75,6 +75,12 @@ function engineVersion(node: ApiNode): string {
   return node.Description?.Engine?.EngineVersion ?? "";
 }
 
+/** The column of the Engine's version tells of an Engine that has stopped. */
+function stateWithConditions({ Status: { State, Message } }: ApiNode): string {
+  const isSick = State === "ready" && Message && Message !== waitReason("engineLost", {});
+  return `${capitalize(State)}${isSick ? ` (${Message})` : ""}`;
+}
+
 function managerStatus(node: ApiNode): string {
   if (node.ManagerStatus === undefined) return "";
   return node.ManagerStatus.Leader === true
@@ -102,7 +108,12 @@ export function nodeColumns(swarm: ApiInfo["Swarm"]): readonly Column<ApiNode>[]
     { name: "Self", of: isSelf },
     { name: "TLSStatus", of: node => tlsStatus(node, swarm) },
     { name: "Hostname", title: "HOSTNAME", of: node => node.Description?.Hostname ?? "" },
-    { name: "Status", title: "STATUS", of: node => capitalize(node.Status.State) },
+    {
+      name: "Status",
+      title: "STATUS",
+      of: node => capitalize(node.Status.State),
+      inTable: stateWithConditions,
+    },
     { name: "Availability", title: "AVAILABILITY", of: node => capitalize(node.Spec.Availability) },
     { name: "ManagerStatus", title: "MANAGER STATUS", of: managerStatus },
     {

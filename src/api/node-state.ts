@@ -1,4 +1,4 @@
-import { isDiskFull, SwarmError } from "../base/errors.ts";
+import { isDiskRefusal, SwarmError } from "../base/errors.ts";
 import type { LocalNode, LocalNodeInfo, ManagerParts } from "./ports.ts";
 
 /** Docker's texts (moby daemon/cluster/errors.go and errNoManager). */
@@ -32,7 +32,7 @@ export function noManager(state: LocalNodeInfo): SwarmError {
   if (state.localNodeState === "error" && !state.isManager) {
     return unavailable(NODE_STATE_TEXT.inactive);
   }
-  if (state.isManager && isDiskFull(state.error)) return unavailable(state.error);
+  if (state.isManager && isDiskRefusal(state.error)) return unavailable(state.error);
   if (state.isManager) return unavailable(NODE_STATE_TEXT.preparing);
   return new SwarmError("unavailable", NODE_STATE_TEXT.worker, { refusal: "worker" });
 }

@@ -131,3 +131,14 @@ export function isDiskFull(error: unknown): boolean {
   if (/ENOSPC|EDQUOT|no space left on device|disk quota exceeded/i.test(said)) return true;
   return error instanceof Error && error.cause !== undefined && isDiskFull(error.cause);
 }
+
+/** Whether a write has found a read-only file system, which Linux makes of one that has errors. */
+export function isReadOnlyDisk(error: unknown): boolean {
+  if (/read-only file system/i.test(errorMessage(error))) return true;
+  return error instanceof Error && error.cause !== undefined && isReadOnlyDisk(error.cause);
+}
+
+/** Whether a write has failed for a reason that can end while the daemon waits. */
+export function isDiskRefusal(error: unknown): boolean {
+  return isDiskFull(error) || isReadOnlyDisk(error);
+}

@@ -25,3 +25,9 @@ export const DAEMON_FLAGS = [
   // `MemoryTrimmer` calls `vm.measureMemory`, and the warning would break the format of the log.
   "--disable-warning=ExperimentalWarning",
 ] as const;
+
+/**
+ * The daemon's environment. Each part that writes to a disk that hangs keeps one of Node.js' threads for
+ * files. With the usual four, none would be left for the log, the proxy's files or the look-up of a name.
+ */
+export const DAEMON_ENV = { UV_THREADPOOL_SIZE: "16" } as const;

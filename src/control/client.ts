@@ -88,8 +88,8 @@ export class ForwardingClient implements ControlClient {
     const timeoutMs = ownMs ?? (kind === "write" ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS);
     const deadline = startDeadline(clock, `control ${op}`, timeoutMs, signal);
     try {
-      if (kind !== "read") return await this.#atLeader(op, args, deadline, warn);
-      await this.#barrier(deadline);
+      const isCurrent = kind === "read" && (await this.#barrier(deadline));
+      if (!isCurrent) return await this.#atLeader(op, args, deadline, warn);
       return await service.run(op, args, this.#from(deadline.signal, warn));
     } catch (error) {
       const isSlow = deadline.expired && ownMs !== undefined && this.#leader() !== null;
@@ -100,10 +100,15 @@ export class ForwardingClient implements ControlClient {
     }
   }
 
-  /** The advice for a lost quorum would mislead the user of a manager whose own disk is full. */
+  /** The advice for a lost quorum would mislead the user of a manager whose own disk fails. */
   #explain(error: unknown, deadline: Deadline, caller: AbortSignal): unknown {
     const explained = explain(error, deadline, caller);
-    const isFull = isDiskFull(this.#deps.raft.failure);
+    const { failure, stalledMs } = this.#deps.raft;
+    // COMPAT(0.5): such a leader answers no reads for other managers.
+    const isUnanswered =
+      isSwarmError(explained, "unavailable") || isSwarmError(error, "unimplemented");
+    if (stalledMs && isUnanswered) return stoppedByHungDisk(error);
+    const isFull = isDiskFull(failure);
     return isFull && isSwarmError(explained, "unavailable") ? stoppedByFullDisk(error) : explained;
   }
 
@@ -193,12 +198,17 @@ export class ForwardingClient implements ControlClient {
     }
   }
 
-  /** Makes a read of this manager's state linearizable. Retries while the leader changes. */
-  async #barrier(deadline: Deadline): Promise<void> {
+  /**
+   * Makes a read of this manager's state linearizable. Retries while the leader changes. Returns false if
+   * the leader must answer, because this manager's disk hangs.
+   */
+  async #barrier(deadline: Deadline): Promise<boolean> {
     const { raft, clock } = this.#deps;
     for (;;) {
+      if (raft.stalledMs && this.#leader() !== "self") return false;
       try {
-        return await raft.readBarrier(deadline.signal);
+        await raft.readBarrier(deadline.signal);
+        return true;
       } catch (error) {
         const passing = isSwarmError(error, "unavailable") || isSwarmError(error, "not_leader");
         if (!passing || this.#closed || deadline.signal.aborted) throw error;
@@ -257,7 +267,7 @@ export class ForwardingClient implements ControlClient {
     args: OperationArgs<K>,
     from: RequestOrigin,
   ): Promise<OperationResult<K>> {
-    if (leader === "self") return this.#deps.service.run(op, args, from);
+    if (leader === "self") return this.#deps.service.runAsLeader(op, args, from);
     const { nodeId: caller, key, signal, warn } = from;
     this.#mustAskWho(leader);
     const { timeoutMs } = OPERATIONS[op];
@@ -326,6 +336,13 @@ function explain(error: unknown, deadline: Deadline, caller: AbortSignal): unkno
   if (caller.aborted) return caller.reason;
   if (isSwarmError(error, "not_leader")) return noLeader(error);
   return deadline.expired && !isSwarmError(error, "unavailable") ? noLeader(error) : error;
+}
+
+function stoppedByHungDisk(cause: unknown): SwarmError {
+  const text =
+    "the disk of this manager has not finished a write, so the manager cannot answer. Run " +
+    "`swarmd status`, or use another manager";
+  return new SwarmError("unavailable", text, {}, cause);
 }
 
 function stoppedByFullDisk(cause: unknown): SwarmError {

@@ -1,8 +1,12 @@
+import { isReadOnlyDisk } from "../base/errors.ts";
 import { lagOf } from "../raft/core/lag.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
 import type { MembershipPort, RemainingManagers } from "./ports.ts";
 import type { ManagerInfo } from "./views.ts";
+
+/** A write that has taken this long is not just slow. */
+const HUNG_WRITE_MS = 20_000;
 
 /** The managers: the members in the state, and what Raft knows about them. */
 export class MembershipView implements MembershipPort {
@@ -28,9 +32,15 @@ export class MembershipView implements MembershipPort {
         voter: conf.voters.includes(raftId),
         reachable: this.#raft.reachable(raftId),
         ...(lagEntries !== undefined && { lagEntries }),
-        ...(raftId === this.#raft.raftId && this.#raft.readOnly && { isReadOnly: true }),
+        ...(raftId === this.#raft.raftId && this.#ownDisk()),
       };
     });
+  }
+
+  #ownDisk(): Pick<ManagerInfo, "isReadOnly" | "isUnwritable"> {
+    const { readOnly, stalledMs = 0 } = this.#raft;
+    const isUnwritable = stalledMs >= HUNG_WRITE_MS || isReadOnlyDisk(readOnly);
+    return { ...(readOnly && { isReadOnly: true }), ...(isUnwritable && { isUnwritable }) };
   }
 
   /** As SwarmKit's CanRemoveMember: a majority of the remaining managers must be reachable. */

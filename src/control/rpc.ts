@@ -39,7 +39,7 @@ export function controlHandlers(
       deps.logger.debug("forwarded operation", { op, caller: request.caller });
       const warnings: string[] = [];
       const from = { ...callerOf(request, signal), warn: (text: string) => warnings.push(text) };
-      const result = await service.run(op, JSON.parse(request.argsJson), from);
+      const result = await service.runAsLeader(op, JSON.parse(request.argsJson), from);
       return { resultJson: JSON.stringify(result), warnings };
     },
     async *callStream(request, { signal }) {
@@ -62,12 +62,9 @@ function callerOf(
   return { key: key === "" ? null : key, nodeId, signal };
 }
 
-/** Accepts only operations that need the leader. Every manager runs the others itself. */
+/** Local operations are about the manager that was asked, so nobody forwards them. */
 function forwardedOp({ op }: CallRequest): OperationName {
-  if (isOperation(op)) {
-    const { kind } = OPERATIONS[op];
-    if (kind === "write" || kind === "leader") return op;
-  }
+  if (isOperation(op) && OPERATIONS[op].kind !== "local") return op;
   throw new SwarmError("unimplemented", `this manager does not know the operation "${op}"`);
 }
 

@@ -85,6 +85,16 @@ export class ControlService {
     }
   }
 
+  /** Runs an operation that was sent to the leader. A read comes here without a barrier. */
+  async runAsLeader<K extends OperationName>(
+    op: K,
+    args: OperationArgs<K>,
+    from: RequestOrigin,
+  ): Promise<OperationResult<K>> {
+    if (OPERATIONS[op].kind === "read") await this.#deps.raft.readBarrier(from.signal);
+    return this.run(op, args, from);
+  }
+
   logs(request: LogRequest, from: RequestOrigin): AsyncIterable<LogMessage> {
     const source = this.#deps.logs();
     if (source === null) throw notLeader();

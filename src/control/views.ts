@@ -24,6 +24,8 @@ export interface ManagerInfo extends PeerInfo {
   readonly lagEntries?: number;
   /** Its disk is full. Only that manager itself knows it. */
   readonly isReadOnly?: boolean;
+  /** Its disk hangs, or its file system is read-only. Only that manager itself knows it. */
+  readonly isUnwritable?: boolean;
 }
 
 export interface ServiceView {

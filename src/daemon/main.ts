@@ -13,6 +13,7 @@ import type { Logger } from "../base/logger.ts";
 import { PRODUCT_VERSION } from "../base/version.ts";
 import { SwarmEventRelay } from "../control/event-relay.ts";
 import { EngineClient } from "../engine/engine-client.ts";
+import { protectFromOomKiller } from "../files/oom-score.ts";
 import { parseHttpAddress } from "../metrics/core/address.ts";
 import { MetricsServer } from "../metrics/server.ts";
 import { CLUSTER_SOCKET_NAME } from "../model/node/container-requests.ts";
@@ -20,7 +21,8 @@ import { HostProbe } from "../overlay/host-probe.ts";
 import { HostCommands } from "../system/host-commands.ts";
 import { isHostStopping } from "../system/host-stopping.ts";
 import { KernelRng, newIdSource } from "../system/kernel-rng.ts";
-import { newLogger } from "../system/logger.ts";
+import type { LogOutput } from "../system/log-output.ts";
+import { newLogger, standardError } from "../system/logger.ts";
 import { LoopMonitor } from "../system/loop-monitor.ts";
 import { MemoryTrimmer } from "../system/memory-trimmer.ts";
 import { maxOpenFiles } from "../system/open-files.ts";
@@ -107,7 +109,9 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
       return EXIT.ok;
     }
     sockets = await PassedSockets.find(process.env, process.pid);
-    await serve(new RunningSettings(read), sockets);
+    const log = standardError();
+    process.on("uncaughtExceptionMonitor", () => log.flushNow());
+    await serve(new RunningSettings(read), sockets, log).finally(() => log.flushed());
     return EXIT.ok;
   } catch (error) {
     const reason = errorMessage(error);
@@ -148,9 +152,13 @@ function newMetricsServer(
 }
 
 /** Runs until a signal. Rejects if the daemon cannot start or continue. */
-async function serve(settings: RunningSettings, sockets: PassedSockets): Promise<void> {
+async function serve(
+  settings: RunningSettings,
+  sockets: PassedSockets,
+  log: LogOutput,
+): Promise<void> {
   const config = settings.current;
-  const logger = newLogger({ level: () => settings.current.logLevel });
+  const logger = newLogger({ level: () => settings.current.logLevel }, log);
   // Many calls listen to this signal, so a large number is not a leak.
   setMaxListeners(0);
   const stopped = newDeferred<string>();
@@ -159,6 +167,7 @@ async function serve(settings: RunningSettings, sockets: PassedSockets): Promise
   }
   process.on("SIGUSR1", () => logger.info("process report", processReport()));
   process.on("SIGHUP", () => settings.reload(logger));
+  if (!protectFromOomKiller("self")) logger.debug("this daemon may not lower its OOM score");
   const lock = await lockDataDir(config.dataDir);
   const runDir = dirname(config.socket);
   await mkdir(runDir, { recursive: true, mode: 0o755 });

@@ -97,6 +97,7 @@ export class DaemonMetrics {
       hasLeader: (node?.manager?.raft.status().leaderId ?? 0) !== 0,
       isServed: (node?.worker?.manager ?? "") !== "",
       hasEngine,
+      failedProbes: node?.worker?.failedProbes ?? {},
     });
   }
 

@@ -1,27 +1,28 @@
 import { createHash } from "node:crypto";
 import { aborted } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
-import { errorMessage, isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
+import { errorMessage, isDiskRefusal, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import type { TaskStatusUpdate } from "../model/node/assignment.ts";
-import { nodeCopied } from "../model/node/copied-node.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
 import type { NodeQuestion } from "../model/node/questions.ts";
 import { nodeRemoved } from "../model/node/removed-node.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { Cluster, Node, Task } from "../model/state/rows.ts";
 import { MISPLACED_TEXT } from "../model/state/task-state.ts";
+import { canonicalIp } from "../model/text/ip.ts";
 import type { Hello, ManagerMessage, NodeMessage } from "../rpc/gen/swarmd/v1/dispatcher.ts";
 import type { StateStore } from "../state/ports.ts";
 import { AssignmentFeed } from "./assignment-feed.ts";
+import { mayBeClone, refuseClone } from "./clones.ts";
 import { BeatPace, heartbeatPeriodMs } from "./core/beat-pace.ts";
 import { ChangeEncoder } from "./core/change-encoder.ts";
 import { EdgeSites } from "./core/edge-sites.ts";
 import { type NetworkNews, NetworkTables } from "./core/network-tables.ts";
 import { Leases } from "./leases.ts";
 import { LogBroker } from "./log-broker.ts";
-import { decodeAddr, decodeStatusUpdates } from "./messages.ts";
+import { decodeAddr, decodeDescription, decodeStatusUpdates } from "./messages.ts";
 import { NodePresence } from "./node-presence.ts";
 import { NodeQuestions } from "./node-questions.ts";
 import { type NodeConnection, NodeSession } from "./node-session.ts";
@@ -30,8 +31,6 @@ import { StatusBatcher } from "./status-batcher.ts";
 import { TaskEnds } from "./task-ends.ts";
 import { Witnesses } from "./witnesses.ts";
 
-/** Time for the other host to answer, within the time that a node waits for its welcome. */
-const COPY_ANSWER_MS = 1_500;
 const NO_NEWS: NetworkNews = { hosts: [], changes: new Map(), mesh: false };
 
 export interface DispatcherDeps {
@@ -229,7 +228,8 @@ export class Dispatcher {
     const body = message.body;
     if (body === undefined || session.closed) return;
     const { nodeId } = session;
-    if (!session.leaving) this.#presence.heard(nodeId);
+    // A hello may come from a clone, which must not keep a dead node alive.
+    if (!session.leaving && body.$case !== "hello") this.#presence.heard(nodeId);
     switch (body.$case) {
       case "hello":
         // The welcome waits for a commit. Until then this tells the node that it was heard.
@@ -298,26 +298,21 @@ export class Dispatcher {
     });
   }
 
-  /** Throws if the node also answers in its older session: its data directory is on two hosts. */
-  async #refuseCopy(nodeId: string): Promise<void> {
-    const question = { kind: "requirements", names: [] } as const;
-    const { signal } = this.#controller;
-    const answers = await this.ask(nodeId, question, COPY_ANSWER_MS, signal).then(
-      () => true,
-      () => false,
-    );
-    if (!answers) return;
-    const node = this.#deps.store.view.table("nodes").get(nodeId);
-    throw nodeCopied(node?.description?.hostname ?? "", node?.status.addr ?? "");
-  }
-
   async #welcome(session: NodeSession, hello: Hello): Promise<void> {
     const { view } = this.#deps.store;
     const { nodeId } = session;
     const { descriptionJson, addr, process, via } = hello;
     const before = this.#sessions.get(nodeId)?.process ?? "";
     // COMPAT(0.1): release 0.1 does not name its processes.
-    if (before !== "" && process !== "" && before !== process) await this.#refuseCopy(nodeId);
+    const hasRival = before !== "" && process !== "" && before !== process;
+    const ip = via ? "" : (canonicalIp(session.remoteIp) ?? "");
+    const arrival = { nodeId, description: decodeDescription(descriptionJson), ip, hasRival };
+    // Without a wait here, the arrival is in the log before the node's next message.
+    if (mayBeClone(view.table("nodes").get(nodeId), arrival)) {
+      const { signal } = this.#controller;
+      await refuseClone(arrival, { ...this.#deps, self: this.#self, carrier: this, signal });
+    }
+    if (!session.closed && !session.leaving) this.#presence.heard(nodeId);
     session.process = process;
     const relay = view
       .table("members")
@@ -422,7 +417,7 @@ export class Dispatcher {
  * nodes repeat their reports in the next session, which begins when it can write again.
  */
 function unlessReadOnly(error: unknown): void {
-  if (!isSwarmError(error, "resource_exhausted") || !isDiskFull(error)) throw error;
+  if (!isSwarmError(error, "resource_exhausted") || !isDiskRefusal(error)) throw error;
 }
 
 /** The node does not know why a manager stops a task, so the reason in the row is kept. */

@@ -1,15 +1,18 @@
 import { basename, join } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import type { Commands } from "../base/commands.ts";
+import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { EdgeSettings, Site } from "../model/state/edge.ts";
+import type { Destination, EdgeSettings, Site } from "../model/state/edge.ts";
 import { AdminSocket } from "./admin-socket.ts";
 import { ADMIN_SOCKET, CONFIG_FILE, configText, type ProxyHost } from "./core/haproxy.ts";
 import { refusedCertificate } from "./core/haproxy-errors.ts";
+import { HEALTH_MAP, healthLines, VOUCHED_UNTIL } from "./core/health-path.ts";
 import { LOG_NAME } from "./core/request-log.ts";
 import {
   planSites,
+  replaceMap,
   type SitePlan,
   siteCommands,
   siteFiles,
@@ -44,6 +47,8 @@ export class Haproxy {
   readonly #files: ProxyFiles;
   /** Null if it is not known. */
   #loaded: Loaded | null = null;
+  /** The destinations that the health path of a worker has. */
+  #ring: { readonly pid: number; readonly destinations: readonly Destination[] } | null = null;
   /** The certificates that HAProxy refuses, by host name. */
   readonly #refused = new Map<string, string>();
 
@@ -91,6 +96,23 @@ export class Haproxy {
     }
     this.#loaded = { ...loaded, plan };
     await this.#files.update(siteFiles(this.#host.dir, plan));
+  }
+
+  /** Tells the health path until when the routes are good, and what it must reach afterwards. */
+  async vouch(untilS: number, destinations: readonly Destination[]): Promise<void> {
+    if (this.#loaded === null) return;
+    const file = join(this.#host.dir, HEALTH_MAP);
+    const ring = { pid: this.#loaded.pid, destinations };
+    if (deepEqual(ring, this.#ring))
+      await this.#socket.ask(`set map ${file} ${VOUCHED_UNTIL} ${untilS}`);
+    else await this.#socket.run(replaceMap(file, healthLines(destinations, untilS)));
+    this.#ring = ring;
+  }
+
+  /** Ends a proxy that hangs, with its connections. The next `serve` starts another one. */
+  async kill(): Promise<void> {
+    this.#loaded = null;
+    await this.#process.kill();
   }
 
   async stop(): Promise<void> {

@@ -1,6 +1,8 @@
+import { once } from "node:events";
 import { connect } from "node:net";
 import type { Clock } from "../base/clock.ts";
-import type { Destination } from "../model/state/edge.ts";
+import { errnoOf } from "../base/errors.ts";
+import { type Destination, HEALTH_PATH } from "../model/state/edge.ts";
 
 /** Some programs log each connection, so a port that has answered is not asked again for this long. */
 const TRUST_MS = 10 * 60_000;
@@ -27,7 +29,8 @@ export class PortCheck {
     for (let first = 0; first < asked.length; first += AT_ONCE) {
       await Promise.all(
         asked.slice(first, first + AT_ONCE).map(async ([key, destination]) => {
-          if (!(await refuses(destination))) this.#answeredAtMs.set(key, nowMs);
+          // A port that does not answer in time is not wrong: its host may have failed.
+          if ((await tryToConnect(destination)) !== "refused") this.#answeredAtMs.set(key, nowMs);
         }),
       );
     }
@@ -39,18 +42,42 @@ function keyOf({ address, port }: Destination): string {
   return `${address}:${port}`;
 }
 
-/** A port that does not answer in time is not wrong: its host may have failed. */
-function refuses({ address, port }: Destination): Promise<boolean> {
+/** Whether one of the destinations accepts a connection now. */
+export async function reachesAny(destinations: readonly Destination[]): Promise<boolean> {
+  for (let first = 0; first < destinations.length; first += AT_ONCE) {
+    const results = await Promise.all(destinations.slice(first, first + AT_ONCE).map(tryToConnect));
+    if (results.includes("accepted")) return true;
+  }
+  return false;
+}
+
+function tryToConnect({ address, port }: Destination): Promise<"accepted" | "refused" | "silent"> {
   return new Promise(resolve => {
     const socket = connect({ host: address, port, timeout: ANSWER_TIMEOUT_MS });
     socket.once("connect", () => {
       socket.end();
-      resolve(false);
+      resolve("accepted");
     });
     socket.once("timeout", () => {
       socket.destroy();
-      resolve(false);
+      resolve("silent");
     });
-    socket.on("error", (error: NodeJS.ErrnoException) => resolve(error.code === "ECONNREFUSED"));
+    socket.on("error", error => resolve(errnoOf(error) === "ECONNREFUSED" ? "refused" : "silent"));
   });
+}
+
+/**
+ * Makes a request to this host's proxy. Any reaction counts, because the proxy may expect the PROXY
+ * protocol.
+ */
+export async function requestOwnProxy(signal: AbortSignal): Promise<void> {
+  const socket = connect({ host: "127.0.0.1", port: 80 });
+  try {
+    socket.resume().write(`GET ${HEALTH_PATH} HTTP/1.0\r\n\r\n`);
+    await once(socket, "end", { signal });
+  } catch (error) {
+    if (errnoOf(error) !== "ECONNRESET") throw error;
+  } finally {
+    socket.destroy();
+  }
 }

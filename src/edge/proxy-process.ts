@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type Clock, sleep } from "../base/clock.ts";
 import type { Commands } from "../base/commands.ts";
 import { errnoOf } from "../base/errors.ts";
+import { protectFromOomKiller } from "../files/oom-score.ts";
 import type { AdminSocket } from "./admin-socket.ts";
 import { CONFIG_FILE } from "./core/haproxy.ts";
 
@@ -56,6 +57,8 @@ export class ProxyProcess {
     const master = parents.get(before);
     // COMPAT(0.2): release 0.2 could start a second proxy.
     for (const pid of mastersIn(parents)) if (pid !== master) tell(pid, "SIGUSR1");
+    // COMPAT(0.5): a proxy that such a daemon has started lacks the protection.
+    for (const pid of parents.keys()) protectFromOomKiller(pid);
     if (master !== undefined) tell(master, "SIGUSR2");
     else {
       const pidFile = join(this.#dir, PID_FILE);
@@ -81,6 +84,15 @@ export class ProxyProcess {
     for (const pid of mastersIn(await this.#parents())) tell(pid, "SIGUSR1");
   }
 
+  /** Resolves when the processes have ended, so that the ports are free. */
+  async kill(): Promise<void> {
+    const { clock } = this.#deps;
+    for (const pid of (await this.#parents()).keys()) tell(pid, "SIGKILL");
+    const untilMs = clock.monoMs() + RELOAD_TIMEOUT_MS;
+    do await sleep(clock, POLL_MS);
+    while (clock.monoMs() < untilMs && (await this.#parents()).size > 0);
+  }
+
   /** The parent of each process that runs this configuration. */
   async #parents(): Promise<ReadonlyMap<number, number>> {
     const parents = new Map<number, number>();
@@ -100,7 +112,7 @@ function mastersIn(parents: ReadonlyMap<number, number>): readonly number[] {
   return [...parents].filter(([, parent]) => !parents.has(parent)).map(([pid]) => pid);
 }
 
-function tell(pid: number, signal: "SIGUSR1" | "SIGUSR2"): void {
+function tell(pid: number, signal: "SIGUSR1" | "SIGUSR2" | "SIGKILL"): void {
   try {
     process.kill(pid, signal);
   } catch (error) {

@@ -1,10 +1,12 @@
 import { existsSync } from "node:fs";
-import { sleep } from "../base/clock.ts";
+import { sleep, type Timer } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
-import { errorMessage } from "../base/errors.ts";
+import { errnoOf, errorMessage, isSwarmError } from "../base/errors.ts";
+import { MS_PER_S } from "../base/units.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../model/node/edge-requests.ts";
 import type { SiteTraffic } from "../model/node/edge-traffic.ts";
 import {
+  type Destination,
   destinationOf,
   EDGE_ID,
   type EdgeChange,
@@ -16,17 +18,27 @@ import { startProblem } from "./core/haproxy-errors.ts";
 import { readRequests } from "./core/request-log.ts";
 import { readTraffic, recentTraffic } from "./core/traffic.ts";
 import { Haproxy, type HaproxyDeps } from "./haproxy.ts";
-import { PortCheck } from "./port-check.ts";
+import { PortCheck, reachesAny, requestOwnProxy } from "./port-check.ts";
 
 /**
  * How often this host is examined: whether the proxy runs, whether its program was updated, and whether
  * containers answer.
  */
 const CHECK_MS = 10_000;
+/** The health path trusts the routes for this long after the daemon has last confirmed them. */
+const VOUCH_MS = 25_000;
+/** New routes are in the kernel after this time, and further changes share one command. */
+const VOUCH_DELAY_MS = 500;
+/** A proxy hangs if it has answered no command for this long after one has timed out. */
+const HUNG_MS = 9_000;
 
 export interface EdgeProxyDeps extends HaproxyDeps {
   /** `problem` or `siteFaults` has changed. */
   readonly onProblem: () => void;
+  /** Whether a leader keeps this host's routes up to date. */
+  readonly isConnected: () => boolean;
+  /** Whether this host knows tasks behind that port of the edge. */
+  readonly hasTasks: (port: number) => boolean;
 }
 
 /**
@@ -44,6 +56,10 @@ export class EdgeProxy {
   /** Whether the proxy lacks changes, because they failed. They are tried again. */
   #isBehind = false;
   #problem = "";
+  /** Null while the proxy answers. */
+  #silentSinceMs: number | null = null;
+  #isHung = false;
+  #vouchTimer: Timer | null = null;
   readonly #ports: PortCheck;
   #siteFaults: Readonly<Record<string, SiteFault>> = {};
 
@@ -79,6 +95,12 @@ export class EdgeProxy {
       else this.#sites.delete(change.id);
     }
     if (changes.length > 0 || before !== this.#settings) this.#sync();
+    if (this.#settings === null) return;
+    // The other assignments may have brought a site its first task, or taken its last one.
+    this.#vouchTimer ??= this.#deps.clock.setTimer("edge health", VOUCH_DELAY_MS, () => {
+      this.#vouchTimer = null;
+      void this.#vouch();
+    });
   }
 
   /** Keeps the proxy running until the signal aborts. The proxy goes on afterwards. */
@@ -88,12 +110,19 @@ export class EdgeProxy {
       await sleep(this.#deps.clock, CHECK_MS, signal).catch(() => undefined);
       if (signal.aborted) break;
       if (this.#settings === null) await this.#inspect();
-      // A proxy that does not answer is not current, and the change reports why.
-      else if (this.#isBehind || !(await this.#haproxy.isCurrent().catch(() => false)))
-        this.#sync();
+      else await this.#keepCurrent();
       await this.#findFaults();
+      await this.#vouch();
     }
+    this.#vouchTimer?.cancel();
     await this.#syncing;
+  }
+
+  /** Rejects, or does not end, if this host is on the edge and serves no visitors. */
+  async probe(signal: AbortSignal): Promise<void> {
+    if (this.#settings === null) return;
+    if (this.#problem !== "") throw new Error(this.#problem);
+    await requestOwnProxy(signal);
   }
 
   /** The newest requests to a host name by way of this host. */
@@ -132,14 +161,76 @@ export class EdgeProxy {
       this.#isQueued = false;
       this.#isBehind = false;
       try {
+        if (this.#isHung) await this.#killHung();
         if (this.#settings === null) await this.#haproxy.stop();
         else await this.#haproxy.serve(this.#settings, [...this.#sites.values()]);
+        this.#silentSinceMs = null;
         this.#say("");
       } catch (error) {
+        this.#noteSilence(error);
         this.#isBehind = true;
         this.#say((await this.#missing()) || startProblem(errorMessage(error)));
       }
     });
+  }
+
+  async #keepCurrent(): Promise<void> {
+    try {
+      if (this.#isBehind || !(await this.#haproxy.isCurrent())) this.#sync();
+      else this.#silentSinceMs = null;
+    } catch (error) {
+      this.#noteSilence(error);
+      // The change reports why.
+      this.#sync();
+    }
+  }
+
+  /** The socket for commands has a limit of its own, so a proxy that is only busy still answers there. */
+  #noteSilence(error: unknown): void {
+    // EAGAIN: unanswered connections have filled the socket's queue.
+    if (!isSwarmError(error, "deadline_exceeded") && errnoOf(error) !== "EAGAIN") return;
+    const nowMs = this.#deps.clock.monoMs();
+    this.#silentSinceMs ??= nowMs;
+    this.#isHung = nowMs - this.#silentSinceMs >= HUNG_MS;
+    if (this.#isHung) this.#sync();
+  }
+
+  async #killHung(): Promise<void> {
+    this.#deps.logger.error("HAProxy does not answer, and is replaced");
+    this.#isHung = false;
+    this.#silentSinceMs = null;
+    await this.#haproxy.kill();
+  }
+
+  /**
+   * Without a leader, one site that answers is enough: after the loss of the quorum, this host may be the
+   * last one.
+   */
+  async #vouch(): Promise<void> {
+    const { isConnected, hasTasks, clock, logger } = this.#deps;
+    if (this.#settings === null || this.#silentSinceMs !== null) return;
+    const routes = this.#routes().filter(
+      ({ site, port }) => hasTasks(port) && this.#siteFaults[site] !== "port",
+    );
+    const served = [
+      ...new Map(routes.map(({ address, port }) => [port, { address, port }])).values(),
+    ];
+    if (!isConnected() && !(await reachesAny(served))) return;
+    this.#syncing = this.#syncing.then(async () => {
+      if (this.#silentSinceMs !== null) return;
+      try {
+        await this.#haproxy.vouch(Math.round((clock.nowMs() + VOUCH_MS) / MS_PER_S), served);
+      } catch (error) {
+        this.#noteSilence(error);
+        logger.info("cannot renew the proxy's health path", { error: errorMessage(error) });
+      }
+    });
+  }
+
+  #routes(): readonly (Destination & { readonly site: string })[] {
+    return [...this.#sites.values()].flatMap(({ id, routes }) =>
+      routes.map(route => ({ site: `${id}${route.path}`, ...destinationOf(route) })),
+    );
   }
 
   async #inspect(): Promise<void> {
@@ -152,11 +243,8 @@ export class EdgeProxy {
 
   async #findFaults(): Promise<void> {
     const sites = [...this.#sites.values()];
-    const routes = sites.flatMap(({ id, routes: some }) =>
-      some.map(route => ({ site: `${id}${route.path}`, ...destinationOf(route) })),
-    );
     const faults = Object.fromEntries([
-      ...(await this.#ports.refusing(routes)).map(({ site }) => [site, "port"] as const),
+      ...(await this.#ports.refusing(this.#routes())).map(({ site }) => [site, "port"] as const),
       ...this.#haproxy.refusedIn(sites).map(host => [host, "certificate"] as const),
     ]);
     if (deepEqual(faults, this.#siteFaults)) return;

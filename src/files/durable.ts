@@ -3,6 +3,7 @@ import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { toSwarmError } from "../base/errors.ts";
+import { unprotected } from "./oom-score.ts";
 
 /** For files that only this node reads. */
 const OWNER_ONLY = 0o600;
@@ -22,7 +23,7 @@ export async function syncDir(path: string): Promise<void> {
 /** Writes what programs have changed in the folder's file system to disk, also through mapped memory. */
 export async function flush(dir: string, signal: AbortSignal): Promise<void> {
   try {
-    await promisify(execFile)("sync", ["--file-system", dir], { signal });
+    await unprotected(() => promisify(execFile)("sync", ["--file-system", dir], { signal }));
   } catch (error) {
     signal.throwIfAborted();
     throw toSwarmError(error, "failed_precondition");

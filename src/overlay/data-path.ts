@@ -30,6 +30,8 @@ export interface DataPath extends TaskNetworks {
   warnings(): readonly string[];
   /** Networks that managers have sent to this node. */
   networks(): readonly OverlayNetwork[];
+  /** Whether this host sends the connections to a published TCP port to any task. */
+  hasTasksAt(port: number): boolean;
   /** Null without overlay networks. */
   counts(): DataPathCounts | null;
   /**
@@ -49,7 +51,9 @@ export interface DataPath extends TaskNetworks {
   readonly answers: DataPathAnswers;
 }
 
-export type DataPathAnswers = Answerers<"network" | "probe-open" | "probe-run" | "probe-close">;
+export type DataPathAnswers = Answerers<
+  "network" | "probe-open" | "probe-run" | "probe-close" | "probe-links"
+>;
 
 /** For nodes without overlay networks. */
 export class NoDataPath extends NoNetworks implements DataPath {
@@ -65,6 +69,10 @@ export class NoDataPath extends NoNetworks implements DataPath {
 
   networks(): readonly OverlayNetwork[] {
     return [];
+  }
+
+  hasTasksAt(): boolean {
+    return false;
   }
 
   counts(): null {
@@ -96,6 +104,7 @@ export class NoDataPath extends NoNetworks implements DataPath {
     "probe-open": refuse,
     "probe-run": refuse,
     "probe-close": refuse,
+    "probe-links": refuse,
   };
 }
 

@@ -114,6 +114,7 @@ export class Overlay implements DataPath {
   readonly #attachments: TaskNetworkAttachments;
   readonly #auditor: DataPathAuditor;
   readonly #reports: Reports;
+  readonly #prober: Prober;
   readonly #server: PluginServer;
   #pendingMesh: Promise<void> = Promise.resolve();
   #known: Promise<void> = Promise.resolve();
@@ -207,14 +208,14 @@ export class Overlay implements DataPath {
       confirmed: () => this.#confirmed,
       followHost: () => this.#followUnderlay(),
     });
-    const prober = new Prober({
+    this.#prober = new Prober({
       ...deps,
       // A node gets no new keys after its last encrypted network has gone.
       mesh: async () => (table.hasEncrypted ? this.#meshKeeper.facts() : null),
       meshProblem: () => this.#mesh.problem,
       troubles: () => this.troubles(),
     });
-    this.#reports = new Reports({ ...parts, audits, prober, facts });
+    this.#reports = new Reports({ ...parts, audits, prober: this.#prober, facts });
   }
 
   counts(): DataPathCounts {
@@ -225,6 +226,11 @@ export class Overlay implements DataPath {
 
   networks(): readonly OverlayNetwork[] {
     return this.#table.networkIds().flatMap(id => this.#table.network(id)?.network ?? []);
+  }
+
+  hasTasksAt(port: number): boolean {
+    const ingress = this.#programs.plans().find(plan => plan.ingress);
+    return (ingress?.ports.get(`tcp . ${port}`)?.backends.length ?? 0) > 0;
   }
 
   get problem(): string {
@@ -372,7 +378,7 @@ export class Overlay implements DataPath {
     this.#saveTimer?.cancel();
     this.#meshKeeper.close();
     this.#programs.close();
-    await Promise.all([this.#commandPool.close(), this.#monitors.close()]);
+    await Promise.all([this.#commandPool.close(), this.#monitors.close(), this.#prober.stop()]);
     if (this.problem === "") {
       await this.#server.close();
       await this.#saveTables();
@@ -391,6 +397,7 @@ export class Overlay implements DataPath {
     this.#state.networks.clear();
     this.#state.nameservers.clear();
     await Promise.all(this.#programs.ids().map(id => this.#programs.sync(id)));
+    await this.#prober.stop();
     await this.#host.remove();
     await this.#guard.update();
     await this.#mesh.remove();

@@ -4,8 +4,17 @@ import { errorMessage, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
 import { newMessage } from "./core/message.ts";
 import { isOnlyVoter } from "./core/only-voter.ts";
-import type { ConfState, Message, RaftCoreApi, RaftId, RaftStatus, Ready } from "./core/types.ts";
+import {
+  type ConfState,
+  type Message,
+  NO_ID,
+  type RaftCoreApi,
+  type RaftId,
+  type RaftStatus,
+  type Ready,
+} from "./core/types.ts";
 import { type AppliedBatch, Applier } from "./driver/applier.ts";
+import { Attendance } from "./driver/attendance.ts";
 import { unknownOutcome } from "./driver/errors.ts";
 import { Failover } from "./driver/failover.ts";
 import { Handover } from "./driver/handover.ts";
@@ -34,8 +43,8 @@ const SHUTDOWN_TRANSFER_MS = 1500;
 /** A leader whose state machine is stuck tries to transfer leadership at most this often. */
 const WATCHDOG_EVERY_MS = 60_000;
 /**
- * While a write hangs, the core gets no more ticks than this many election timeouts, because it
- * could send nothing anyway.
+ * A member whose write takes more than this many election timeouts is stalled. Its core gets no more
+ * ticks and hardly any messages, because it could answer none, and a leader steps down.
  */
 const MAX_STUCK_ELECTIONS = 2;
 
@@ -57,6 +66,7 @@ export class RaftDriver implements RaftNode {
   readonly #membership: Membership;
   readonly #failover: Failover;
   readonly #ticker: Ticker;
+  readonly #attendance: Attendance;
   readonly #writer: LogWriter | null;
   readonly #stopping = new AbortController();
   readonly #failed = newDeferred<never>();
@@ -88,6 +98,7 @@ export class RaftDriver implements RaftNode {
       options,
       core,
       leadership: () => this.#leadership,
+      reachable: raftId => this.reachable(raftId),
       wake: () => this.#wake(),
       fatal: error => this.#failed.reject(error),
     };
@@ -108,6 +119,7 @@ export class RaftDriver implements RaftNode {
     this.#snapshots = new Snapshots(context, { applier: this.#applier, signal }, initial.snapshot);
     this.#handover = new Handover(context);
     this.#membership = new Membership(context, { pending, handover: this.#handover, signal });
+    this.#attendance = new Attendance(context);
     this.#failover = new Failover(context);
     this.#writer = options.readOnly ? null : new LogWriter(deps, initial.hardState);
     this.#ticker = new Ticker(
@@ -141,6 +153,12 @@ export class RaftDriver implements RaftNode {
     return this.#failure;
   }
 
+  get stalledMs(): number {
+    const { electionTicks, tickMs } = this.#options;
+    const isStalled = this.#handling && this.#ticksStuck > MAX_STUCK_ELECTIONS * electionTicks;
+    return isStalled ? this.#ticksStuck * tickMs : 0;
+  }
+
   propose(data: Uint8Array, signal: AbortSignal): Promise<unknown> {
     return this.#proposals.propose(data, signal);
   }
@@ -167,7 +185,7 @@ export class RaftDriver implements RaftNode {
   }
 
   reachable(raftId: RaftId): boolean {
-    return raftId === this.raftId || this.#deps.transport.reachable(raftId);
+    return this.#attendance.isPresent(raftId);
   }
 
   onLeadership(listener: (event: LeadershipEvent) => void): () => void {
@@ -197,6 +215,10 @@ export class RaftDriver implements RaftNode {
     this.#deps.transport.start({
       onMessage: message => {
         this.#ticker.catchUp();
+        this.#attendance.heard(message.from);
+        // A snapshot is on the disk already, and its sender would have to repeat it.
+        const isNeeded = message.kind === "snap" || this.stalledMs === 0;
+        if (!isNeeded && !this.#namesNewLeader(message)) return;
         this.#guarded(() => {
           this.#core.step(message);
           this.#membership.messageArrived();
@@ -208,6 +230,14 @@ export class RaftDriver implements RaftNode {
       lastIndex: () => this.#core.status().lastIndex,
     });
     this.#setPeers();
+  }
+
+  /** A stalled member still sends nodes and requests to the present leader. */
+  #namesNewLeader({ kind, term }: Message): boolean {
+    const own = this.#core.status();
+    return (
+      kind === "heartbeat" && (term > own.term || (term === own.term && own.leaderId === NO_ID))
+    );
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -271,6 +301,9 @@ export class RaftDriver implements RaftNode {
     if (this.#stopping.signal.aborted) return;
     try {
       step();
+      // The loss of leadership promises nothing, so it is announced without waiting for the disk.
+      if (this.#ticksStuck > 0 && this.#handling && this.#core.status().role === "follower")
+        this.#observe();
       this.#wake(reason);
     } catch (error) {
       this.#failed.reject(error);
@@ -348,6 +381,7 @@ export class RaftDriver implements RaftNode {
     if (role === before.role && term === before.term && leaderId === before.leaderId) return;
     this.#leadership = { role, term, leaderId };
     this.#ticker.rearm();
+    this.#attendance.reset();
     const wasLeader = before.role === "leader";
     if (wasLeader && (role !== "leader" || term !== before.term)) {
       this.#pending.leadershipLost(before.term);
@@ -375,10 +409,9 @@ export class RaftDriver implements RaftNode {
 
   #onTick(): void {
     this.#ticksStuck += 1;
-    const stuck =
-      this.#handling && this.#ticksStuck > MAX_STUCK_ELECTIONS * this.#options.electionTicks;
     this.#guarded(() => {
-      if (!stuck) this.#core.tick();
+      if (this.stalledMs === 0) this.#core.tick();
+      else if (this.#isReplaceableLeader) this.#stepDown();
       this.#reads.tick();
       this.#handover.tick();
       this.#membership.tick();
@@ -393,8 +426,7 @@ export class RaftDriver implements RaftNode {
    * once. Nobody can replace the only voter.
    */
   #onPause(pausedMs: number): void {
-    const status = this.#core.status();
-    if (status.role !== "leader" || isOnlyVoter(status)) return;
+    if (!this.#isReplaceableLeader) return;
     this.#deps.log.warn("this manager stalled and gives up leadership", {
       pausedMs: Math.round(pausedMs),
     });
@@ -402,6 +434,11 @@ export class RaftDriver implements RaftNode {
       this.#stepDown();
       this.#core.campaign();
     });
+  }
+
+  get #isReplaceableLeader(): boolean {
+    const status = this.#core.status();
+    return status.role === "leader" && !isOnlyVoter(status);
   }
 
   /**

@@ -43,6 +43,8 @@ export interface RaftNode {
   readonly raftId: RaftId;
   /** If set, all changes are refused with this error (`DriverOptions.readOnly`). */
   readonly readOnly?: SwarmError | null;
+  /** For how long a write has kept this member from taking part in the group; 0 if none does. */
+  readonly stalledMs?: number;
   /** The error that has stopped this member, if there is one. */
   readonly failure?: unknown;
   /**
@@ -60,7 +62,7 @@ export interface RaftNode {
   /** Transfers leadership to the voter with the longest log, or to `to`. */
   transferLeadership(signal: AbortSignal, to?: RaftId): Promise<void>;
   status(): RaftStatus & { readonly conf: ConfState };
-  /** Whether the member answered lately. This member always counts as reachable. */
+  /** Whether the member answered lately, and can write. This member always counts as reachable. */
   reachable(raftId: RaftId): boolean;
   /** Calls the listener at once, and at each change. Returns a function that ends this. */
   onLeadership(listener: (event: LeadershipEvent) => void): () => void;

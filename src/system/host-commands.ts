@@ -3,6 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Commands, LineListener, LineProgram, LinePrograms } from "../base/commands.ts";
 import { programEnv } from "../base/commands.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { unprotected } from "../files/oom-score.ts";
 import { gatherOutput } from "./output.ts";
 import { type ProgramResult, Shells } from "./shells.ts";
 
@@ -10,7 +11,10 @@ const TIMEOUT_MS = 20_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 const MAX_QUOTED_CHARS = 1_000;
 
-/** These programs move to the background and keep running. A shell that ends would end them too. */
+/**
+ * These programs move to the background and keep running. A shell that ends would end them too. They carry
+ * traffic, so they share the daemon's protection from the OOM killer.
+ */
 const STAYING = new Set(["wireguard-go", "haproxy"]);
 
 /**
@@ -29,9 +33,11 @@ export class HostCommands implements Commands, LinePrograms {
   }
 
   run(command: readonly string[], input = ""): Promise<string> {
-    const isStaying = STAYING.has(command[0] ?? "");
-    const running = isStaying ? null : this.#shells.run(command, input);
-    return running === null ? this.#spawn(command, input) : outputOf(command, running);
+    if (STAYING.has(command[0] ?? "")) return this.#spawn(command, input);
+    const running = this.#shells.run(command, input);
+    return running === null
+      ? unprotected(() => this.#spawn(command, input))
+      : outputOf(command, running);
   }
 
   #spawn(command: readonly string[], input: string): Promise<string> {
@@ -60,7 +66,9 @@ export class HostCommands implements Commands, LinePrograms {
     const [program = "", ...args] = command;
     // Without a home directory, it writes no history.
     const env = { ...programEnv(process.env["PATH"]), HOME: "/dev/null" };
-    const child = spawn(program, args, { env, stdio: ["pipe", "ignore", "pipe"] });
+    const child = unprotected(() =>
+      spawn(program, args, { env, stdio: ["pipe", "ignore", "pipe"] }),
+    );
     const gone = new Promise<void>(resolve => {
       child.once("error", () => resolve());
       child.once("close", () => resolve());

@@ -1,12 +1,16 @@
 import { pino } from "pino";
-import { isDiskFull } from "../base/errors.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
+import { LogOutput } from "./log-output.ts";
+import { realClock } from "./real.ts";
 
 const LEVELS = { debug: 0, info: 1, warn: 2, error: 3 } as const;
 export type LogLevel = keyof typeof LEVELS;
 
 /** Writes lines of JSON to standard error with pino. The level may change at any time. */
-export function newLogger(options: { readonly level: () => LogLevel }): Logger {
+export function newLogger(
+  options: { readonly level: () => LogLevel },
+  output = standardError(),
+): Logger {
   const root = pino(
     {
       level: "debug",
@@ -14,26 +18,13 @@ export function newLogger(options: { readonly level: () => LogLevel }): Logger {
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: label => ({ level: label }) },
     },
-    standardError(),
+    output,
   );
   return wrap(root, options.level);
 }
 
-/** If standard error is a file on a full disk, lines are lost, and the daemon continues. */
-function standardError(): pino.DestinationStream {
-  const open = (): pino.DestinationStream => pino.destination({ dest: 2, sync: true });
-  let stream = open();
-  return {
-    write: line => {
-      try {
-        stream.write(line);
-      } catch (error) {
-        if (!isDiskFull(error)) throw error;
-        // The old one would keep all lines in memory.
-        stream = open();
-      }
-    },
-  };
+export function standardError(): LogOutput {
+  return new LogOutput(2, realClock);
 }
 
 function wrap(log: pino.Logger, lowest: () => LogLevel): Logger {

@@ -4,6 +4,7 @@ import type { Readable, Writable } from "node:stream";
 import { type Deferred, newDeferred } from "../base/async.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
+import { unprotected } from "../files/oom-score.ts";
 
 /** Exit code and output of a program. */
 export interface ProgramResult {
@@ -78,7 +79,9 @@ class Shell {
     this.#options = options;
     this.#clock = clock;
     // A process group of its own, so that its programs can be killed with it.
-    this.#child = spawn("/bin/sh", [], { env: options.env, stdio: "pipe", detached: true });
+    this.#child = unprotected(() =>
+      spawn("/bin/sh", [], { env: options.env, stdio: "pipe", detached: true }),
+    );
     this.#child.stdout.on("data", (chunk: Buffer) => this.#onSaid("stdout", chunk));
     this.#child.stderr.on("data", (chunk: Buffer) => this.#onSaid("stderr", chunk));
     // The end of the shell is reported separately.

@@ -1,10 +1,10 @@
 import type { Clock, Timer } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { MS_PER_MINUTE, US_PER_MS } from "../base/units.ts";
+import { US_PER_MS, US_PER_S } from "../base/units.ts";
 
-/** A host that swaps can hold the event loop for many seconds, and a restart would not help it. */
-const PATIENCE_US = 2 * MS_PER_MINUTE * US_PER_MS;
+/** While the event loop hangs, containers get no answers from the daemon's name server. */
+const PATIENCE_US = 20 * US_PER_S;
 const SIGNS_PER_PATIENCE = 4;
 
 /** Constants of Linux. */

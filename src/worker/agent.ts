@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { type Deferred, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
+import { waitAtMost } from "../base/deadline.ts";
 import { assert, errorMessage, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
 import type {
@@ -33,6 +34,8 @@ import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
 /** `leave` waits this long for the first answer of the Engine. */
 const FIRST_LISTING_WAIT_MS = 5_000;
+/** Later assignments wait this long for the disk. They have the routes, which must not get out of date. */
+const SAVE_WAIT_MS = 1_000;
 
 export interface AgentOptions {
   readonly nodeId: string;
@@ -66,7 +69,9 @@ export class Agent implements AgentPort {
   /** Tasks that were assigned again while they are being removed. They start afterwards. */
   readonly #returning = new Map<string, AssignedTask>();
   /** New tasks that are being written to the disk. They begin afterwards. */
-  #unsaved: readonly TaskRunner[] = [];
+  readonly #unsaved = new Set<TaskRunner>();
+  /** Assignments that wait for the disk. */
+  #saving = 0;
   readonly #pairs = new TaskPairs(this.#runners);
   readonly #runnerDeps: RunnerDeps;
   readonly #companionSlots: StepSlots;
@@ -165,23 +170,14 @@ export class Agent implements AgentPort {
       isComplete: complete,
     });
     const touched: TaskRunner[] = [];
-    let added: readonly TaskRunner[] = [];
+    const added: TaskRunner[] = [];
     for (const action of planAssignments(this.#runners, changes, complete)) {
-      if (action.kind === "add") added = [...added, this.#add(newRecord(action.assigned))];
+      if (action.kind === "add") added.push(this.#add(newRecord(action.assigned)));
       else touched.push(...this.#change(action));
     }
-    this.#unsaved = added;
-    try {
-      await this.#deps.store.save(
-        [...added, ...touched].map(runner => runner.record),
-        [],
-      );
-    } catch (error) {
-      this.#deps.logger.error("cannot save new tasks", { error: errorMessage(error) });
-      added = added.map(runner => this.#refused(runner, error));
-    }
-    this.#unsaved = [];
-    if (this.#started) for (const runner of added) this.#begin(runner);
+    const saved = this.#saveAndBegin(added, touched);
+    if (this.#saving === 1)
+      await waitAtMost(this.#deps.clock, SAVE_WAIT_MS, saved, new AbortController().signal);
     // Tasks may have waited for a secret or a network that has arrived now.
     if (complete || changes.some(({ kind }) => kind !== "task")) {
       for (const runner of this.#runners.values()) runner.poke();
@@ -189,10 +185,29 @@ export class Agent implements AgentPort {
     if (complete) this.#confirm();
   }
 
+  async #saveAndBegin(added: readonly TaskRunner[], touched: readonly TaskRunner[]): Promise<void> {
+    const { store, logger } = this.#deps;
+    this.#saving += 1;
+    for (const runner of added) this.#unsaved.add(runner);
+    let ready = added;
+    try {
+      await store.save(
+        [...added, ...touched].map(runner => runner.record),
+        [],
+      );
+    } catch (error) {
+      logger.error("cannot save new tasks", { error: errorMessage(error) });
+      ready = added.map(runner => this.#refused(runner, error));
+    }
+    this.#saving -= 1;
+    for (const runner of added) this.#unsaved.delete(runner);
+    if (this.#started) for (const runner of ready) this.#begin(runner);
+  }
+
   /** A task that is not on the disk is not begun: another node gets it. */
   #refused(runner: TaskRunner, error: unknown): TaskRunner {
     if (!isNew(runner.record)) return runner;
-    const { assigned, status } = runner.record;
+    const { assigned, goal, status } = runner.record;
     this.#delete(assigned.task);
     const err = `this node cannot save the task: ${errorMessage(error)}`;
     const timestampMs = this.#deps.clock.nowMs();
@@ -203,7 +218,7 @@ export class Agent implements AgentPort {
       message: "preparing",
       err,
     } as const;
-    const refused = this.#add({ ...newRecord(assigned), status: rejected });
+    const refused = this.#add({ ...newRecord(assigned), goal, status: rejected });
     refused.report();
     return refused;
   }
@@ -387,7 +402,7 @@ export class Agent implements AgentPort {
     this.#started = true;
     this.#firstListing.resolve();
     for (const runner of this.#runners.values()) {
-      if (!this.#unsaved.includes(runner)) this.#begin(runner);
+      if (!this.#unsaved.has(runner)) this.#begin(runner);
     }
   }
 

@@ -153,7 +153,7 @@ t.test("systemd keeps the API socket", { skip: labUnavailable() ?? noSystemd }, 
 
   const shown = (name: string): Promise<string> =>
     host.exec("systemctl", "show", "-P", name, "swarmd");
-  await eventually(async () => (await shown("WatchdogUSec")) === "2min\n", {
+  await eventually(async () => (await shown("WatchdogUSec")) === "20s\n", {
     what: "the watchdog",
   });
   await host.exec("sed", "-i", "/^NotifyAccess/a WatchdogSec=10", `${units}/swarmd.service`);

@@ -34,7 +34,7 @@ function logOf(host: ProcessHost): readonly string[] {
   return readFileSync(host.logPath, "utf8").split("\n");
 }
 
-/** Does the work of systemd's watchdog, without its two minutes of patience. */
+/** Does the work of systemd's watchdog, without its patience. */
 async function restartIfHung(host: ProcessHost): Promise<void> {
   if (!logOf(host).includes(`process ${await host.pid()} blocks for Infinity ms`)) return;
   await host.kill();

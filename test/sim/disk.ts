@@ -7,6 +7,8 @@ import { SimDb, SimDbState } from "./disk-db.ts";
 import { SimFileState, SimFiles } from "./disk-files.ts";
 import type { SimProcess } from "./process.ts";
 
+const HANG_POLL_MS = 500;
+
 export interface DiskFaults {
   /** The duration of a synced write. */
   readonly syncMs: number;
@@ -40,6 +42,8 @@ export class SimDisk {
   spared = false;
   /** While this is set, all writes fail. */
   failing = false;
+  /** While this is set, no write ends. */
+  hanging = false;
   readonly db: SimDbState;
   readonly files: SimFileState;
   /** The number of open writes. After a crash, they may or may not be on the disk. */
@@ -104,6 +108,7 @@ export class SimDisk {
   async work(process: SimProcess, delayMs: number, error: Error | null): Promise<void> {
     this.busy += 1;
     await process.sleep(delayMs);
+    while (this.hanging) await process.sleep(HANG_POLL_MS);
     this.busy -= 1;
     if (error !== null) throw error;
   }

@@ -18,8 +18,8 @@ const STABLE_MS = 5_000;
 export const CHECK_EVERY_MS = 250;
 
 /**
- * Repairs a quorum of the managers and leaves the others broken: down, paused, or cut off in one or
- * both directions. The quorum must elect a leader, catch up, answer requests, and bring all
+ * Repairs a quorum of the managers and leaves the others broken: down, paused, with a hung disk, or cut off
+ * in one or both directions. The quorum must elect a leader, catch up, answer requests, and bring all
  * services to their wanted state.
  */
 export class Liveness {
@@ -57,6 +57,7 @@ export class Liveness {
     for (const host of core) {
       host.disk.full = false;
       host.disk.failing = false;
+      host.disk.hanging = false;
       host.disk.faults = { syncMs: 1, stallRate: 0, stallMs: 0, errorRate: 0 };
       host.process?.resume();
       host.start();
@@ -73,6 +74,8 @@ export class Liveness {
   /** The other managers cannot help the quorum, and some of them disturb it. */
   #keepBroken(host: ManagerHost): void {
     const { network, trace, workers } = this.#cluster;
+    // It stays connected: nodes and managers must get away from it by themselves.
+    if (host.disk.hanging && host.disk.busy > 0) return;
     const how = this.#chance.pick(["silent", "deaf", "mute"] as const);
     if (host.state === "up") trace.note(`${host.name} is ${how} to them`);
     for (const { id } of [...this.#core, ...workers]) {

@@ -11,6 +11,7 @@ const MAX_PAUSE_MS = 15_000;
 const MAX_CUT_MS = 40_000;
 const MAX_SLOW_MS = 3_000;
 const MAX_FULL_MS = 15_000;
+const HANG_MS = [10_000, 300_000] as const;
 const MAX_ERROR_MS = 3_000;
 const MAX_CLOCK_JUMP_MS = 3_600_000;
 const MAX_LOST_MS = 10_000;
@@ -83,6 +84,7 @@ export class Nemesis {
       "remove-manager": () => this.#removeManager(),
       "disk-full": () => this.#onHost(host => this.#fill(host)),
       "disk-error": () => this.#onHost(host => this.#failDisk(host)),
+      "disk-hang": () => this.#onHost(host => this.#hangDisk(host)),
       "disk-damage": () => this.#damage(),
       "clock-jump": () => this.#onHost(host => this.#jump(host)),
       "worker-kill": () => this.#killWorker(),
@@ -239,6 +241,17 @@ export class Nemesis {
     this.#later(MAX_FULL_MS, () => {
       this.#note(`the disk of ${host.name} has space again`);
       disk.full = false;
+    });
+  }
+
+  /** One disk at a time hangs, for minutes or for ever. */
+  #hangDisk({ disk, name }: ManagerHost): void {
+    if (this.#cluster.managers.some(host => host.disk.hanging)) return;
+    this.#note(`the disk of ${name} hangs`);
+    disk.hanging = true;
+    if (this.#chance.is(0.3)) return;
+    this.#cluster.world.after(this.#chance.logUniform(...HANG_MS), () => {
+      if (!this.#stopped) disk.hanging = false;
     });
   }
 

@@ -30,7 +30,7 @@ export const FAULT_KINDS = [
   "task-exit",
 ] as const;
 
-export type FaultKind = (typeof FAULT_KINDS)[number];
+export type FaultKind = (typeof FAULT_KINDS)[number] | "disk-hang";
 
 /** All decisions of a seed before its run begins. */
 export interface Plan {
@@ -67,6 +67,8 @@ const ALL_STORM = 0.04;
 /** Damage costs a manager each time, so it is rare. */
 const RARE: ReadonlySet<FaultKind> = new Set<FaultKind>(["disk-damage"]);
 const RARITY = 3;
+/** The share of seeds in which disks hang. Each hang takes a manager for minutes. */
+const HANG_SHARE = 0.2;
 /** The share of seeds with a kept volume, among those with several workers. */
 const KEEPER_SHARE = 0.3;
 
@@ -106,6 +108,13 @@ function drawFaults(chance: Chance): ReadonlyMap<FaultKind, number> {
  * occur.
  */
 export function drawPlan(chance: Chance): Plan {
+  const plan = drawCommon(chance);
+  if (!chance.is(HANG_SHARE)) return plan;
+  const meanMs = chance.logUniform(MIN_FAULT_MS, MAX_FAULT_MS);
+  return { ...plan, faults: new Map([...plan.faults, ["disk-hang", meanMs]]) };
+}
+
+function drawCommon(chance: Chance): Plan {
   const managers = chance.pick([3, 3, 3, 5, 5, 7]);
   const [spares, workers] = [chance.int(0, 2), chance.int(1, 3)];
   return {

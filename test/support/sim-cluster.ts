@@ -82,6 +82,8 @@ export class SimCluster {
   readonly marks = new Map<string, VolumeMark>();
   /** Tasks that got a new volume without a note, while another node had one of that name. */
   readonly silentStarts: string[] = [];
+  /** Nodes whose tasks make no step. */
+  readonly stalled = new Set<string>();
   /** Whether only the beginning of some plans is written. Then the leader plans again. */
   isInterrupted = false;
   readonly #makePlanners: () => readonly Planner[];
@@ -281,6 +283,7 @@ export class SimCluster {
 
   #stepTask(task: Task): void {
     const { id, desiredState, status } = task;
+    if (this.stalled.has(task.nodeId)) return;
     if (isTerminal(status.state) || this.#followsMain(task)) return;
     if (task.nodeId === "" || compareTaskStates(status.state, "assigned") < 0) {
       const hasScheduler = this.#planners.some(({ name }) => name === "scheduler");

@@ -2,6 +2,7 @@ import type { ManagerInfo, NodeView } from "../../control/views.ts";
 import { GENERIC_RESOURCE } from "../../model/api/api-shapes.ts";
 import { readNodeDescription } from "../../model/node/node-report.ts";
 import { asGoJson } from "../../model/service/spec-json.ts";
+import { conditionLabels, hasCondition } from "../../model/state/conditions.ts";
 import {
   heldCertificate,
   hostnameOf,
@@ -72,12 +73,12 @@ function descriptionDto(stored: NodeDescription | null): object {
   };
 }
 
-/** The host of an address such as `10.0.0.1:2377` or `[fd00::1]:2377`. */
-function statusMessage({ status, description }: Node): string {
-  const isLost = status.state === "ready" && description?.isEngineLost === true;
-  return isLost ? waitReason("engineLost", {}) : status.message;
+function statusMessage(node: Node): string {
+  if (hasCondition(node, "engine-stopped")) return waitReason("engineLost", {});
+  return conditionLabels(node) || node.status.message;
 }
 
+/** The host of an address such as `10.0.0.1:2377` or `[fd00::1]:2377`. */
 export function shownAddress(addr: Node["status"]["addr"]): string {
   const bracketed = /^\[(.+)\](?::\d+)?$/.exec(addr);
   if (bracketed !== null) return bracketed[1] ?? addr;

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, sleep } from "../../base/clock.ts";
-import { isDiskFull } from "../../base/errors.ts";
+import { isDiskRefusal } from "../../base/errors.ts";
 import { MIB } from "../../base/units.ts";
 
 /** To open the log, LevelDB writes up to 4 MiB. With less to spare, a manager would fail again at once. */
@@ -31,7 +31,7 @@ async function hasSpace(dir: string): Promise<boolean> {
     await writeFile(probe, incompressible(bytes), { flush: true });
     return true;
   } catch (error) {
-    if (isDiskFull(error)) return false;
+    if (isDiskRefusal(error)) return false;
     throw error;
   } finally {
     await rm(probe, { force: true });

@@ -55,6 +55,12 @@ async function join(
   if (node === undefined || node.spec.Role !== "manager") {
     throw new SwarmError("permission_denied", `node ${nodeId} is not a manager of this cluster`);
   }
+  const member = deps.store.view.table("members").get(String(request.raftId));
+  const moves = member !== undefined && member.addr !== request.addr;
+  // The dispatcher tells a server that has moved from a clone of it.
+  if (moves && node.description?.machine && node.status.addr !== request.addr) {
+    throw new SwarmError("unavailable", `node ${nodeId} is not connected from ${request.addr} yet`);
+  }
   const { stateFeatures } = request;
   const joined = deps.gate.admit(nodeId, stateFeatures);
   try {

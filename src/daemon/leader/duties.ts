@@ -130,7 +130,8 @@ export class LeaderDuties {
     group.start("old swarm", inner => watchOldSwarm(this.#deps, inner));
     const { probeNetwork } = this.#deps;
     if (probeNetwork !== undefined) {
-      group.start("network probes", inner => watchNetwork(probeNetwork, this.#deps, inner));
+      const watch = { store, clock, logger, carrier: dispatcher, doctor: probeNetwork };
+      group.start("network probes", inner => watchNetwork(watch, inner));
     }
     group.start("notifications", inner => notifier.run(inner));
     group.start("roles", inner => roles.run(inner));

@@ -1,31 +1,88 @@
 import { sleep } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
-import { MS_PER_MINUTE } from "../../base/units.ts";
+import { assert, errorMessage } from "../../base/errors.ts";
+import {
+  brokenLinks,
+  type Link,
+  linkChanges,
+  linkKey,
+  planRound,
+  probedLinks,
+} from "../../control/core/networks/links.ts";
+import { askAll, type QuestionCarrier } from "../../model/node/ask.ts";
+import type { Question } from "../../model/node/questions.ts";
+import type { StateView } from "../../model/state/view.ts";
 import type { DutyDeps } from "../../state/on-changes.ts";
 
-/** A probe starts some programs on each host, so it is rare while all is well. */
-const USUAL_MS = 5 * MS_PER_MINUTE;
-const AFTER_FAULT_MS = 30_000;
-/** The work grows with the square of their number. */
-const NODES_MAX = 50;
+const ROUND_MS = 20_000;
+const IN_DOUBT_MS = 3_000;
+/** A host that is busy, or has just made its tunnels, misses fewer rounds in a row. */
+const ROUNDS_TO_BLAME = 3;
+/** The doctor starts programs on each host, and its work grows with the square of their number. */
+const DOCTOR_EVERY_ROUNDS = 15;
+const DOCTOR_NODES_MAX = 50;
 
 /** Runs `network doctor`, which records what it finds. */
 export type ProbeNetwork = (signal: AbortSignal) => Promise<unknown>;
 
-/** Runs on the leader. Sessions of nodes do not show a firewall that drops only the packets of containers. */
-export async function watchNetwork(
-  probe: ProbeNetwork,
-  { store, clock, logger }: DutyDeps,
-  signal: AbortSignal,
-): Promise<void> {
-  for (let waitedMs = AFTER_FAULT_MS; ; waitedMs += AFTER_FAULT_MS) {
-    await sleep(clock, AFTER_FAULT_MS, signal);
-    const nodes = store.view.table("nodes").unordered();
-    const hasFault = nodes.some(one => one.status.state === "ready" && one.unreachableFrom?.length);
-    const isSmall = nodes.length > 1 && nodes.length <= NODES_MAX;
-    if (!(waitedMs % USUAL_MS === 0 ? isSmall || hasFault : isSmall && hasFault)) continue;
-    await probe(signal).catch((error: unknown) => {
+export interface NetworkWatchDeps extends DutyDeps {
+  readonly carrier: QuestionCarrier;
+  readonly doctor: ProbeNetwork;
+}
+
+/** Links that have failed in the last rounds, and are not recorded yet. */
+type Suspects = ReadonlyMap<string, Link & { readonly rounds: number }>;
+
+/** Runs on the leader. Sessions of nodes do not show a network that loses only the packets of containers. */
+export async function watchNetwork(deps: NetworkWatchDeps, signal: AbortSignal): Promise<void> {
+  const { store, clock, logger, doctor } = deps;
+  let suspects: Suspects = new Map();
+  for (let round = 1; ; round += 1) {
+    await sleep(clock, suspects.size > 0 ? IN_DOUBT_MS : ROUND_MS, signal, "routine");
+    try {
+      if (needsDoctor(store.view, round)) await doctor(signal);
+      else suspects = await probeRound(deps, round, suspects, signal);
+    } catch (error) {
+      signal.throwIfAborted();
       logger.info("cannot probe the network between the hosts", { error: errorMessage(error) });
-    });
+    }
   }
+}
+
+/** COMPAT(0.5): only the doctor reaches such nodes. */
+function needsDoctor(view: StateView, round: number): boolean {
+  const nodes = view.table("nodes").unordered();
+  const hasOld = nodes.some(one => one.status.state === "ready" && !one.description?.probesLinks);
+  if (!hasOld || nodes.length > DOCTOR_NODES_MAX) return false;
+  return round % DOCTOR_EVERY_ROUNDS === 0 || brokenLinks(view).length > 0;
+}
+
+async function probeRound(
+  { store, carrier }: NetworkWatchDeps,
+  round: number,
+  before: Suspects,
+  signal: AbortSignal,
+): Promise<Suspects> {
+  const known = brokenLinks(store.view);
+  const plans = planRound(store.view, round, [...known, ...before.values()]);
+  const question = (id: string): Question<"probe-links"> => {
+    const plan = plans.get(id);
+    assert(plan !== undefined, `node ${id} has no plan of probes`);
+    return { kind: "probe-links", ...plan };
+  };
+  const { answers } = await askAll(carrier, [...plans.keys()], question, signal);
+  const probed = probedLinks(store.view, answers);
+  const recorded = new Set(known.map(linkKey));
+  const suspects: Suspects = new Map(
+    probed
+      .filter(link => !link.works && !recorded.has(linkKey(link)))
+      .map(link => ({ ...link, rounds: 1 + (before.get(linkKey(link))?.rounds ?? 0) }))
+      .filter(({ rounds }) => rounds < ROUNDS_TO_BLAME)
+      .map(link => [linkKey(link), link]),
+  );
+  const changes = linkChanges(
+    store.view,
+    probed.filter(link => !suspects.has(linkKey(link))),
+  );
+  if (changes.length > 0) await store.submit(changes, signal);
+  return suspects;
 }

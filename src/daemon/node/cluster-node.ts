@@ -30,6 +30,7 @@ import type { HostCommands } from "../../system/host-commands.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import { renewThroughManagers } from "../../tls/join.ts";
 import { Renewer } from "../../tls/renewer.ts";
+import { machineDigest } from "../../worker/conditions/machine.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import type { DaemonConfig } from "../config.ts";
 import { workerDirOf } from "../disk/folders.ts";
@@ -238,6 +239,8 @@ export class ClusterNode {
     const isAlone = raft !== null && raft.status().conf.voters.length < 2;
     const addrs = this.state.managers.filter(addr => addr !== this.state.advertiseAddr);
     if (identity.current().role !== "manager" || isAlone || addrs.length === 0) return;
+    // A clone would take the original out of the group.
+    if (this.#worker?.isClone) return;
     const signal = timeoutSignal(clock, "leaving the group", LEAVE_GROUP_TIMEOUT_MS);
     try {
       if (raft?.status().role === "leader") await raft.transferLeadership(signal);
@@ -287,6 +290,7 @@ export class ClusterNode {
         engineInfo,
         requests,
         ownResources,
+        machine: await machineDigest(),
         needsReboot: () => existsSync(REBOOT_REQUIRED_FILE),
         certificatePem: () => new X509Certificate(identity.current().certPem).toString(),
         clock,

@@ -2,7 +2,13 @@ import { dirname } from "node:path";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import { type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
 import { sleep } from "../../base/clock.ts";
-import { errorMessage, isDiskFull, SwarmError, toSwarmError } from "../../base/errors.ts";
+import {
+  errorMessage,
+  isDiskRefusal,
+  isReadOnlyDisk,
+  SwarmError,
+  toSwarmError,
+} from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
@@ -39,7 +45,14 @@ export function newRaftId(rng: Rng): number {
   return (rng.uint32() & RAFT_ID_HIGH_MASK) * RAFT_ID_LOW_BITS + rng.uint32() || 1;
 }
 
-function diskFull(dataDir: string): SwarmError {
+function refusalOf(error: unknown, dataDir: string): SwarmError {
+  if (isReadOnlyDisk(error)) {
+    return new SwarmError(
+      "resource_exhausted",
+      `this manager cannot write (${dataDir}: read-only file system), so it accepts no changes. ` +
+        "Look for errors of the disk with `dmesg`, and restart the server",
+    );
+  }
   return new SwarmError(
     "resource_exhausted",
     `the disk of this manager is full (${dataDir}: no space left on device), so it accepts no ` +
@@ -63,8 +76,8 @@ export class ManagerSide {
   #manager: Manager | null = null;
   #problem = "";
   #patient = true;
-  /** Set from a write that found no space until the manager works again. */
-  #diskFull: SwarmError | null = null;
+  /** Set from a write that the disk refused until the manager works again. */
+  #diskRefusal: SwarmError | null = null;
   readonly #told = new Map<string, Line>();
   #opened: Deferred<Manager> = newDeferred();
   readonly #ready: Deferred<void> = newDeferred();
@@ -87,7 +100,7 @@ export class ManagerSide {
 
   /** The reason why this node cannot be a manager now; empty if there is none. */
   get problem(): string {
-    return this.#problem || (this.#diskFull?.message ?? "");
+    return this.#problem || (this.#diskRefusal?.message ?? "");
   }
 
   /** Resolves when the manager has joined the group and knows the cluster. */
@@ -146,7 +159,7 @@ export class ManagerSide {
       await identity.protect(null);
     };
     await this.#persist("remove the log of the former manager", forget, signal);
-    this.#diskFull = null;
+    this.#diskRefusal = null;
     this.#problem = "";
   }
 
@@ -156,14 +169,14 @@ export class ManagerSide {
     for (let mode = start; ; mode = "restart") {
       try {
         // This may be the write that has failed.
-        if (this.#diskFull !== null) await record.save({});
+        if (this.#diskRefusal !== null) await record.save({});
         return await this.#manageUntilDemoted(signal, mode);
       } catch (error) {
-        if (!this.#patient || !isDiskFull(error)) throw error;
+        if (!this.#patient || !isDiskRefusal(error)) throw error;
         this.#problem = "";
-        this.#diskFull = diskFull(this.#config.dataDir);
-        logger.error(this.#diskFull.message, { error: errorMessage(error) });
-        await this.#readUntilSpace(this.#diskFull, signal);
+        this.#diskRefusal = refusalOf(error, this.#config.dataDir);
+        logger.error(this.#diskRefusal.message, { error: errorMessage(error) });
+        await this.#readUntilSpace(this.#diskRefusal, signal);
         logger.info("the disk has space again");
       }
     }
@@ -227,7 +240,7 @@ export class ManagerSide {
           await this.#persist("join the managers", () => this.#joinGroup(manager, inner), inner);
           await this.#deps.record.save({ raftJoined: true });
         }
-        this.#diskFull = null;
+        this.#diskRefusal = null;
         this.#serve(manager);
         admitted.resolve();
         this.#patient = true;

@@ -25,6 +25,7 @@ import { mayTake, neededNames } from "../../images/core/rights.ts";
 import { ImageGiver } from "../../images/giver.ts";
 import { ImageOffers } from "../../images/offers.ts";
 import type { NodeImages } from "../../images/taker.ts";
+import { cannotWrite } from "../../model/state/conditions.ts";
 import type { NotifyDeps } from "../../notify/notifier.ts";
 import { type Line, watchQuorum } from "../../notify/quorum-watch.ts";
 import { callWebhook } from "../../notify/webhook.ts";
@@ -303,6 +304,7 @@ export class Manager {
         createCore: (config, coreDeps) => new RaftCore(config, coreDeps),
         nextTurn,
         logLimits: () => logLimitsOf(store.view),
+        cannotWrite: raftId => cannotWrite(store.view, raftId),
         onSnapshot: tookMs => record.tookSnapshot(tookMs),
       },
     );

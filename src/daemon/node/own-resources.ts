@@ -34,6 +34,8 @@ export interface OwnFacts {
   /** The certificate on the disk, without its chain. */
   readonly certificatePem: () => string;
   readonly needsReboot: () => boolean;
+  /** As in the description of a node; empty if it is unknown. */
+  readonly machine?: string;
 }
 
 /** Where the daemon listens, as HOST:PORT. */
@@ -51,7 +53,7 @@ export interface OwnAddresses {
  */
 export function withSettings(
   agent: AgentPort,
-  { ownResources, certificatePem, needsReboot }: OwnFacts,
+  { ownResources, certificatePem, needsReboot, machine }: OwnFacts,
   { listenAddr, apiAddr, httpAddr }: OwnAddresses,
 ): AgentPort {
   return {
@@ -66,6 +68,7 @@ export function withSettings(
         listenAddr,
         certificatePem: certificatePem(),
         ...(needsReboot() && { needsReboot: true }),
+        ...(machine && { machine }),
         ...(apiAddr !== "" && { apiAddr }),
         ...(httpAddr !== "" && { httpAddr }),
       };

@@ -18,6 +18,7 @@ import type { NodeImages } from "../../images/taker.ts";
 import type { OverlayFacts } from "../../metrics/core/node-families.ts";
 import type { SiteTraffic } from "../../model/node/edge-traffic.ts";
 import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
+import type { FailedProbes } from "../../model/state/host-faults.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
 import { type DataPath, NoDataPath } from "../../overlay/data-path.ts";
@@ -32,6 +33,8 @@ import { maxOpenFiles } from "../../system/open-files.ts";
 import { TunnelDialer } from "../../tunnel/dialer.ts";
 import { HostVolumes, type HostVolumesDeps } from "../../volumes/host/host-volumes.ts";
 import { Agent } from "../../worker/agent.ts";
+import { HostMonitor } from "../../worker/conditions/monitor.ts";
+import { withFailedProbes } from "../../worker/conditions/reporting.ts";
 import { awaitedPorts } from "../../worker/core/start-up.ts";
 import { ContainerReach } from "../../worker/docker/container-reach.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
@@ -49,6 +52,7 @@ import { SESSION_LIMITS, SessionClient } from "../../worker/session/client.ts";
 import { StatusOutbox } from "../../worker/session/status-outbox.ts";
 import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
 import { bucketCacheOf, workerDirOf } from "../disk/folders.ts";
+import { hostProbes } from "./host-probes.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
@@ -105,6 +109,7 @@ export class WorkerSide {
   readonly #standbys: NodeStandbys;
   readonly #projectFiles: ProjectFiles;
   readonly #disk: NodeDisk;
+  readonly #monitor: HostMonitor;
   readonly #makeBridge: (signal: AbortSignal) => Promise<void>;
 
   private constructor(
@@ -184,9 +189,20 @@ export class WorkerSide {
         clock,
         logger: logger.child({ part: "edge" }),
         ensureDir: () => edgeFolder.ensure(),
-        onProblem: () => void this.#session.describeNow(),
+        onProblem: onChange,
+        isConnected: () => this.manager !== "",
+        hasTasks: port => dataPath.hasTasksAt(port),
       },
     );
+    const probes = hostProbes({
+      ...deps,
+      workerDir: workerDirOf(options.dataDir),
+      enginePaths: () => executor.dataPaths,
+      edge: this.#edge,
+      dataPath,
+    });
+    this.#monitor = new HostMonitor({ probes, onChange, clock, logger });
+    const described = withSettings(this.#disk.describing(this.#agent, standbys), deps, options);
     const containers = new ContainerReach({ clusterId }, { engine, logger });
     const cacheDir = bucketCacheOf(options.dataDir);
     const bucket = new BucketWork(
@@ -205,7 +221,7 @@ export class WorkerSide {
       { nodeId, addr: options.addr, process: new RngIdSource(rng).newId() },
       {
         agent: withEdge(
-          withSettings(this.#disk.describing(this.#agent, standbys), deps, options),
+          withFailedProbes(described, { failed: () => this.failedProbes, onLate: onChange, clock }),
           this.#edge,
         ),
         outbox,
@@ -274,6 +290,15 @@ export class WorkerSide {
     return this.#dataPath.troubles().join("; ");
   }
 
+  get failedProbes(): FailedProbes {
+    return this.#monitor.failed;
+  }
+
+  /** Whether the leader refuses this host, because another one is this node. */
+  get isClone(): boolean {
+    return this.#session.problem !== "";
+  }
+
   /** Warnings for users, although the node works. */
   get warnings(): readonly string[] {
     const clashes = clashesOf(this.#dataPath.networks(), this.#agent.hostNetworks);
@@ -325,6 +350,7 @@ export class WorkerSide {
     group.start("pool", inner => this.#standbys.run(inner));
     group.start("project files", inner => this.#projectFiles.run(inner));
     group.start("kept logs", inner => this.#disk.keptLogs.run(inner));
+    group.start("probes", inner => this.#monitor.run(inner));
     group.start("edge", inner => this.#edge.run(inner));
     group.start("overlay", async inner => {
       await networksReady;

@@ -12,6 +12,7 @@ import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { findUsersSecret, readUsers } from "../../model/service/site-users.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
+import { mayChangeEffects, nodesUnder } from "../../model/state/conditions.ts";
 import {
   EDGE_ID,
   type EdgeChange,
@@ -46,6 +47,8 @@ export class EdgeSites {
   /** Made from `#items` when a node needs them. */
   #variants: { drained?: Items; old?: Items } = {};
   #isOnEdge: NodeTest = () => false;
+  /** Sick hosts, whose health path fails like that of a drained one. */
+  #diverted: ReadonlySet<string> = new Set();
 
   constructor(digest: Digest) {
     this.#digest = digest;
@@ -57,11 +60,27 @@ export class EdgeSites {
     this.#isOnEdge = edge === undefined ? () => false : nodeTest(edge);
     this.#items = edge === undefined ? NONE : withKnown(this.#itemsOf(view, edge), this.#items);
     this.#variants = {};
+    this.#divert(view);
+  }
+
+  /** Returns whether other hosts are diverted than before. The last host of the edge keeps its visitors. */
+  #divert(view: StateView): boolean {
+    const [before, sick] = [this.#diverted, nodesUnder(view, "divert")];
+    const takesVisitors = (node: Node): boolean =>
+      node.status.state === "ready" &&
+      node.spec.Availability !== "drain" &&
+      node.description?.edge === "" &&
+      this.#isOnEdge(node) &&
+      !sick.has(node.id);
+    const hasOthers = sick.size > 0 && view.table("nodes").unordered().some(takesVisitors);
+    this.#diverted = hasOthers ? sick : new Set();
+    return !deepEqual([...before], [...this.#diverted]);
   }
 
   /** Applies a commit. Returns whether it may change what a node serves. */
   observe(commit: Commit, view: StateView): boolean {
-    if (!commit.events.some(event => concernsEdge(event))) return false;
+    if (!commit.events.some(event => concernsEdge(event)))
+      return commit.events.some(mayChangeEffects) && this.#divert(view);
     this.reset(view);
     return true;
   }
@@ -73,7 +92,7 @@ export class EdgeSites {
       this.#variants.old ??= withoutRules(this.#items);
       return this.#variants.old;
     }
-    if (node.spec.Availability !== "drain") return this.#items;
+    if (node.spec.Availability !== "drain" && !this.#diverted.has(node.id)) return this.#items;
     this.#variants.drained ??= mapItems(this.#items, item =>
       "thumbprint" in item ? { ...item, isDrained: true } : item,
     );

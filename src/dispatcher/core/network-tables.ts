@@ -9,6 +9,7 @@ import { completePort, isHostPort } from "../../model/service/service-port.ts";
 import { slotMates } from "../../model/service/stateful.ts";
 import { taskName } from "../../model/service/task-context.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
+import { mayChangeEffects, nodesUnder } from "../../model/state/conditions.ts";
 import { edgeAddress, SHARED_EDGE_ADDRESS } from "../../model/state/edge.ts";
 import { meshOf } from "../../model/state/mesh.ts";
 import {
@@ -63,6 +64,7 @@ export class NetworkTables {
   /** Removed networks whose last tasks are ending. They keep their names and routes until then. */
   readonly #removed = new Set<string>();
   #ingressId = "";
+  #diverted: ReadonlySet<string> = new Set();
 
   /** Rebuilds all tables from the state. */
   reset(view: StateView): void {
@@ -71,9 +73,10 @@ export class NetworkTables {
     this.#items.clear();
     this.#removed.clear();
     this.#ingressId = "";
+    this.#diverted = nodesUnder(view, "divert");
     for (const network of view.table("networks").all()) this.#putNetwork(view, network);
     for (const node of view.table("nodes").all()) {
-      const host = hostOf(node);
+      const host = hostOf(node, this.#diverted);
       if (host !== null) this.#hosts.set(host.id, host);
     }
     for (const service of view.table("services").all()) {
@@ -137,6 +140,7 @@ export class NetworkTables {
       else if (event.table === "networks" && event.after === null) this.#removed.add(event.id);
       for (const [id, change] of this.#observe(event, view)) addTo(changes, id, change);
     }
+    if (commit.events.some(mayChangeEffects)) hosts.push(...this.#divert(view));
     for (const id of this.#removed) {
       if (this.#hasEndpoints(id)) continue;
       this.#forget(id);
@@ -169,8 +173,17 @@ export class NetworkTables {
     }
   }
 
+  #divert(view: StateView): OverlayChange[] {
+    const before = this.#diverted;
+    this.#diverted = nodesUnder(view, "divert");
+    const nodes = view.table("nodes");
+    return [...before, ...this.#diverted].flatMap(id =>
+      this.#observeNode(id, nodes.get(id) ?? null),
+    );
+  }
+
   #observeNode(id: string, after: Node | null): OverlayChange[] {
-    const host = after === null ? null : hostOf(after);
+    const host = after === null ? null : hostOf(after, this.#diverted);
     const known = this.#hosts.get(id);
     if (host === null) {
       return this.#hosts.delete(id) ? [{ action: "remove", kind: "host", id }] : [];
@@ -307,7 +320,7 @@ function same(a: object, b: object): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-function hostOf(node: Node): OverlayHost | null {
+function hostOf(node: Node, diverted: ReadonlySet<string>): OverlayHost | null {
   const overlay = node.description?.overlay;
   if (node.overlayIndex === undefined || overlay === undefined || overlay.addr === "") return null;
   const { addr, publicKey, ipv6, meshKeys, translated } = overlay;
@@ -320,6 +333,7 @@ function hostOf(node: Node): OverlayHost | null {
     ...(own !== undefined && { sources: [...own, ...(node.seenFrom ?? [])] }),
     ...(ipv6 === true && { ipv6 }),
     ...(meshKeys !== undefined && { meshKeys }),
+    ...(diverted.has(node.id) && { isSick: true }),
   };
 }
 

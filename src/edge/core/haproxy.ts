@@ -1,4 +1,5 @@
 import type { EdgeSettings } from "../../model/state/edge.ts";
+import { MUST_REACH, REACH_SECTION } from "./health-path.ts";
 import { NO_VALUE, RULES } from "./maps.ts";
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
 import { RequestRules, route } from "./request-rules.ts";
@@ -116,6 +117,7 @@ export function configText(host: ProxyHost, settings: EdgeSettings): string {
     ...keptWayToBack(host.dir, visitors),
     ...since26(...wayToTask()),
     ...back(host.dir, visitors, rules.back()),
+    ...REACH_SECTION,
     ...TRAFFIC_SECTION,
   ]
     .map(line => `${line}\n`)
@@ -178,13 +180,14 @@ function front(
     ...LOG_LINES,
     // Tells the back against which users a password was checked, without a header that a task would get.
     `  unique-id-format %[${route("salt")}]`,
-    ...rules,
-    "  http-request set-var(txn.received) req.body_len unless METH_GET",
-    // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
-    "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
     ...["content-length", "transfer-encoding", "upgrade"].map(
       name => `  acl body req.hdr(${name}) -m found`,
     ),
+    ...rules,
+    "  http-request set-var(txn.received) req.body_len unless METH_GET",
+    `  use_backend reach if ${MUST_REACH}`,
+    // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
+    "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
     // After a reload, this process and the back that it keeps connections to have the old routes.
     ...since26(
       ...WOULD_PASS.map(

@@ -1,4 +1,5 @@
 import { HEALTH_PATH } from "../../model/state/edge.ts";
+import { healthRules, MUST_REACH } from "./health-path.ts";
 import { type Flag, MAPS, type MapName, NO_VALUE, ROUTE_FIELDS, RULES } from "./maps.ts";
 import { OWN_ANSWER } from "./request-log.ts";
 import { TRAFFIC_TABLE } from "./traffic.ts";
@@ -136,6 +137,8 @@ export class RequestRules {
         `if { path_beg ${challenges} } { path -m reg ^/[^/]+/[^/]+/[A-Za-z0-9_-]+$ }`,
       `  http-request set-log-level silent if ${isHealth}`,
       plainAnswer(503, "drained", `${isHealth} ${this.#flag("drained")}`),
+      ...healthRules(this.#dir),
+      `  http-request allow if ${MUST_REACH} { method GET HEAD OPTIONS } !body`,
       plainAnswer(200, "ok", isHealth),
     ];
   }

@@ -1,5 +1,6 @@
 import type { EdgeSettings, Site } from "../../model/state/edge.ts";
 import { CERTIFICATE_LIST } from "./haproxy.ts";
+import { HEALTH_MAP } from "./health-path.ts";
 import { MAPS, type MapName, setLines, settingLines, siteLines } from "./maps.ts";
 
 /** The sites as HAProxy gets them: in files when it starts, and by commands while it runs. */
@@ -71,6 +72,8 @@ export function siteFiles(dir: string, plan: SitePlan): ReadonlyMap<string, stri
   const { maps, certificates } = plan;
   return new Map([
     ...[...certificates].map(([host, pem]) => [certificateFile(host), pem] as const),
+    // Only the running proxy gets its content.
+    [HEALTH_MAP, ""],
     [CERTIFICATE_LIST, [...certificates.keys()].map(host => listLine(dir, host)).join("")],
     ...[...BEFORE_CERTIFICATES, "secure" as const].map(
       name => [MAPS[name], maps[name].join("")] as const,
@@ -124,9 +127,16 @@ function* changeMap(
     for (const payload of added) yield { text: `add map ${file} <<\n${payload}`, success: SILENCE };
     return;
   }
+  yield* replaceMap(file, after);
+}
+
+export function* replaceMap(
+  file: string,
+  lines: readonly string[],
+): Generator<ProxyCommand, void, string> {
   const answer = yield { text: `prepare map ${file}`, success: /^New version created: \d+/ };
   const version = `@${/\d+/.exec(answer)?.[0]} ${file}`;
-  for (const payload of inPayloads(after)) {
+  for (const payload of inPayloads(lines)) {
     yield { text: `add map ${version} <<\n${payload}`, success: SILENCE };
   }
   yield { text: `commit map ${version}`, success: SILENCE };

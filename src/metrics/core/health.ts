@@ -1,3 +1,6 @@
+import { CONDITIONS, causesAmong } from "../../model/state/conditions.ts";
+import { type FailedProbes, PROBED } from "../../model/state/host-faults.ts";
+
 /** The facts that decide about the health of this node. */
 export interface HealthFacts {
   readonly state: "inactive" | "pending" | "active" | "locked" | "error";
@@ -10,6 +13,7 @@ export interface HealthFacts {
   readonly isServed: boolean;
   /** Whether the local Docker Engine answers. */
   readonly hasEngine: boolean;
+  readonly failedProbes?: FailedProbes;
 }
 
 export interface Health {
@@ -20,6 +24,8 @@ export interface Health {
    */
   readonly engine: boolean;
   readonly reasons: readonly string[];
+  /** The conditions that this host has found. A restart of the daemon would not end them. */
+  readonly conditions?: readonly string[];
 }
 
 const STATES: Readonly<Record<HealthFacts["state"], string>> = {
@@ -43,12 +49,22 @@ export function healthOf(facts: HealthFacts): Health {
     "no leader is known: most managers are unreachable, or an election is in progress",
   );
   say(isMember && !facts.isServed, "this node is not connected to a manager: it gets no tasks");
-  return { healthy: reasons.length === 0, engine: facts.hasEngine, reasons };
+  const { failedProbes = {} } = facts;
+  const failed = PROBED.filter(name => name in failedProbes);
+  const conditions = failed
+    .filter(name => causesAmong(failed).includes(name))
+    .map(name => `${CONDITIONS[name].label}: ${failedProbes[name]}`);
+  return {
+    healthy: reasons.length === 0,
+    engine: facts.hasEngine,
+    reasons,
+    ...(failed.length > 0 && { conditions }),
+  };
 }
 
-/** Whether the node can work now. This also needs its Engine. */
+/** Whether the node can work now. This also needs its Engine, and a host without conditions. */
 export function readinessOf(health: Health): Health {
-  if (health.engine) return health;
-  const reasons = [...health.reasons, "the Docker Engine of this host does not answer"];
-  return { ...health, healthy: false, reasons };
+  const engine = health.engine ? [] : ["the Docker Engine of this host does not answer"];
+  const reasons = [...health.reasons, ...engine, ...(health.conditions ?? [])];
+  return { ...health, healthy: health.healthy && reasons.length === 0, reasons };
 }

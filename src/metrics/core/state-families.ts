@@ -7,6 +7,7 @@ import type { SiteCertificate } from "../../model/state/rows.ts";
 import { isSilent } from "../../model/state/serving.ts";
 import { TASK_STATES, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { conditionFamily } from "./condition-families.ts";
 import { diskFamilies } from "./disk-families.ts";
 import { type Family, family, gauge, type Sample } from "./exposition.ts";
 
@@ -143,6 +144,7 @@ export function stateFamilies(view: StateView): Family[] {
       TASK_STATES.map(state => ({ labels: { state }, value: counts.byState.get(state) ?? 0 })),
     ),
     ...diskFamilies(view),
+    conditionFamily(view),
     ...tables.map(table =>
       gauge(
         `swarm_manager_${table}_total`,

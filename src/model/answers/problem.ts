@@ -14,8 +14,8 @@ export interface Problem {
   readonly link: string;
   /** The name of the service, stack or volume. Empty for problems of the whole cluster. */
   readonly owner: string;
-  /** Set if it only follows from a host that is down or drained. */
-  readonly cause?: "down" | "drain";
+  /** Set if it only follows from a host that is down, sick or drained. */
+  readonly cause?: "down" | "sick" | "drain";
 }
 
 /** `PROBLEM_KINDS` has the delay and the end of each. */
@@ -23,6 +23,8 @@ export type ProblemKind =
   | "quorum"
   | "managers"
   | "host"
+  | "condition"
+  | "clone"
   | "drained-host"
   | "reboot"
   | "firewall"

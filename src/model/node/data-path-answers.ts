@@ -1,6 +1,7 @@
 import { boundedText, countOf, type Fields, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 import type {
   HeardReport,
+  LinkReport,
   NetworkReport,
   ProbeReport,
   ProgramSummary,
@@ -92,4 +93,9 @@ export function decodeProbeReport(answer: unknown): ProbeReport {
 export function decodeHeardReport(answer: unknown): HeardReport {
   const fields = fieldsOf(answer);
   return { plain: indexes(fields["plain"]), sealed: indexes(fields["sealed"]) };
+}
+
+export function decodeLinkReport(answer: unknown): LinkReport {
+  const { probe, heard } = fieldsOf(answer);
+  return { probe: decodeProbeReport(probe), heard: decodeHeardReport(heard) };
 }

@@ -27,6 +27,20 @@ export interface ProbePlan {
   readonly encrypted: boolean;
 }
 
+/** One host's part in a round of the leader's regular probes. */
+export interface LinkProbe extends Pick<ProbePlan, "managers" | "dataPathPort" | "encrypted"> {
+  /** The indexes of the hosts to probe. */
+  readonly targets: readonly number[];
+  /** Whether there is a network without encryption. */
+  readonly plain: boolean;
+}
+
+export interface LinkReport {
+  readonly probe: ProbeReport;
+  /** Since the last round. */
+  readonly heard: HeardReport;
+}
+
 /** The connection to one other host, as the sender sees it. */
 export interface WayReport {
   readonly index: number;

@@ -11,6 +11,7 @@ import {
   timeOf,
 } from "../api/untrusted.ts";
 import { abilitiesWith } from "../state/abilities.ts";
+import { PROBED } from "../state/host-faults.ts";
 import { MAX_HOST_NETWORKS } from "../state/host-networks.ts";
 import { MESH_LAGGING_MAX } from "../state/mesh.ts";
 import { decodePoolUse } from "../state/pool-use.ts";
@@ -118,11 +119,22 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...(typeof fields["standbyLack"] === "string" && {
       standbyLack: boundedText(fields["standbyLack"]),
     }),
+    ...(typeof fields["machine"] === "string" && {
+      machine: boundedText(fields["machine"], ID_MAX_BYTES),
+    }),
+    ...failedProbesOf(fields["failedProbes"]),
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
     ...diskOf(fields["disk"]),
     ...decodePoolUse(fields["pool"]),
   };
+}
+
+function failedProbesOf(value: unknown): Pick<NodeDescription, "failedProbes"> {
+  const fields = fieldsOf(value);
+  const names = PROBED.filter(name => typeof fields[name] === "string");
+  if (names.length === 0) return {};
+  return { failedProbes: Object.fromEntries(names.map(name => [name, boundedText(fields[name])])) };
 }
 
 function diskOf(value: unknown): Pick<NodeDescription, "disk"> {

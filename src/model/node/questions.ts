@@ -4,12 +4,19 @@ import type { VolumeMark } from "../state/volume-rows.ts";
 import { type Cue, decodeJointReport, type JointReport, type JointStage } from "./backup-work.ts";
 import {
   type HeardReport,
+  type LinkProbe,
+  type LinkReport,
   type NetworkReport,
   PROBE_PHASE_MS,
   type ProbePlan,
   type ProbeReport,
 } from "./data-path.ts";
-import { decodeHeardReport, decodeNetworkReport, decodeProbeReport } from "./data-path-answers.ts";
+import {
+  decodeHeardReport,
+  decodeLinkReport,
+  decodeNetworkReport,
+  decodeProbeReport,
+} from "./data-path-answers.ts";
 import {
   decodeEdgeRequests,
   type EdgeRequest,
@@ -323,6 +330,8 @@ const KINDS = {
     decode: nothing,
   }),
   "probe-run": kind<Nothing, ProbeReport>({ timeoutMs: PROBE_PHASE_MS, decode: decodeProbeReport }),
+  /** Sends packets to a few hosts. The ports stay open for the next round. */
+  "probe-links": kind<LinkProbe, LinkReport>({ timeoutMs: 15_000, decode: decodeLinkReport }),
   "probe-close": kind<Nothing, HeardReport>({
     timeoutMs: PROBE_PHASE_MS,
     decode: decodeHeardReport,

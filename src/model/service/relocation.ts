@@ -16,6 +16,23 @@ export function reasonToStay(view: StateView, spec: ServiceSpec): string | null 
   return specs.some(hasDataOnNode) ? "it has data on its nodes" : null;
 }
 
+/**
+ * Whether another node can run a task of the service while the container of the last one may still exist.
+ * Data forbids that: a local volume would stay behind, and shared storage would get a second writer.
+ */
+export function mayLeaveContainer(view: StateView, spec: ServiceSpec): boolean {
+  const { name, isGlobal, stateful, fixedAddresses } = readService(spec);
+  if (isGlobal || stateful || fixedAddresses.length > 0) return false;
+  const specs = [spec, ...view.companionsOf(name).map(companion => companion.spec)];
+  return !specs.some(one => hasDataOnNode(one) || writesToSharedStorage(one));
+}
+
+function writesToSharedStorage(spec: ServiceSpec): boolean {
+  const { mounts, data } = readService(spec);
+  if (data === "disposable" || mayOverlap(spec)) return false;
+  return mounts.some(({ ReadOnly, VolumeOptions }) => !ReadOnly && VolumeOptions?.DriverConfig);
+}
+
 function hasDataOnNode(spec: ServiceSpec): boolean {
   const service = readService(spec);
   if (service.data === "disposable") return false;

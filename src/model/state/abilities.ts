@@ -31,6 +31,8 @@ const ABILITY_FLAGS = [
   "keepsStandbys",
   // Pauses for a backup together with other nodes, and restores a volume from one that was set aside.
   "joinsBackups",
+  // Takes part in the leader's regular probes between hosts.
+  "probesLinks",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

@@ -111,7 +111,7 @@ export interface EdgeSettings {
   readonly thumbprint: string;
   /** Its `trusted` has only networks. */
   readonly front?: EdgeFront;
-  /** Whether the node that gets the settings is drained. */
+  /** Whether the node that gets the settings is drained, or so sick that visitors should go elsewhere. */
   readonly isDrained?: true;
 }
 

@@ -65,6 +65,8 @@ export interface OverlayHost {
    * the leader is of release 0.2, or this node is and has a translated address.
    */
   readonly sources?: readonly string[];
+  /** Its tasks get new connections only if their service has no others. */
+  readonly isSick?: true;
   /** WireGuard public key in base64. Without one, the node cannot use encrypted networks. */
   readonly publicKey: string;
   /**

@@ -16,6 +16,7 @@ import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { Disk } from "./disk.ts";
+import type { Clone, FailedProbes, LinkFault } from "./host-faults.ts";
 import type { PoolUse } from "./pool-use.ts";
 import type { Receiver } from "./receiver-rows.ts";
 import type { Release } from "./release-rows.ts";
@@ -85,6 +86,10 @@ export interface NodeDescription extends Abilities {
   readonly siteFaults?: Readonly<Record<string, SiteFault>>;
   /** The Engine has not answered for some time, so the node takes no tasks. */
   readonly isEngineLost?: true;
+  /** Read it with `conditionsOf`. Absent: all probes succeed, or the node's release has none. */
+  readonly failedProbes?: FailedProbes;
+  /** A digest of the hardware, in which a clone of the server differs. Absent: unknown. */
+  readonly machine?: string;
   /** An installed update of the host takes effect only after a reboot. */
   readonly needsReboot?: true;
   /** The Engine's firewall back end is not iptables. */
@@ -161,8 +166,11 @@ export interface Node extends RowMeta {
    * address translation, its tunnels come from there too.
    */
   readonly seenFrom?: readonly string[];
-  /** Nodes whose packets of overlay networks did not arrive here in the last probe. */
-  readonly unreachableFrom?: readonly string[];
+  /** What the probes between hosts have found. The list has a limit. */
+  readonly linkFaults?: readonly LinkFault[];
+  /** The broken links of the cluster have this host in common. */
+  readonly losesPackets?: boolean;
+  readonly clone?: Clone;
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;
   /** On a manager: the state features that it can read. Absent: none. */

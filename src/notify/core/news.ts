@@ -30,7 +30,7 @@ export function newsFor(
   const known = new Map(told.filter(one => !ended.includes(one)).map(one => [one.key, one]));
   // The message about a host names its services, but a project does not get that message.
   const isOwnMessage = ({ key, cause }: Problem): boolean =>
-    key !== receiverKey(name) && (cause === undefined || (cause === "down" && project !== ""));
+    key !== receiverKey(name) && (cause === undefined || (cause !== "drain" && project !== ""));
   const begun: Problem[] = [];
   for (const problem of problemsFor(view, person, lasting).filter(isOwnMessage)) {
     const { key, kind, text, owner } = problem;

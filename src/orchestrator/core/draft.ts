@@ -2,7 +2,9 @@ import { assert } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { mayLeaveContainer } from "../../model/service/relocation.ts";
 import type { Change } from "../../model/state/change.ts";
+import { isUnder } from "../../model/state/conditions.ts";
 import { newTask } from "../../model/state/new-task.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
 import { type Service, specRowId, type Task } from "../../model/state/rows.ts";
@@ -179,7 +181,19 @@ export class ServiceDraft {
       task => !isWanted(task.desiredState),
     );
     const remains = awaitsEnds(this.#service) ? mayRun : isEnding;
-    return [...unwanted, ...this.#departingFrom(key)].some(task => remains(this.view, task));
+    return [...unwanted, ...this.#departingFrom(key)].some(
+      task => remains(this.view, task) && !this.#isLeftBehind(task, key),
+    );
+  }
+
+  /** Whether the task's host cannot stop it, and its successor has another host. */
+  #isLeftBehind(task: Task, key: string): boolean {
+    if (!isUnder(this.view, task.nodeId, "skip")) return false;
+    const { spec } = this.#service;
+    if (readService(spec).isJob && compareTaskStates(task.status.state, "ready") >= 0) return false;
+    const wanted = this.#slots.get(key)?.wanted ?? [];
+    const hasMoved = wanted.some(({ nodeId }) => nodeId !== "" && nodeId !== task.nodeId);
+    return hasMoved && mayLeaveContainer(this.view, spec);
   }
 
   /** Tasks of the slot that no longer belong to it but may still run. */

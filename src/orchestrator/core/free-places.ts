@@ -63,6 +63,12 @@ export class FreePlaces {
     return node !== undefined && this.#placesOn(node, 1, staying) > 0;
   }
 
+  /** Whether a node other than these has a place. */
+  hasBeside(nodeIds: ReadonlySet<string>): boolean {
+    const nodes = this.#draft.view.table("nodes").unordered();
+    return nodes.some(({ id }) => !nodeIds.has(id) && this.has(id));
+  }
+
   /** Takes a place that no other task waits for. Returns false if there is none. */
   take(nodeId: string): boolean {
     if (nodeId !== "") return this.has(nodeId);

@@ -1,7 +1,9 @@
 import type { NodeTest } from "../../model/service/constraint.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { isUnder } from "../../model/state/conditions.ts";
 import type { Node } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { type ServiceDraft, wantedOf } from "./draft.ts";
 import { keepsTasks, mayComeBack } from "./nodes.ts";
 import { removeSlot } from "./replicated.ts";
@@ -13,23 +15,23 @@ type NodeUse =
   | "run"
   /** A running task may continue; none is created, restarted or updated. */
   | "keep"
-  /** The node or its Engine is down. Its tasks continue when it returns. */
+  /** The node is down, or cannot start containers. Its tasks continue when it returns. */
   | "wait"
   /** No task: the node is drained or does not match the constraints. */
   | "stop";
 
-function useOf(fits: NodeTest, node: Node): NodeUse {
+function useOf(view: StateView, fits: NodeTest, node: Node): NodeUse {
   if (!fits(node)) return "stop";
   if (mayComeBack(node)) return "wait";
   if (!keepsTasks(node)) return "stop";
-  if (node.description?.isEngineLost) return "wait";
+  if (node.description?.isEngineLost || isUnder(view, node.id, "skip")) return "wait";
   if (node.spec.Availability === "pause" || node.description === null) return "keep";
   return "run";
 }
 
 /** Whether a global service starts its task on this node. */
-export function runsGlobal(fits: NodeTest, node: Node): boolean {
-  return useOf(fits, node) === "run";
+export function runsGlobal(view: StateView, fits: NodeTest, node: Node): boolean {
+  return useOf(view, fits, node) === "run";
 }
 
 interface NodesOfGlobal {
@@ -43,7 +45,7 @@ export function nodesOfGlobal(draft: ServiceDraft): NodesOfGlobal {
   const fits = readService(draft.service.spec).placement.meets;
   const nodes = [...draft.view.table("nodes").all()];
   const usedFor = (...uses: readonly NodeUse[]): ReadonlySet<string> =>
-    new Set(nodes.filter(node => uses.includes(useOf(fits, node))).map(({ id }) => id));
+    new Set(nodes.filter(node => uses.includes(useOf(draft.view, fits, node))).map(({ id }) => id));
   return { eligible: usedFor("run"), keeping: usedFor("keep", "wait") };
 }
 
@@ -56,7 +58,7 @@ export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
     if (nodes.get(slot.nodeId) === undefined) removeSlot(draft, slot);
   }
   for (const node of nodes.all()) {
-    const use = useOf(fits, node);
+    const use = useOf(draft.view, fits, node);
     if (use === "run") {
       planNode(draft, node.id);
       updatable.add(node.id);

@@ -68,7 +68,10 @@ export function needsTask(draft: ServiceDraft, { key, nodeId }: Slot): boolean {
   if (draft.kind === "number") return true;
   if (draft.kind === "node") {
     const node = draft.view.table("nodes").get(nodeId);
-    return node !== undefined && runsGlobal(readService(draft.service.spec).placement.meets, node);
+    return (
+      node !== undefined &&
+      runsGlobal(draft.view, readService(draft.service.spec).placement.meets, node)
+    );
   }
   const main = draft.view.table("tasks").get(key);
   return main !== undefined && isWanted(main.desiredState) && !isTerminal(main.status.state);

@@ -86,7 +86,12 @@ class Mover {
     this.#cluster = cluster;
     this.#service = service;
     const demand = new PairDemands().of(view, service.spec);
-    this.#group = { serviceId: service.id, demand, lastResorts: new Map() };
+    this.#group = {
+      serviceId: service.id,
+      demand,
+      lastResorts: new Map(),
+      avoided: cluster.avoided(view),
+    };
     this.#isNeededNear = bondsOf(view, service).some(
       ({ kind, isReverse, isSoft }) => kind === "near" && isReverse && !isSoft,
     );

@@ -19,6 +19,7 @@ import {
   restartDelayMs,
   taskRestartPolicy,
 } from "./restart-delay.ts";
+import { isWithdrawn } from "./sick-hosts.ts";
 import { homeOf, isStarted, keptHomeOf, volumesOfNext } from "./slot-home.ts";
 
 /**
@@ -197,7 +198,7 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
       continue;
     }
     const ended = isTerminal(task.status.state);
-    const follows = !ended && followsData(draft, task);
+    const follows = !ended && (followsData(draft, task) || isWithdrawn(draft, task));
     const lost = !ended && (follows || isLost(draft, task));
     if (lost || ended) planRestart(draft, key, task, { lost, follows, run });
   }
@@ -322,7 +323,7 @@ function dropStandIns(draft: ServiceDraft, key: string): void {
 
 interface RestartCause {
   readonly lost: boolean;
-  /** The task only follows its data, so the restart policy has no say. */
+  /** The task only follows its data or leaves a sick host, so the restart policy has no say. */
   readonly follows: boolean;
   readonly run: RunState;
 }

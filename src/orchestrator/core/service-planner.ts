@@ -3,6 +3,7 @@ import type { ModeKind } from "../../model/service/docker-settings.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
+import { nodesUnder } from "../../model/state/conditions.ts";
 import {
   EMPTY_PLAN,
   type Plan,
@@ -192,7 +193,9 @@ function keysOfNode(
   view: StateView,
 ): Iterable<string> {
   if (before !== null && after !== null && samePlace(before, after)) return [];
-  const keys = new Set(view.tasksOfNode(nodeId).flatMap(task => servicesOfTask(task, view)));
+  // Conditions act only while most hosts are healthy, so this change may concern the other sick hosts.
+  const tasks = [nodeId, ...nodesUnder(view, "avoid")].flatMap(id => view.tasksOfNode(id));
+  const keys = new Set(tasks.flatMap(task => servicesOfTask(task, view)));
   for (const service of view.table("services").all()) {
     if (readService(service.spec).isGlobal) keys.add(service.id);
   }
@@ -205,6 +208,7 @@ export function samePlace(a: Node, b: Node): boolean {
   return (
     a.status.state === b.status.state &&
     a.status.addr === b.status.addr &&
+    a.losesPackets === b.losesPackets &&
     a.certRole === b.certRole &&
     deepEqual(a.spec, b.spec) &&
     deepEqual(a.description, b.description)

@@ -24,6 +24,7 @@ import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { staysBesideSuccessor } from "./relocation.ts";
 import { createInSlot, isAway, isExhausted } from "./restart.ts";
+import { awaitsRecovery } from "./sick-hosts.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { taskProblemText } from "./task-words.ts";
 import { bySettling, measure, type Progress, type SlotResult } from "./update-progress.ts";
@@ -275,9 +276,10 @@ function advance(
   // Stateful replicas stop one at a time, and one of those that leave may be the canary.
   const isBlocked = draft.isStateful && isScalingDown(draft);
   const free = isBlocked ? 0 : Math.max(0, policy.parallelism - busy);
+  const isDue = (slot: Slot): boolean => !awaitsRecovery(draft, slot);
   const next = draft.isStateful
-    ? nextToUpdate(draft, progress.dirty, free)
-    : idleFirst(draft.view, progress.dirty).slice(0, free);
+    ? nextToUpdate(draft, progress.dirty, free).filter(isDue)
+    : idleFirst(draft.view, progress.dirty.filter(isDue)).slice(0, free);
   // Broken replicas of a stateful service exceed the parallelism, but not in a canary phase.
   for (const slot of isCanaryPhase ? next.slice(0, free) : next) replaceSlot(draft, means, slot);
   if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase)

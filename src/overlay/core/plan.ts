@@ -114,6 +114,8 @@ export function planNetwork(
   const families = FAMILIES.filter(family => there.has(family));
   const ipv4Only = new Set(others.filter(host => host.ipv6 !== true).map(host => host.id));
   const endpoints = placesOf(rows.endpoints.values(), there, ipv4Only);
+  const sick = [...table.hosts.values()].filter(host => host.isSick);
+  const preferred = withoutSickHosts(endpoints, new Set(sick.map(host => host.id)));
   return {
     networkId,
     tunnel,
@@ -124,8 +126,8 @@ export function planNetwork(
     peers: new Map(usable.map(host => [host.index, vtepOf(rows.network, host, facts)])),
     routes: routesOf(endpoints, indexes, locals),
     locals,
-    vips: vipsOf(rows, endpoints, there),
-    ports: portsOf(rows, endpoints),
+    vips: vipsOf(rows, preferred, there),
+    ports: portsOf(rows, preferred),
   };
 }
 
@@ -144,6 +146,17 @@ function placesOf(
     }
   }
   return places;
+}
+
+/** Leaves out the tasks on sick hosts, of the services that serve on other hosts too. */
+function withoutSickHosts(
+  endpoints: readonly Place[],
+  sick: ReadonlySet<string>,
+): readonly Place[] {
+  if (sick.size === 0) return endpoints;
+  const healthy = endpoints.filter(({ nodeId, serving }) => serving && !sick.has(nodeId));
+  const served = new Set(healthy.map(({ serviceId }) => serviceId));
+  return endpoints.filter(({ nodeId, serviceId }) => !(sick.has(nodeId) && served.has(serviceId)));
 }
 
 function publishes({ services }: NetworkTable): boolean {

@@ -1,4 +1,5 @@
 import type { RemoteInfo, Socket } from "node:dgram";
+import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { type Clock, sleep, type Timer } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
@@ -6,6 +7,8 @@ import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import {
   type HeardReport,
+  type LinkProbe,
+  type LinkReport,
   MAX_PROBE_HOSTS,
   MAX_PROBE_TARGETS,
   PROBE_PHASE_MS,
@@ -63,7 +66,9 @@ interface Open {
   readonly plan: ProbePlan;
   readonly channels: Channels;
   readonly socket: Socket;
-  readonly timer: Timer;
+  timer: Timer;
+  /** Of the regular probes: all that their tunnels were made from. Null for a probe of the doctor. */
+  readonly standing: string | null;
   /** Inner addresses of the hosts from which packets arrived. */
   readonly heard: Set<string>;
   /** Searches by the inner address of the target. */
@@ -86,7 +91,39 @@ export class Prober {
       throw new SwarmError("invalid_argument", `at most ${MAX_PROBE_HOSTS} hosts are probed`);
     }
     const channels = await this.#channels(plan);
-    return this.#inTurn(() => this.#begin(plan, channels));
+    return this.#inTurn(() => this.#begin(plan, channels, null)).then(() => ({}));
+  }
+
+  /** A round of the regular probes. Their tunnels stay, so that a round at rest starts no program. */
+  async probeLinks(plan: ProbePlan, round: LinkProbe, signal: AbortSignal): Promise<LinkReport> {
+    const channels = await this.#channels(plan);
+    const standing = JSON.stringify([plan, channels]);
+    const open = await this.#inTurn(async () => {
+      if (this.#open?.standing === null)
+        throw new SwarmError("unavailable", "the doctor is probing");
+      // Somebody may have removed the namespace, which the socket would keep alive.
+      const isThere = existsSync(`${NETNS_DIR}/${PROBE_SPACE}`);
+      return this.#open?.standing === standing && isThere
+        ? this.#open
+        : this.#begin(plan, channels, standing);
+    });
+    open.timer.cancel();
+    open.timer = this.#closeLater();
+    const known = new Set(plan.others.map(({ index }) => index));
+    const targets = round.targets.filter(index => known.has(index));
+    const probe = await this.#probe(open, { ...round, targets }, signal);
+    const heard = heardIn(open);
+    open.heard.clear();
+    return { probe, heard };
+  }
+
+  #closeLater(): Timer {
+    return this.#deps.clock.setTimer("probe", IDLE_CLOSE_MS, () => void this.close());
+  }
+
+  /** Removes the tunnels, if there are any. */
+  async stop(): Promise<void> {
+    await this.#inTurn(async () => this.#open && this.#end());
   }
 
   /** A manager that has given up on a slow step may ask for the next one while it still runs. */
@@ -96,7 +133,7 @@ export class Prober {
     return result;
   }
 
-  async #begin(plan: ProbePlan, channels: Channels): Promise<object> {
+  async #begin(plan: ProbePlan, channels: Channels, standing: Open["standing"]): Promise<Open> {
     await this.#end();
     let socket: Socket;
     try {
@@ -106,25 +143,47 @@ export class Prober {
       await this.#remove();
       throw error;
     }
-    const timer = this.#deps.clock.setTimer("probe", IDLE_CLOSE_MS, () => void this.close());
-    const open: Open = { plan, channels, socket, timer, heard: new Set(), searches: new Map() };
+    const timer = this.#closeLater();
+    const open: Open = {
+      plan,
+      channels,
+      socket,
+      timer,
+      standing,
+      heard: new Set(),
+      searches: new Map(),
+    };
     socket.on("message", (message, from) => this.#onMessage(open, message, from));
     socket.on("error", error => this.#say("a probe's socket failed", error));
     this.#open = open;
-    return {};
+    return open;
   }
 
   /** Sends packets to all targets and connects to all managers. */
   async run(signal: AbortSignal): Promise<ProbeReport> {
     const open = this.#open;
     if (open === null) throw new SwarmError("failed_precondition", "no probe is open here");
-    const { plan, channels } = open;
+    const { others, managers } = open.plan;
+    return this.#probe(
+      open,
+      { targets: others.map(({ index }) => index), managers, plain: true },
+      signal,
+    );
+  }
+
+  async #probe(
+    open: Open,
+    round: Pick<LinkProbe, "targets" | "managers" | "plain">,
+    signal: AbortSignal,
+  ): Promise<ProbeReport> {
+    const { channels } = open;
     const { plain, sealed } = channels;
+    const { targets, managers } = round;
     const [plainWays, sealedWays, control] = await Promise.all([
-      this.#search(open, plain, TRIES, signal),
-      sealed === null ? null : this.#search(open, sealed, FIRST_SEALED_TRIES, signal),
+      round.plain ? this.#search(open, plain, targets, signal) : [],
+      sealed === null ? null : this.#search(open, sealed, targets, signal),
       Promise.all(
-        plan.managers.map(async ({ nodeId, addr }) => ({
+        managers.map(async ({ nodeId, addr }) => ({
           nodeId,
           problem: await this.#connects(addr),
         })),
@@ -153,12 +212,7 @@ export class Prober {
     open?.timer.cancel();
     open?.socket.close();
     await this.#remove();
-    if (open === null) return { plain: [], sealed: [] };
-    const heardBy = (channel: ProbeChannel | null): number[] =>
-      open.plan.others
-        .map(({ index }) => index)
-        .filter(index => channel !== null && open.heard.has(channel.innerAddr(index)));
-    return { plain: heardBy(open.channels.plain), sealed: heardBy(open.channels.sealed) };
+    return open === null ? { plain: [], sealed: [] } : heardIn(open);
   }
 
   async #channels(plan: ProbePlan): Promise<Channels> {
@@ -239,10 +293,11 @@ export class Prober {
   async #search(
     open: Open,
     channel: ProbeChannel,
-    firstTries: number,
+    targets: readonly number[],
     signal: AbortSignal,
   ): Promise<readonly WayReport[]> {
-    const searches = open.plan.others.slice(0, MAX_PROBE_TARGETS).map(({ index }) => {
+    const firstTries = channel === open.channels.sealed ? FIRST_SEALED_TRIES : TRIES;
+    const searches = targets.slice(0, MAX_PROBE_TARGETS).map(index => {
       const search = new SizeSearch(channel.mtu - INNER_HEADERS);
       const addr = channel.innerAddr(index);
       open.searches.set(addr, search);
@@ -300,6 +355,14 @@ export class Prober {
   #say(what: string, error: unknown): void {
     this.#deps.logger.debug(what, { error: errorMessage(error) });
   }
+}
+
+function heardIn({ plan, channels, heard }: Open): HeardReport {
+  const by = (channel: ProbeChannel | null): number[] =>
+    plan.others
+      .map(({ index }) => index)
+      .filter(index => channel !== null && heard.has(channel.innerAddr(index)));
+  return { plain: by(channels.plain), sealed: by(channels.sealed) };
 }
 
 function text(lines: readonly string[]): string {

@@ -1,5 +1,11 @@
 import { SwarmError } from "../../base/errors.ts";
-import { type NetworkReport, type ProgramSummary, summarize } from "../../model/node/data-path.ts";
+import {
+  type LinkProbe,
+  type LinkReport,
+  type NetworkReport,
+  type ProgramSummary,
+  summarize,
+} from "../../model/node/data-path.ts";
 import { type AuditFindings, HOST_SCOPE } from "../audit-findings.ts";
 import { type NetworkPlan, type PlanFacts, planNetwork } from "../core/plan.ts";
 import type { Programmed } from "../core/program.ts";
@@ -35,7 +41,28 @@ export class Reports {
     "probe-open": ({ plan }) => this.#withNetworks(() => this.#deps.prober.open(plan)),
     "probe-run": (_, signal) => this.#withNetworks(() => this.#deps.prober.run(signal)),
     "probe-close": () => this.#withNetworks(() => this.#deps.prober.close()),
+    "probe-links": (round, signal) => this.#withNetworks(() => this.#probeLinks(round, signal)),
   };
+
+  /** This host knows the others, so that the question need not list them. */
+  #probeLinks(round: LinkProbe, signal: AbortSignal): Promise<LinkReport> {
+    const { table, facts, prober } = this.#deps;
+    const ownId = facts().nodeId;
+    const hosts = [...table.hosts.values()].map(({ id, index, addr }) => ({
+      nodeId: id,
+      index,
+      addr,
+    }));
+    const self = hosts.find(({ nodeId }) => nodeId === ownId);
+    if (self === undefined) throw new SwarmError("unavailable", "this node has no tunnels yet");
+    const others = hosts.filter(host => host !== self).sort((a, b) => a.index - b.index);
+    const { dataPathPort, encrypted } = round;
+    return prober.probeLinks(
+      { self, others, managers: [], dataPathPort, encrypted },
+      round,
+      signal,
+    );
+  }
 
   /** Throws failed_precondition if the node has no overlay networks. */
   async #withNetworks<T>(answer: () => Promise<T>): Promise<T> {

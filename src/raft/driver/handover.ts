@@ -46,10 +46,10 @@ export class Handover {
 
   /** The reachable voter with the longest log. */
   bestSuccessor(): RaftId | null {
-    const { core, transport } = this.#context;
+    const { core, reachable } = this.#context;
     const { id, conf, progress } = core.status();
     const fit = progress.filter(
-      peer => peer.id !== id && conf.voters.includes(peer.id) && transport.reachable(peer.id),
+      peer => peer.id !== id && conf.voters.includes(peer.id) && reachable(peer.id),
     );
     const best = fit.reduce<ProgressStatus | null>(
       (a, b) => (a === null || b.match > a.match ? b : a),

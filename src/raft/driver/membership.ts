@@ -141,8 +141,7 @@ export class Membership {
   }
 
   #health(voters: readonly RaftId[]): { readonly alive: number; readonly needed: number } {
-    const { core, transport } = this.#context;
-    const alive = voters.filter(voter => voter === core.id || transport.reachable(voter)).length;
+    const alive = voters.filter(this.#context.reachable).length;
     return { alive, needed: Math.floor(voters.length / 2) + 1 };
   }
 

@@ -3,7 +3,7 @@ import type { SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { RaftDeps } from "../core/state.ts";
-import type { RaftConfig, RaftCoreApi } from "../core/types.ts";
+import type { RaftConfig, RaftCoreApi, RaftId } from "../core/types.ts";
 import type { LeadershipEvent, PeerInfo, StateMachine } from "../ports.ts";
 import type { RaftStorage } from "../storage/raft-storage.ts";
 import type { RaftTransport } from "../transport/raft-transport.ts";
@@ -78,6 +78,8 @@ export interface DriverDeps {
   readonly nextTurn: () => Promise<void>;
   /** The limits from the cluster's settings. If they are null or absent, the options are used. */
   readonly logLimits?: () => LogLimits | null;
+  /** Whether a member has reported that its disk takes no writes. Absent: none has. */
+  readonly cannotWrite?: (raftId: RaftId) => boolean;
   /** Called after each snapshot, with the time from its image to the disk. */
   readonly onSnapshot?: (tookMs: number) => void;
 }
@@ -88,6 +90,8 @@ export interface DriverContext extends DriverDeps {
   readonly core: RaftCoreApi;
   /** The leadership after the last Ready. */
   leadership(): LeadershipEvent;
+  /** As in `RaftNode`. */
+  reachable(raftId: RaftId): boolean;
   /** Called when the core may have something to do. */
   wake(): void;
   /** Makes `run` reject with this error. */

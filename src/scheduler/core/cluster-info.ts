@@ -1,6 +1,7 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { assert } from "../../base/errors.ts";
 import type { RowEvent } from "../../model/state/change.ts";
+import { mayChangeEffects, nodesUnder } from "../../model/state/conditions.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { type Demand, demandOf, NO_DEMAND } from "./demand.ts";
@@ -48,6 +49,8 @@ export class ClusterTracker {
   #claimed: Claimed[] = [];
   /** Null after positions have changed: rebuilt when needed. */
   #levels: NodeLevels | null = null;
+  /** Null after a condition has changed. */
+  #avoided: ReadonlySet<string> | null = null;
   /** Ids of changed nodes. Whoever caches data about nodes removes them from here. */
   readonly touched = new Set<string>();
 
@@ -58,6 +61,12 @@ export class ClusterTracker {
 
   get(nodeId: string): NodeInfo | undefined {
     return this.#infos.get(nodeId);
+  }
+
+  /** The sick hosts. */
+  avoided(view: StateView): ReadonlySet<string> {
+    this.#avoided ??= nodesUnder(view, "avoid");
+    return this.#avoided;
   }
 
   /** In order of id. */
@@ -113,11 +122,13 @@ export class ClusterTracker {
     this.#ids = [];
     this.#inOrder = [];
     this.#levels = null;
+    this.#avoided = null;
     this.#unreadAfter = "";
   }
 
   /** Applies one change. `view` is the state after its commit. */
   observe(event: RowEvent, view: StateView): void {
+    if (mayChangeEffects(event)) this.#avoided = null;
     if (event.table === "nodes") this.#observeNode(event.before, event.after, event.id);
     else if (event.table === "tasks") this.#observeTask(event.before, event.after, view);
   }

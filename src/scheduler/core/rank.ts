@@ -23,6 +23,9 @@ export interface Candidate {
   unmet: number;
 }
 
+/** `failedAtMs` of a sick host. Only a node with an old copy of the task's data is worse. */
+export const SICK_RANK = Number.MAX_SAFE_INTEGER - 2;
+
 export type Compare = (a: Candidate, b: Candidate) => number;
 
 /**

@@ -292,7 +292,8 @@ class Pass {
     const last = lastResorts(queue.failed(), free, { specVersion, nowMs: this.#nowMs });
     const affinity = this.#affinityOf(serviceId);
     this.#hasAffinity = affinity !== null;
-    const group: TaskGroup = { serviceId, demand, lastResorts: last, affinity };
+    const avoided = this.#tools.cluster.avoided(this.#view);
+    const group: TaskGroup = { serviceId, demand, lastResorts: last, avoided, affinity };
     if (first.stateful === true || dependsOnData(this.#view, spec)) {
       this.#planByData(group, spec, [...bound, ...free]);
       return;

@@ -1,7 +1,13 @@
 import { remembered } from "../../base/lookups.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import { Heap, type HeapItem } from "./heap.ts";
-import { type Candidate, type Compare, comparatorFor, randomComparator } from "./rank.ts";
+import {
+  type Candidate,
+  type Compare,
+  comparatorFor,
+  randomComparator,
+  SICK_RANK,
+} from "./rank.ts";
 
 type Item = Candidate & HeapItem;
 
@@ -94,16 +100,21 @@ export class SpreadTree<T extends Item> implements HeapItem {
     let best = least(this.#candidates.items(), compare);
     let fewest = Number.POSITIVE_INFINITY;
     for (const child of this.#open.items()) {
-      if (child.#tasks > fewest) continue;
+      if (loadOf(child) > fewest) continue;
       const candidate = child.#bestBy(compare);
       if (candidate === undefined) continue;
-      if (child.#tasks < fewest || best === undefined || compare(candidate, best) < 0) {
+      if (loadOf(child) < fewest || best === undefined || compare(candidate, best) < 0) {
         best = candidate;
       }
-      fewest = child.#tasks;
+      fewest = loadOf(child);
     }
     return best;
   }
+}
+
+/** A branch in which only sick hosts have room comes after all others. */
+function loadOf<T extends Item>({ tasks, best }: SpreadTree<T>): number {
+  return best?.failedAtMs === SICK_RANK ? SICK_RANK : tasks;
 }
 
 function compareBranches<T extends Item>(
@@ -111,7 +122,7 @@ function compareBranches<T extends Item>(
   b: SpreadTree<T>,
   compare: Compare,
 ): number {
-  const fewer = a.tasks - b.tasks;
+  const fewer = loadOf(a) - loadOf(b);
   if (fewer !== 0) return fewer;
   return a.best === undefined || b.best === undefined ? 0 : compare(a.best, b.best);
 }

@@ -1,4 +1,5 @@
-import { isUnderPressure } from "../../model/state/disk.ts";
+import { deepEqual } from "../../base/deep-equal.ts";
+import { hasCondition } from "../../model/state/conditions.ts";
 import type { Affinity } from "./affinity.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import type { Demand } from "./demand.ts";
@@ -6,7 +7,7 @@ import type { LastResorts } from "./failures.ts";
 import { type Filter, filtersFor, refusedBy } from "./filters.ts";
 import type { HeapItem } from "./heap.ts";
 import { type NodeInfo, serviceTasks } from "./node-info.ts";
-import { type Candidate, reservedShare } from "./rank.ts";
+import { type Candidate, reservedShare, SICK_RANK } from "./rank.ts";
 import { SpreadTree } from "./spread-tree.ts";
 
 /**
@@ -17,6 +18,8 @@ export interface TaskGroup {
   readonly serviceId: string;
   readonly demand: Demand;
   readonly lastResorts: LastResorts;
+  /** Sick hosts, which get a task only if no other node fits. */
+  readonly avoided: ReadonlySet<string>;
   readonly affinity?: Affinity | null;
 }
 
@@ -75,12 +78,13 @@ export class Survey {
   }
 
   /** Whether the survey is valid for this group. */
-  isOf({ serviceId, demand, lastResorts, affinity }: TaskGroup): boolean {
+  isOf({ serviceId, demand, lastResorts, avoided, affinity }: TaskGroup): boolean {
     const own = this.group;
     return (
       own.serviceId === serviceId &&
       own.demand === demand &&
       own.affinity?.key === affinity?.key &&
+      deepEqual([...own.avoided], [...avoided]) &&
       sameTimes(own.lastResorts, lastResorts)
     );
   }
@@ -175,15 +179,16 @@ export class Survey {
   }
 
   #add(info: NodeInfo): void {
-    const { lastResorts, demand } = this.group;
+    const { lastResorts, avoided, demand } = this.group;
     const { node } = info;
+    const byHealth = avoided.has(node.id) ? SICK_RANK : Number(hasCondition(node, "disk-space"));
     const entry: Entry = {
       nodeId: node.id,
       own: 0,
       tasks: 0,
       reserved: 0,
       unmet: 0,
-      failedAtMs: lastResorts.get(node.id) ?? Number(isUnderPressure(node.description?.disk)),
+      failedAtMs: Math.max(lastResorts.get(node.id) ?? 0, byHealth),
       at: -1,
       info,
       leaf: this.#tree.leaf(demand.preferences.map(read => read(node))),

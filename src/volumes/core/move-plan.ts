@@ -4,6 +4,7 @@ import type { DiskAmount, VolumeReport } from "../../model/node/volume-work.ts";
 import { DATA_LABEL } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { formatBytes } from "../../model/service/resources.ts";
+import { callsFor, conditionLabels } from "../../model/state/conditions.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
@@ -119,7 +120,10 @@ export class MoveTargets {
     });
     const avoided = standby ? this.#cluster.ids.filter(id => id !== standby.id) : unfit;
     const lastResorts = new Map(avoided.map(id => [id, 1]));
-    const survey = new Survey({ serviceId: "", demand, lastResorts }, this.#cluster);
+    const survey = new Survey(
+      { serviceId: "", demand, avoided: new Set<string>(), lastResorts },
+      this.#cluster,
+    );
     survey.advance(Number.POSITIVE_INFINITY);
     const node = survey.choose(group.names.join())?.node;
     if (node === undefined || lastResorts.has(node.id)) {
@@ -140,6 +144,7 @@ export class MoveTargets {
   #objection(node: Node, { names }: VolumeGroup, demand: Demand, size: DiskAmount): string {
     const host = hostnameOf(node) || node.id;
     if (node.description?.isEngineLost) return `the Docker Engine of node ${host} does not answer`;
+    if (callsFor(node, "skip")) return `node ${host} is sick: ${conditionLabels(node)}`;
     const info = this.#cluster.get(node.id);
     const why = info && dataRefusal({ serviceId: "", demand }, info);
     if (why) return `node ${host} cannot run the tasks (${nodeUnsuitable(why)})`;

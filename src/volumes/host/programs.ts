@@ -5,6 +5,7 @@ import { type Duplex, PassThrough, type Readable, type Writable } from "node:str
 import { programEnv } from "../../base/commands.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
+import { unprotected } from "../../files/oom-score.ts";
 import { joinStreams } from "../../tunnel/stream.ts";
 
 /** Runs the programs that read and write the data of volumes. They may take hours. */
@@ -58,19 +59,21 @@ export async function runProgram(
   { signal, env, stream, socket, cwd, write, read, onStart }: ProgramOptions,
 ): Promise<ProgramEnd> {
   signal.throwIfAborted();
-  const child = spawn(program, args, {
-    env: { ...programEnv(process.env["PATH"]), ...env },
-    cwd,
-    stdio: [
-      socket ?? (write === undefined ? "ignore" : "pipe"),
-      "pipe",
-      "pipe",
-      stream === undefined ? "ignore" : "pipe",
-      "pipe",
-    ],
-    // A group of its own, so that its children can be killed with it.
-    detached: true,
-  });
+  const child = unprotected(() =>
+    spawn(program, args, {
+      env: { ...programEnv(process.env["PATH"]), ...env },
+      cwd,
+      stdio: [
+        socket ?? (write === undefined ? "ignore" : "pipe"),
+        "pipe",
+        "pipe",
+        stream === undefined ? "ignore" : "pipe",
+        "pipe",
+      ],
+      // A group of its own, so that its children can be killed with it.
+      detached: true,
+    }),
+  );
   socket?.destroy();
   const kill = (): void => killGroup(child);
   let grace: AbortSignal | undefined;

@@ -182,6 +182,7 @@ export interface InfoAnswer {
   readonly Plugins: Readonly<Record<string, readonly string[] | null>>;
   readonly Runtimes?: Readonly<Record<string, unknown>> | null;
   readonly GenericResources?: readonly GenericResourceSpec[] | null;
+  readonly ContainerdCommit?: { readonly ID?: string };
   readonly LiveRestoreEnabled?: boolean;
   readonly LoggingDriver?: string;
   readonly DockerRootDir?: string;

@@ -6,6 +6,8 @@ import type { InfoAnswer } from "./answers.ts";
 const TIMEOUT_MS = 20_000;
 /** So long, an answer from `askAhead` is used. */
 const MAX_AGE_MS = 5_000;
+/** An answer from `renew` is used until the next probe of the host replaces it. */
+const RENEWED_AGE_MS = 22_000;
 
 export interface EngineInfoDeps {
   readonly engine: DockerEngine;
@@ -18,7 +20,7 @@ export interface EngineInfoDeps {
  */
 export class EngineInfo {
   readonly #deps: EngineInfoDeps;
-  #ahead: { readonly answer: Promise<InfoAnswer>; readonly atMs: number } | null = null;
+  #ahead: { readonly answer: Promise<InfoAnswer>; readonly untilMs: number } | null = null;
 
   constructor(deps: EngineInfoDeps) {
     this.#deps = deps;
@@ -28,11 +30,23 @@ export class EngineInfo {
     const answer = this.#ask(new AbortController().signal);
     // `read` asks again then.
     answer.catch(() => undefined);
-    this.#ahead = { answer, atMs: this.#deps.clock.monoMs() };
+    this.#ahead = { answer, untilMs: this.#deps.clock.monoMs() + MAX_AGE_MS };
+  }
+
+  /** Asks the Engine now. */
+  renew(): Promise<InfoAnswer> {
+    const answer = this.#ask(new AbortController().signal);
+    this.#ahead = { answer, untilMs: this.#deps.clock.monoMs() + RENEWED_AGE_MS };
+    return answer;
+  }
+
+  /** The Engine may have been replaced. */
+  forget(): void {
+    this.#ahead = null;
   }
 
   async read(signal: AbortSignal): Promise<InfoAnswer> {
-    if (this.#ahead !== null && this.#deps.clock.monoMs() - this.#ahead.atMs < MAX_AGE_MS) {
+    if (this.#ahead !== null && this.#deps.clock.monoMs() < this.#ahead.untilMs) {
       const known = await withSignal(this.#ahead.answer, signal).catch(() => null);
       if (known !== null) return known;
     }

@@ -490,7 +490,10 @@ export class DockerExecutor implements Executor {
     // No filter for the cluster's label: events of networks have no labels.
     const filters = JSON.stringify({ type: ["container", "network"], event: WATCHED_EVENTS });
     // The last stream may have ended because the Engine was replaced.
-    if (this.#hasWatched) this.#engine.forgetVersion();
+    if (this.#hasWatched) {
+      this.#engine.forgetVersion();
+      this.#info.forget();
+    }
     this.#hasWatched = true;
     const messages = await this.#engine.messages(
       docker => docker.getEvents({ filters }),

@@ -43,6 +43,7 @@ export class ProxyRig {
   readonly proxy: EdgeProxy;
   /** The next program fails with this message. Empty: none does. */
   failure = "";
+  isConnected = true;
   readonly #ending = new AbortController();
   readonly #running: Promise<void>;
 
@@ -60,7 +61,15 @@ export class ProxyRig {
     const nothing = async (): Promise<void> => undefined;
     this.proxy = new EdgeProxy(
       { dir: this.dir, maxOpenFiles: 4_096 },
-      { commands: { run }, clock, logger: silentLogger, onProblem: nothing, ensureDir: nothing },
+      {
+        commands: { run },
+        clock,
+        logger: silentLogger,
+        isConnected: () => this.isConnected,
+        hasTasks: () => true,
+        onProblem: nothing,
+        ensureDir: nothing,
+      },
     );
     this.#running = this.proxy.run(this.#ending.signal);
   }

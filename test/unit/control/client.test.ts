@@ -300,14 +300,14 @@ t.test("a canceled request does not complain about the leader", async t => {
   t.equal(await outcome(rig.clock, call), "499 the client disconnected");
 });
 
-t.test("the leader executes only the operations of leaders for others", async t => {
+t.test("the leader executes no local operations for others", async t => {
   const rig = controlRig();
   const handlers = controlHandlers(rig.service, { logger: silentLogger });
   const context = { signal: never } as Parameters<typeof handlers.call>[1];
   const call = (op: string, args: unknown) =>
     handlers.call({ op, argsJson: JSON.stringify(args), caller: "2", key: "" }, context);
   t.same(await call("service.create", CREATE), { resultJson: `{"id":"${ID}"}`, warnings: [] });
-  for (const op of ["service.list", "toString", "nosuch"]) {
+  for (const op of ["problems.local", "toString", "nosuch"]) {
     await t.rejects(call(op, {}), { code: "unimplemented" }, op);
   }
 });

@@ -25,6 +25,7 @@ t.test("the proxy gets routes and certificates", async t => {
     "shop.example.com.pem": PEM,
     "certificates.txt": `${DIR}/shop.example.com.pem shop.example.com\n`,
     "secure.map": "shop.example.com 1\n",
+    "health.map": "",
     "routes.map":
       "shop.example.com/ 127.128.0.1/61000/http/-/-/-/shop.example.com\n" +
       "shop.example.com/api/ 127.128.0.2/61001/h2c/-/-/-/shop.example.com/api\n" +

@@ -10,7 +10,6 @@ import {
   type HostAnswers,
   type ProbeSetup,
   planProbes,
-  unreachableFrom,
 } from "../../../src/control/core/networks/doctor.ts";
 import { dataPathProblems } from "../../../src/control/core/networks/network-status.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
@@ -452,18 +451,3 @@ t.test("a probe that cannot be opened leaves nothing on the host", async t => {
   await Promise.all([open(), open()]);
   t.same(ran, [...alone, ...alone], "two probes do not overlap");
 });
-
-t.test(
-  "a host is unreachable only if packets were sent, and it has said that none came",
-  async t => {
-    const lost = { sealed: [{ index: 2, reachedBytes: 0 }] };
-    const answers = answersOf({ 1: lost }, (from, to) => from === 1 && to === 2);
-    const found = (some = answers, tunnel: "plain" | "sealed" = "sealed") =>
-      SETUP.hosts.map(host => unreachableFrom(host, SETUP, some, [tunnel]));
-    t.same(found(), [[], ["n1"], []]);
-    t.same(found(answers, "plain"), [[], [], []], "no network uses that tunnel");
-    t.same(found(answersOf({ 1: lost })), [[], [], []], "only the answers were late");
-    answers.set("n2", { probe: probeOf(2), heard: null });
-    t.strictSame(found(), [[], null, []]);
-  },
-);

@@ -593,7 +593,17 @@ t.test("a leader whose disk hangs is replaced", async t => {
   });
   storage.beforeWrite = () => hung;
   const write = outcomeOf(driver.propose(Buffer.from("stuck"), group.never));
+  let announced = { role: "", leaderId: 0 };
+  driver.onLeadership(event => {
+    announced = event;
+  });
   await group.until(() => group.leader > 1, "a leader whose disk works");
+  await group.until(() => announced.leaderId === group.leader, "the old leader says who leads");
+  t.equal(announced.role, "follower", "its duties end although the write has not");
+  const next = group.member(group.leader).driver;
+  await group.until(() => !next.reachable(1), "its vote is no longer counted on");
+  const removal = outcomeOf(next.removeMember(5 - group.leader, group.never));
+  t.equal(await group.settle(removal), "failed_precondition", "the third manager must stay");
   release();
   t.match(await group.settle(write), /ok|unknown_outcome|not_leader/);
   await group.until(() => group.agreed, "agreement");

@@ -15,7 +15,6 @@ import {
 /** Plans the probes between hosts, and evaluates the results. Pure. */
 
 export const MAX_FINDINGS = 500;
-const RECORDED_MAX = 10;
 /** UDP ports of the encrypted mesh. Two generations of keys use them in turn. */
 const MESH_PORTS = "51820 and 51821";
 
@@ -116,25 +115,6 @@ export function diagnose(
     findings: verdicts.findings.slice(0, MAX_FINDINGS),
     moreFindings: Math.max(0, verdicts.findings.length - MAX_FINDINGS),
   };
-}
-
-/** The ids of the first few nodes whose packets did not arrive at `host`. Null if it has not said. */
-export function unreachableFrom(
-  host: ProbedHost,
-  { hosts }: ProbeSetup,
-  answers: ReadonlyMap<string, HostAnswers>,
-  tunnels: readonly (keyof HeardReport)[],
-): readonly string[] | null {
-  const { probe, heard } = answers.get(host.nodeId) ?? {};
-  if (typeof probe !== "object" || !heard) return null;
-  const isLost = (other: ProbedHost, tunnel: keyof HeardReport): boolean => {
-    const theirs = answers.get(other.nodeId)?.probe;
-    if (typeof theirs !== "object" || probe[tunnel] === null) return false;
-    const way = theirs[tunnel]?.find(({ index }) => index === host.index);
-    return way?.reachedBytes === 0 && !heard[tunnel].includes(other.index);
-  };
-  const others = hosts.filter(other => tunnels.some(tunnel => isLost(other, tunnel)));
-  return others.slice(0, RECORDED_MAX).map(({ nodeId }) => nodeId);
 }
 
 function tried({ ways }: Verdicts, what: ProbedThing, isOpen: boolean): void {
@@ -247,8 +227,14 @@ function judgeSize(
     problem:
       `packets of up to ${reached} bytes pass to ${to.addr}, ` +
       `but the interface with ${from.addr} sends up to ${underlayMtu}`,
-    advice:
-      `set the MTU of that interface to ${reached} (ip link set dev INTERFACE mtu ${reached}), or ` +
-      "fix the path",
+    advice: mtuAdvice(reached),
   });
+}
+
+/** A host that keeps the larger MTU would still send such packets, and `ip link set` ends with a reboot. */
+export function mtuAdvice(mtu: number): string {
+  return (
+    `fix the path, or set the MTU to ${mtu} in the network configuration of all hosts ` +
+    `("mtu: ${mtu}" for netplan, "mtu ${mtu}" in /etc/network/interfaces), and apply it`
+  );
 }

@@ -1,17 +1,16 @@
 import { listed } from "../../../base/text.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
-import { inodePercent, isUnderPressure, spacePercent } from "../../../model/state/disk.ts";
+import { hasCondition } from "../../../model/state/conditions.ts";
 import { NFTABLES_EFFECTS, nftablesText } from "../../../model/state/engine-firewall.ts";
 import { isRebooting } from "../../../model/state/reboot.ts";
 import type { Node } from "../../../model/state/rows.ts";
-import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { waitReason } from "../../../model/state/wait-reasons.ts";
-import { bytes, plural } from "../../../model/text/amounts.ts";
+import { plural } from "../../../model/text/amounts.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { nodeHostname } from "../lookup.ts";
 import { withRestore } from "./backups.ts";
+import { conditionProblems, probeProblem } from "./conditions.ts";
 
 export interface ManagerHealth {
   readonly nodeId: string;
@@ -20,12 +19,12 @@ export interface ManagerHealth {
   readonly reachable: boolean;
   /** Its disk is full. Only that manager itself knows it. */
   readonly isReadOnly?: boolean;
+  /** Its disk hangs, or its file system is read-only. Only that manager itself knows it. */
+  readonly isUnwritable?: boolean;
 }
 
 /** A cluster needs so many managers to survive the loss of one. */
 const SAFE_MANAGERS = 3;
-const URGENT_DISK_PERCENT = 95;
-const ENGINE_LOST = waitReason("engineLost", {});
 
 /** `ofServices` names the services that lack tasks because a host is down. */
 export function hostProblems(
@@ -43,11 +42,12 @@ export function hostProblems(
   const problems = [quorumProblem(view, managers), fewManagers(view, voters.length)];
   for (const node of view.table("nodes").all()) {
     const isAway = away.has(node.id);
+    const isReady = node.status.state === "ready";
+    const conditions = isReady ? conditionProblems(view, node) : [];
     // A broken link has a problem of its own.
-    if (node.status.state === "ready" && (!isAway || node.status.detour !== undefined)) {
+    if (isReady && (!isAway || node.status.detour !== undefined)) {
       const reboot = openReboot(view, node) ?? neededReboot(view, node);
-      problems.push(firewallNote(view, node));
-      problems.push(engineProblem(view, node), diskProblem(view, node), reboot);
+      problems.push(firewallNote(view, node), ...conditions, reboot);
       continue;
     }
     const effects = [
@@ -55,8 +55,10 @@ export function hostProblems(
       affected.length > 0 ? `short of tasks: ${listed(affected)}` : "",
     ];
     // Its daemon answers, so the disk is the likely reason why its manager does not.
-    const disk = node.status.state === "ready" ? diskProblem(view, node) : null;
-    if (disk?.level === "urgent") {
+    const disk = conditions.find(
+      ({ kind, level }) => level === "urgent" && (kind === "disk" || hasCondition(node, "disk")),
+    );
+    if (disk !== undefined) {
       const detail = [disk.detail, "its manager is unreachable", ...effects.filter(Boolean)];
       problems.push({ ...disk, detail: detail.join("; ") });
       continue;
@@ -70,6 +72,13 @@ export function hostProblems(
 
 /** Null while this manager knows a leader, and can write. */
 export function quorumProblem(view: StateView, managers: readonly ManagerHealth[]): Problem | null {
+  const stuck = managers.find(({ isUnwritable }) => isUnwritable);
+  if (stuck !== undefined) {
+    // The leader reports the condition of another manager.
+    if (managers.some(one => one.leader && one !== stuck)) return null;
+    const reason = "containers keep running, but this manager can change and replace nothing";
+    return probeProblem(view, stuck.nodeId, "disk", reason);
+  }
   const full = managers.find(({ isReadOnly }) => isReadOnly);
   if (full !== undefined) return readOnlyProblem(view, full);
   if (managers.some(({ leader }) => leader)) return null;
@@ -130,16 +139,22 @@ function fewManagers(view: StateView, managers: number): Problem | null {
   };
 }
 
-function absence(view: StateView, { id, spec, status }: Node, effects: readonly string[]): Problem {
+function absence(
+  view: StateView,
+  { id, spec, status, description }: Node,
+  effects: readonly string[],
+): Problem {
   const name = nodeHostname(view, id);
   const isDrained = spec.Availability === "drain";
+  const { disk, memory } = description?.failedProbes ?? {};
+  const lastWords = disk || memory ? `its last report: ${disk || memory}` : "";
   const state = status.state === "ready" ? "unreachable" : status.state;
   return {
     key: `host/${id}`,
     kind: isDrained ? "drained-host" : "host",
     level: isDrained ? "warning" : "urgent",
     text: `Host ${name} is ${state === "unknown" ? "not connected" : state}`,
-    detail: [status.message, ...effects].filter(text => text !== "").join("; "),
+    detail: [status.message, lastWords, ...effects].filter(text => text !== "").join("; "),
     command: `swarmd node ps ${name}`,
     link: `#/hosts/${id}`,
     owner: "",
@@ -187,51 +202,6 @@ function firewallNote(view: StateView, { id, description }: Node): Problem | nul
     text: nftablesText(name),
     detail: NFTABLES_EFFECTS,
     command: `swarmd host ssh ${name} docker info`,
-    link: `#/hosts/${id}`,
-    owner: "",
-  };
-}
-
-/** The node stays ready. On a drained host, somebody may have stopped the Engine on purpose. */
-function engineProblem(view: StateView, { id, spec, description }: Node): Problem | null {
-  // COMPAT(0.2): only the tasks of such a node tell it.
-  const hasStuckTasks = view
-    .tasksOfNode(id)
-    .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));
-  const isMissed = description?.isEngineLost === true && spec.Availability !== "drain";
-  if (!hasStuckTasks && !isMissed) return null;
-  const name = nodeHostname(view, id);
-  return {
-    key: `engine/${id}`,
-    kind: "host",
-    level: "urgent",
-    text: `Docker Engine on ${name} does not answer`,
-    detail: "the host starts no tasks, and those with data on it wait",
-    command: `swarmd host ssh ${name} systemctl status docker`,
-    link: `#/hosts/${id}`,
-    owner: "",
-  };
-}
-
-function diskProblem(view: StateView, { id, description }: Node): Problem | null {
-  const disk = description?.disk;
-  if (disk === undefined || !isUnderPressure(disk)) return null;
-  const name = nodeHostname(view, id);
-  // `docker system df` does not see it.
-  const pool = description?.pool
-    ? `; the pool of standbys has ${bytes(description.pool.sizeBytes)}`
-    : "";
-  const [space, inodes] = [spacePercent(disk), inodePercent(disk)];
-  return {
-    key: `disk/${id}`,
-    kind: "disk",
-    level: Math.max(space, inodes) < URGENT_DISK_PERCENT ? "warning" : "urgent",
-    text: `The disk of ${name} is almost full`,
-    detail:
-      inodes > space
-        ? `${Math.ceil(inodes)}% of its inodes are used`
-        : `${Math.ceil(space)}% used, ${bytes(disk.freeBytes)} free${pool}`,
-    command: `swarmd host ssh ${name} docker system df`,
     link: `#/hosts/${id}`,
     owner: "",
   };

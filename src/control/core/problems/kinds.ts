@@ -1,5 +1,6 @@
 import { MS_PER_MINUTE, MS_PER_S } from "../../../base/units.ts";
 import type { Problem, ProblemKind } from "../../../model/answers/problem.ts";
+import { conditionsOf } from "../../../model/state/conditions.ts";
 import type { ToldProblem } from "../../../model/state/receiver-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
@@ -43,6 +44,17 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
       topic === "engine" &&
       (isAway(now, id) || now.view.table("nodes").get(id)?.description?.isEngineLost === true),
   },
+  condition: {
+    // Its probe has failed for a while already.
+    sendAfterMs: 10 * MS_PER_S,
+    mayLast: (now, [, id = "", name]) => {
+      const node = now.view.table("nodes").get(id);
+      return (
+        node !== undefined && (isAway(now, id) || conditionsOf(node).some(one => one === name))
+      );
+    },
+  },
+  clone: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // Somebody works on the host.
   "drained-host": {
     sendAfterMs: 15 * MS_PER_MINUTE,
@@ -55,9 +67,8 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   network: {
     sendAfterMs: MS_PER_MINUTE,
     mayLast: (now, [, id = ""]) =>
-      [id, ...(now.view.table("nodes").get(id)?.unreachableFrom ?? [])].some(one =>
-        isAway(now, one),
-      ),
+      isAway(now, id) ||
+      (now.view.table("nodes").get(id)?.linkFaults ?? []).some(({ fromId }) => isAway(now, fromId)),
   },
   tasks: { sendAfterMs: USUAL_DELAY_MS, mayLast: mayLackTasks },
   "crash-loop": { sendAfterMs: USUAL_DELAY_MS, mayLast: mayLackTasks },

@@ -1,7 +1,14 @@
+import { groupBy } from "../../../base/group-by.ts";
+import { fnvHash } from "../../../base/hash.ts";
 import { listed } from "../../../base/text.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import type { Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { nodeHostname } from "../lookup.ts";
+import { mtuAdvice } from "../networks/doctor.ts";
+import { brokenLinks, type Link } from "../networks/links.ts";
+import { slowRotation, subnetClashes } from "../networks/state-findings.ts";
+import type { ManagerHealth } from "./hosts.ts";
 
 /** Nodes that reach the leader only through another manager. */
 export function linkProblems(view: StateView): readonly Problem[] {
@@ -30,22 +37,86 @@ export function linkProblems(view: StateView): readonly Problem[] {
   });
 }
 
-/** What the last probe has found. A host that is down has a problem of its own. */
-export function networkProblems(view: StateView): readonly Problem[] {
+/** One problem for each host that the broken links have in common, or else for each that they lead to. */
+export function networkProblems(
+  view: StateView,
+  managers: readonly ManagerHealth[],
+): readonly Problem[] {
   const nodes = view.table("nodes");
-  const isReady = (id: string): boolean => nodes.get(id)?.status.state === "ready";
-  return [...nodes.all()].flatMap(({ id, unreachableFrom = [] }) => {
-    const others = unreachableFrom.filter(isReady).map(one => nodeHostname(view, one));
-    if (!isReady(id) || others.length === 0) return [];
+  const isExplained = ({ way, fromId, toId }: Link): boolean =>
+    way === "control" &&
+    (managers.some(one => one.nodeId === toId && !one.reachable) ||
+      [fromId, toId].some(id => nodes.get(id)?.status.detour !== undefined));
+  const links = brokenLinks(view).filter(link => !isExplained(link));
+  const byHost = groupBy(links, ({ fromId, toId }) =>
+    nodes.get(fromId)?.losesPackets ? fromId : toId,
+  );
+  return [...byHost].map(([id, own]) => {
+    const ids = new Set(own.map(({ fromId, toId }) => (toId === id ? fromId : toId)));
+    const others = listed([...ids].map(one => nodeHostname(view, one)).sort());
     return {
       key: `network/${id}`,
       kind: "network",
       level: "urgent",
-      text: `Containers on ${nodeHostname(view, id)} cannot be reached from ${listed(others)}`,
-      detail: "packets of overlay networks do not arrive. A firewall may drop them",
+      ...describeLinks(view, id, others, own),
       command: "swarmd network doctor",
       link: `#/hosts/${id}`,
       owner: "",
     };
   });
+}
+
+function describeLinks(
+  view: StateView,
+  id: string,
+  others: string,
+  links: readonly Link[],
+): Pick<Problem, "text" | "detail"> {
+  const name = nodeHostname(view, id);
+  const tunnels = links.filter(({ way }) => way !== "control");
+  if (tunnels.length === 0) {
+    const detail =
+      "the cluster needs this connection when its leader changes. A firewall may block it";
+    return { text: `Connections to a manager fail between ${name} and ${others}`, detail };
+  }
+  const mtu = Math.min(...tunnels.map(({ passingBytes }) => passingBytes));
+  if (mtu > 0) {
+    const detail = `only packets of up to ${mtu} bytes arrive, so large responses hang: ${mtuAdvice(mtu)}`;
+    return { text: `Large packets are lost between ${name} and ${others}`, detail };
+  }
+  const cause = addressAdvice(view.table("nodes").get(id)) || "A firewall may drop them";
+  return {
+    text: `Containers on ${name} cannot be reached from ${others}`,
+    detail: `packets of overlay networks do not arrive. ${cause}`,
+  };
+}
+
+/** Empty unless the host may have got another address. */
+function addressAdvice(node: Node | undefined): string {
+  const { addr, translated } = node?.description?.overlay ?? {};
+  const now = node?.seenFrom?.at(-1);
+  if (now === undefined && !translated) return "";
+  return (
+    `They go to ${addr}, but the host ${now ? `connects from ${now}` : "does not have this address"}. ` +
+    "If its address has changed, set advertise-addr in /etc/swarmd/swarmd.yaml, and restart swarmd. " +
+    "Otherwise a firewall may drop them"
+  );
+}
+
+/** The doctor's findings that need no probe. Hosts with the same one share a problem. */
+export function setupProblems(view: StateView, nowMs: number): readonly Problem[] {
+  if (view.table("cluster").size === 0) return [];
+  const findings = [...subnetClashes(view), ...slowRotation(view, nowMs)];
+  return [...groupBy(findings, ({ problem, advice }) => `${problem}: ${advice}`)].map(
+    ([detail, same]) => ({
+      key: `network-setup/${fnvHash(detail)}`,
+      kind: "network",
+      level: "warning",
+      text: `Overlay networks have a fault on ${listed(same.map(({ from }) => from).sort())}`,
+      detail,
+      command: "swarmd network doctor",
+      link: "#/hosts",
+      owner: "",
+    }),
+  );
 }

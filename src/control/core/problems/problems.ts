@@ -4,10 +4,11 @@ import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { backupProblems, unrestoredProblems, withRestore } from "./backups.ts";
+import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { failoverProblems } from "./failovers.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
-import { linkProblems, networkProblems } from "./network.ts";
+import { linkProblems, networkProblems, setupProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { poolProblems } from "./pools.ts";
 import { receiverProblems } from "./receivers.ts";
@@ -44,7 +45,9 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
     ...linkProblems(view),
     ...poolProblems(view),
-    ...networkProblems(view),
+    ...networkProblems(view, facts.managers),
+    ...setupProblems(view, nowMs),
+    ...cloneProblems(view, nowMs),
     ...oldCopyProblems(view),
     ...sharedDataProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),

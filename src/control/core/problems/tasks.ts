@@ -1,5 +1,6 @@
 import { groupBy } from "../../../base/group-by.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { isUnder } from "../../../model/state/conditions.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isSilent } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -90,10 +91,11 @@ function causeOf(
     const nodeId = task.nodeId || (newest(placed.get(slotOrNode(task)) ?? [])?.nodeId ?? "");
     const node = view.table("nodes").get(nodeId);
     if (node?.spec.Availability === "drain") return "drain";
+    if (isUnder(view, nodeId, "skip")) return "sick";
     return isSilent(node?.status.state) ? "down" : null;
   });
   if (causes.length === 0 || causes.includes(null)) return null;
-  return causes.includes("down") ? "down" : "drain";
+  return causes.includes("down") ? "down" : causes.includes("sick") ? "sick" : "drain";
 }
 
 function recentFailures({ spec }: Service, failed: readonly Task[]): Finding | null {

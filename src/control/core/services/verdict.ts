@@ -1,3 +1,4 @@
+import { groupBy } from "../../../base/group-by.ts";
 import { NO_IDS } from "../../../base/ids.ts";
 import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
@@ -6,8 +7,9 @@ import { readService } from "../../../model/service/read-service.ts";
 import { replicasOf } from "../../../model/service/replicas.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
+import { conditionLabels, isUnder } from "../../../model/state/conditions.ts";
 import type { PlanContext } from "../../../model/state/planner.ts";
-import type { Service, Task } from "../../../model/state/rows.ts";
+import { hostnameOf, type Service, type Task } from "../../../model/state/rows.ts";
 import { isServing, isSilent } from "../../../model/state/serving.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import { updateText } from "../../../model/state/update-text.ts";
@@ -72,9 +74,10 @@ export function verdictOf(
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS, watchedForMs });
   const check = new DirtyCheck(view, service);
   const { isGlobal, isJob } = readService(service.spec);
-  // A global service needs no task on a host that is down.
+  // A global service needs no task on a host that is down, or that cannot start one.
   const slots = draft.slots().filter(slot => {
     if (isGlobal && isSilent(nodeOf(view, slot.nodeId)?.status.state)) return false;
+    if (isGlobal && isUnder(view, slot.nodeId, "skip")) return false;
     return slot.wanted.length > 0 || needsTask(draft, slot);
   });
   const { running } = serviceStatus(view, service);
@@ -90,7 +93,27 @@ export function verdictOf(
     // No update reaches the task of a global service on a paused node.
     return own.some(isLive) || needsTask(draft, slot) ? [own] : [];
   });
-  return { ...evidence, missing, ...judge(draft, present, evidence) };
+  const outcome = judge(draft, present, evidence);
+  return {
+    ...evidence,
+    missing,
+    ...outcome,
+    reason: outcome.reason + sickHostsText(draft, outcome),
+  };
+}
+
+/** Names the sick hosts that the service waits for, and those on which its old containers stay behind. */
+function sickHostsText({ view, service }: ServiceDraft, outcome: Outcome): string {
+  const unended = view.tasksOfService(service.id).filter(({ status }) => !isTerminal(status.state));
+  const { isGlobal } = readService(service.spec);
+  const texts = [...groupBy(unended, ({ nodeId }) => nodeId)].flatMap(([nodeId, tasks]) => {
+    const node = nodeOf(view, nodeId);
+    if (node === undefined || !isUnder(view, nodeId, "skip")) return [];
+    const host = `${hostnameOf(node)} (${conditionLabels(node)})`;
+    if (isGlobal || !tasks.some(isLive)) return `, without ${host}`;
+    return works(outcome) ? [] : `, with tasks on ${host}`;
+  });
+  return texts.join("");
 }
 
 /** What a wrong clock has dated in the future counts as long ago, so that nothing waits for it. */

@@ -1,4 +1,3 @@
-import { deepEqual } from "../../../base/deep-equal.ts";
 import { assert } from "../../../base/errors.ts";
 import type {
   DoctorFinding,
@@ -9,14 +8,10 @@ import type {
 import { askAll } from "../../../model/node/ask.ts";
 import { type NetworkReport, PROBE_PHASE_MS } from "../../../model/node/data-path.ts";
 import type { Question } from "../../../model/node/questions.ts";
-import type { Change } from "../../../model/state/change.ts";
-import { clashAdvice, clashesOf, clashText } from "../../../model/state/host-networks.ts";
-import { meshOf } from "../../../model/state/mesh.ts";
 import { hostnameOf, isEncrypted, type Network, type Node } from "../../../model/state/rows.ts";
 import { shownNetworkStatus } from "../../access/sight.ts";
 import { ADMINS, checkSeen, ofAnyProject } from "../../access/subjects.ts";
 import { askerOf, type OperationContext, submitInParts } from "../../context.ts";
-import { isIngress } from "../../core/conflicts/references.ts";
 import { clusterOf, findNetwork } from "../../core/lookup.ts";
 import {
   diagnose,
@@ -24,23 +19,20 @@ import {
   type ProbedHost,
   type ProbeSetup,
   planProbes,
-  unreachableFrom,
 } from "../../core/networks/doctor.ts";
-import { meshLaggards } from "../../core/networks/mesh-rotation.ts";
+import { linkChanges, probedLinks } from "../../core/networks/links.ts";
 import {
   dataPathProblems,
   endpointsOn,
   nodesOn,
   servicesOn,
 } from "../../core/networks/network-status.ts";
+import { slowRotation, subnetClashes } from "../../core/networks/state-findings.ts";
 import { operation } from "../../operation.ts";
 import type { Ref } from "../../views.ts";
 
 /** Three phases on all hosts, with time for a node that does not answer. */
 const DOCTOR_TIMEOUT_MS = 4 * PROBE_PHASE_MS;
-
-/** A change of keys that takes longer than this is reported. */
-const SLOW_ROTATION_MS = 60_000;
 
 async function networkStatus(ctx: OperationContext, args: Ref): Promise<NetworkStatus> {
   const network = findNetwork(ctx.view, args.ref);
@@ -112,26 +104,9 @@ async function doctor(ctx: OperationContext): Promise<DoctorReport> {
         heard: heard.answers.get(id) ?? null,
       });
     }
-    await record(ctx, setup, answers);
+    await submitInParts(ctx, linkChanges(ctx.view, probedLinks(ctx.view, answers)));
     return diagnose(setup, answers, left);
   });
-}
-
-/** For `swarmd status`. Only the kinds of tunnel count that networks use. */
-async function record(
-  ctx: OperationContext,
-  setup: ProbeSetup,
-  answers: ReadonlyMap<string, HostAnswers>,
-): Promise<void> {
-  const networks = ctx.view.table("networks").unordered();
-  const tunnels = [...new Set(networks.map(one => (isEncrypted(one) ? "sealed" : "plain")))];
-  const changes = setup.hosts.flatMap((host): Change[] => {
-    const node = ctx.view.table("nodes").get(host.nodeId);
-    const now = unreachableFrom(host, setup, answers, tunnels);
-    if (node === undefined || now === null || deepEqual(now, node.unreachableFrom ?? [])) return [];
-    return [{ op: "patch", table: "nodes", id: node.id, fields: { unreachableFrom: now } }];
-  });
-  await submitInParts(ctx, changes);
 }
 
 /** The nodes that take part. Each node that cannot is a finding. */
@@ -150,7 +125,7 @@ function setupOf(ctx: OperationContext): {
       hosts.push({ nodeId: node.id, hostname, index: node.overlayIndex ?? 0, addr, translated });
     }
   }
-  left.push(...slowRotation(ctx), ...subnetClashes(ctx));
+  left.push(...slowRotation(ctx.view, ctx.nowMs), ...subnetClashes(ctx.view));
   const members = [...ctx.view.table("members").all()];
   const setup: ProbeSetup = {
     hosts,
@@ -159,37 +134,6 @@ function setupOf(ctx: OperationContext): {
     encrypted: [...ctx.view.table("networks").all()].some(isEncrypted),
   };
   return { setup, left };
-}
-
-/** Overlay networks that overlap with the hosts' networks. */
-function subnetClashes(ctx: OperationContext): readonly DoctorFinding[] {
-  const networks = [...ctx.view.table("networks").all()].map(network => ({
-    name: network.spec.Name,
-    ingress: isIngress(network),
-    subnets: network.subnets,
-  }));
-  return [...ctx.view.table("nodes").all()].flatMap(node =>
-    clashesOf(networks, node.description?.networks ?? []).map(clash => ({
-      what: "node" as const,
-      from: nameOf(node),
-      to: "",
-      problem: clashText(clash),
-      advice: clashAdvice(clash),
-    })),
-  );
-}
-
-/** Reports a change of keys that some hosts cannot follow. */
-function slowRotation(ctx: OperationContext): readonly DoctorFinding[] {
-  const mesh = meshOf(clusterOf(ctx.view));
-  if (mesh.settled || ctx.nowMs - mesh.startedAtMs < SLOW_ROTATION_MS) return [];
-  return meshLaggards(ctx.view, mesh).map(from => ({
-    what: "wireguard",
-    from,
-    to: "",
-    problem: `it cannot reach every host with generation ${mesh.generation} of the mesh keys`,
-    advice: "allow UDP ports 51820 and 51821 between all hosts: generations alternate between them",
-  }));
 }
 
 function absence(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {

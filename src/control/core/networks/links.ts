@@ -1,0 +1,164 @@
+import { deepEqual } from "../../../base/deep-equal.ts";
+import { groupBy } from "../../../base/group-by.ts";
+import { remembered } from "../../../base/lookups.ts";
+import type { LinkProbe } from "../../../model/node/data-path.ts";
+import type { Change } from "../../../model/state/change.ts";
+import type { LinkFault } from "../../../model/state/host-faults.ts";
+import { isEncrypted, type Node } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { clusterOf } from "../lookup.ts";
+import type { HostAnswers } from "./doctor.ts";
+
+/** Plans the regular probes between hosts, and records which links are broken. */
+
+const FAULTS_OF_NODE_MAX = 20;
+/** A host probes those at this many distances, in both directions of a ring: all others of five hosts. */
+const DISTANCES = 2;
+/** A connection to a manager costs more than a packet, so only every n-th round makes them. */
+const CONTROL_EVERY = 15;
+
+export interface Link extends LinkFault {
+  readonly toId: string;
+}
+
+export interface ProbedLink extends Link {
+  readonly works: boolean;
+}
+
+export function linkKey({ fromId, toId, way }: Link): string {
+  return `${fromId} ${toId} ${way}`;
+}
+
+function waysInUse(view: StateView): ReadonlySet<LinkFault["way"]> {
+  const networks = view.table("networks").unordered();
+  return new Set([
+    "control",
+    ...networks.map(one => (isEncrypted(one) ? "sealed" : "plain")),
+  ] as const);
+}
+
+/** The recorded faults. A host that is down has a problem of its own. */
+export function brokenLinks(view: StateView): readonly Link[] {
+  const nodes = view.table("nodes");
+  const isReady = (id: string): boolean => nodes.get(id)?.status.state === "ready";
+  return [...nodes.all()]
+    .flatMap(({ id, linkFaults = [] }) => linkFaults.map(fault => ({ ...fault, toId: id })))
+    .filter(({ fromId, toId }) => isReady(fromId) && isReady(toId));
+}
+
+function takesPart({ status, description, overlayIndex }: Node): boolean {
+  const hasTunnels = description?.overlay?.problem === "" && overlayIndex !== undefined;
+  return status.state === "ready" && description?.probesLinks === true && hasTunnels;
+}
+
+/**
+ * The question for each host. The distances change with each round, so that a round costs each host the same
+ * in any cluster, and every link has its turn. The `doubted` links are probed in every round.
+ */
+export function planRound(
+  view: StateView,
+  round: number,
+  doubted: readonly Link[],
+): ReadonlyMap<string, LinkProbe> {
+  const ring = [...view.table("nodes").all()].filter(takesPart);
+  if (ring.length < 2) return new Map();
+  const ways = waysInUse(view);
+  const { dataPathPort } = clusterOf(view);
+  const members = [...view.table("members").all()].map(({ nodeId, addr }) => ({ nodeId, addr }));
+  const steps = Array.from({ length: DISTANCES }, (_, i) => {
+    const distance = 1 + ((round * DISTANCES + i) % Math.floor(ring.length / 2));
+    return [distance, ring.length - distance];
+  }).flat();
+  const doubtedFrom = groupBy(doubted, ({ fromId }) => fromId);
+  return new Map(
+    ring.map(({ id }, at) => {
+      const again = (doubtedFrom.get(id) ?? []).map(({ toId }) => toId);
+      const others = [
+        ...steps.map(step => ring[(at + step) % ring.length]),
+        ...again.map(toId => view.table("nodes").get(toId)),
+      ];
+      const targets = [...new Set(others.flatMap(node => node?.overlayIndex ?? []))];
+      const managers = members.filter(
+        ({ nodeId }) =>
+          nodeId !== id && ((round + at) % CONTROL_EVERY === 0 || again.includes(nodeId)),
+      );
+      const tunnels = { plain: ways.has("plain"), encrypted: ways.has("sealed") };
+      return [id, { targets, managers, dataPathPort, ...tunnels }];
+    }),
+  );
+}
+
+/** The links about which both ends have told. Packets are lost only if their receiver says that none came. */
+export function probedLinks(
+  view: StateView,
+  answers: ReadonlyMap<string, HostAnswers>,
+): readonly ProbedLink[] {
+  const nodes = view.table("nodes");
+  const idByIndex = new Map(nodes.unordered().map(node => [node.overlayIndex, node.id]));
+  const links: ProbedLink[] = [];
+  for (const [fromId, { probe }] of answers) {
+    if (typeof probe === "string") continue;
+    const ownIndex = nodes.get(fromId)?.overlayIndex ?? 0;
+    for (const way of ["plain", "sealed"] as const) {
+      for (const { index, reachedBytes } of probe[way] ?? []) {
+        const toId = idByIndex.get(index) ?? "";
+        const { probe: theirs, heard } = answers.get(toId) ?? {};
+        if (typeof theirs !== "object" || theirs[way] === null || !heard) continue;
+        const works =
+          reachedBytes === 0 ? heard[way].includes(ownIndex) : reachedBytes >= probe.triedBytes;
+        links.push({ fromId, toId, way, passingBytes: reachedBytes, works });
+      }
+    }
+    for (const { nodeId: toId, problem } of probe.control) {
+      if (answers.has(toId))
+        links.push({ fromId, toId, way: "control", passingBytes: 0, works: problem === "" });
+    }
+  }
+  return links;
+}
+
+/** Records these results. Other links keep theirs while they are in use. */
+export function linkChanges(view: StateView, probed: readonly ProbedLink[]): readonly Change[] {
+  const ways = waysInUse(view);
+  const managers = new Set(
+    view
+      .table("members")
+      .unordered()
+      .map(({ nodeId }) => nodeId),
+  );
+  const broken = new Map(brokenLinks(view).map(link => [linkKey(link), link]));
+  for (const { works, ...link } of probed) {
+    if (works) broken.delete(linkKey(link));
+    else broken.set(linkKey(link), link);
+  }
+  const links = [...broken.values()].filter(({ way, toId }) =>
+    way === "control" ? managers.has(toId) : ways.has(way),
+  );
+  const culprits = commonHosts(links.filter(({ way }) => way !== "control"));
+  const byTarget = groupBy(links, ({ toId }) => toId);
+  return view
+    .table("nodes")
+    .unordered()
+    .flatMap(({ id, linkFaults = [], losesPackets = false }): Change[] => {
+      const own = (byTarget.get(id) ?? []).slice(0, FAULTS_OF_NODE_MAX);
+      const fields = {
+        linkFaults: own.map(({ toId: _, ...fault }) => fault),
+        losesPackets: culprits.has(id),
+      };
+      return deepEqual(fields, { linkFaults, losesPackets })
+        ? []
+        : [{ op: "patch", table: "nodes", id, fields }];
+    });
+}
+
+/** The hosts that have more broken links than each host at their other end. One link blames neither end. */
+function commonHosts(links: readonly Link[]): ReadonlySet<string> {
+  const peers = new Map<string, Set<string>>();
+  for (const { fromId, toId } of links) {
+    remembered(peers, fromId, () => new Set()).add(toId);
+    remembered(peers, toId, () => new Set()).add(fromId);
+  }
+  const isWorst = (own: ReadonlySet<string>): boolean =>
+    [...own].every(id => (peers.get(id)?.size ?? 0) < own.size);
+  return new Set([...peers].filter(([, own]) => isWorst(own)).map(([id]) => id));
+}

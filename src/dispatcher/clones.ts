@@ -1,0 +1,91 @@
+import type { Clock } from "../base/clock.ts";
+import { SwarmError } from "../base/errors.ts";
+import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import { nodeCopied } from "../model/node/copied-node.ts";
+import { CLONE_NOTED_EVERY_MS } from "../model/state/host-faults.ts";
+import { hostnameOf, type Node, type NodeDescription } from "../model/state/rows.ts";
+import type { StateStore } from "../state/ports.ts";
+
+/** Time for the other host to answer, within the time that a node waits for its welcome. */
+const ANSWER_MS = 1_500;
+const REACH_MS = 1_000;
+
+/** A daemon that connects as a node. */
+export interface Arrival {
+  readonly nodeId: string;
+  readonly description: NodeDescription;
+  /** Where it connects from; empty if a manager relays the connection. */
+  readonly ip: string;
+  /** Another process has the node's session. */
+  readonly hasRival: boolean;
+}
+
+export interface CloneCheckDeps {
+  /** The leader's own node. */
+  readonly self: string;
+  readonly store: StateStore;
+  readonly carrier: QuestionCarrier;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** Whether `refuseClone` has anything to find out. */
+export function mayBeClone(node: Node | undefined, arrival: Arrival): boolean {
+  return arrival.hasRival || (node !== undefined && isOtherServer(node, arrival));
+}
+
+function isOtherServer(node: Node, arrival: Arrival): boolean {
+  const [known, { machine }] = [node.description?.machine, arrival.description];
+  // COMPAT(0.5): such a node does not name its hardware.
+  return Boolean(known && machine) && known !== machine && !hasAddress(node, arrival);
+}
+
+/** Throws if the daemon runs on a clone of the node's server, and records that for `swarmd status`. */
+export async function refuseClone(arrival: Arrival, deps: CloneCheckDeps): Promise<void> {
+  const { store, clock, signal } = deps;
+  const node = store.view.table("nodes").get(arrival.nodeId);
+  if (node === undefined || !(await isClone(node, arrival, deps))) return;
+  const clone = {
+    machine: arrival.description.machine ?? "",
+    ip: arrival.ip,
+    seenAtMs: clock.nowMs(),
+  };
+  const isDue = Math.abs(clone.seenAtMs - (node.clone?.seenAtMs ?? 0)) >= CLONE_NOTED_EVERY_MS;
+  const refusal = nodeCopied(hostnameOf(node), node.status.addr);
+  if (isDue && clone.ip !== "")
+    await store.submit([{ op: "patch", table: "nodes", id: node.id, fields: { clone } }], signal);
+  throw refusal;
+}
+
+/** Other hardware takes the place of a server only with its address, or when that server is gone. */
+async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Promise<boolean> {
+  const { self, carrier, signal } = deps;
+  if (arrival.hasRival) {
+    const question = { kind: "requirements", names: [] } as const;
+    const [outcome] = await Promise.allSettled([carrier.ask(node.id, question, ANSWER_MS, signal)]);
+    if (outcome.status === "fulfilled") return true;
+  }
+  if (!isOtherServer(node, arrival)) return false;
+  if (node.clone?.machine === arrival.description.machine) return true;
+  // The leader's own server has been replaced, or the cluster was restored from a backup.
+  if (node.id === self || node.status.state === "unknown") return false;
+  const question = { kind: "reach", addr: node.status.addr, timeoutMs: REACH_MS } as const;
+  const { answers } = await askAll(carrier, [self], question, signal, ANSWER_MS);
+  const answer = answers.get(self);
+  if (answer?.reached) return true;
+  if (answer !== undefined && node.status.state === "down") return false;
+  throw new SwarmError(
+    "unavailable",
+    "it is not known yet whether this node's last server is gone",
+  );
+}
+
+function hasAddress(
+  { status, description }: Node,
+  { ip, description: { overlay } }: Arrival,
+): boolean {
+  if (ip !== "" && status.addr.startsWith(`${ip}:`)) return true;
+  return (
+    overlay?.problem === "" && !overlay.translated && overlay.addr === description?.overlay?.addr
+  );
+}

@@ -1,0 +1,42 @@
+import { readService } from "../../model/service/read-service.ts";
+import { mayLeaveContainer } from "../../model/service/relocation.ts";
+import { isUnder, nodesUnder } from "../../model/state/conditions.ts";
+import type { Task } from "../../model/state/rows.ts";
+import { compareTaskStates } from "../../model/state/task-state.ts";
+import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import type { ServiceDraft, Slot } from "./draft.ts";
+import { FreePlaces } from "./free-places.ts";
+
+/** How the tasks of a service get around hosts with a condition (docs/design/conditions.md). */
+
+/** Room on another host does not wake the planner. */
+const ROOM_POLL_MS = 5_000;
+
+/** Whether the task has not started on its sick host, and another host can run it. */
+export function isWithdrawn(draft: ServiceDraft, task: Task): boolean {
+  if (!occupiesNode(task) || !isUnder(draft.view, task.nodeId, "avoid")) return false;
+  const { isJob, oneOff } = readService(draft.service.spec);
+  // A job must not run twice, and a node reports "ready" before it starts a container.
+  const firstInDoubt = isJob ? "ready" : "running";
+  const { state, pid } = task.status;
+  if (pid > 0 || oneOff !== null || compareTaskStates(state, firstInDoubt) >= 0) return false;
+  return draft.kind === "number" && fitsElsewhere(draft);
+}
+
+/**
+ * Whether an update leaves the slot alone for now. Its host could not start the new task, and no other host
+ * can, so the old one had better keep serving.
+ */
+export function awaitsRecovery(draft: ServiceDraft, { wanted }: Slot): boolean {
+  const isStuck = ({ nodeId, status }: Task): boolean =>
+    status.state === "running" && isUnder(draft.view, nodeId, "skip");
+  return wanted.some(isStuck) && !fitsElsewhere(draft);
+}
+
+function fitsElsewhere(draft: ServiceDraft): boolean {
+  const { view, service, nowMs } = draft;
+  if (!mayLeaveContainer(view, service.spec)) return false;
+  if (new FreePlaces(draft).hasBeside(nodesUnder(view, "avoid"))) return true;
+  draft.wakeAt(nowMs + ROOM_POLL_MS);
+  return false;
+}

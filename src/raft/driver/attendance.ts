@@ -1,0 +1,38 @@
+import type { RaftId } from "../core/types.ts";
+import { type DriverContext, electionMs } from "./options.ts";
+
+/** A member whose disk is only slow answers within this many election timeouts. */
+const SILENT_ELECTIONS = 10;
+
+/**
+ * Which members can be counted on to vote. An open connection does not show that: a member whose disk
+ * hangs keeps it, and sends nothing.
+ */
+export class Attendance {
+  readonly #context: DriverContext;
+  readonly #heardAtMs = new Map<RaftId, number>();
+
+  constructor(context: DriverContext) {
+    this.#context = context;
+  }
+
+  /** Only a leader hears all members, so each leadership begins without knowledge. */
+  reset(): void {
+    this.#heardAtMs.clear();
+    const { core, leadership } = this.#context;
+    if (leadership().role === "leader") for (const id of core.status().conf.voters) this.heard(id);
+  }
+
+  heard(raftId: RaftId): void {
+    this.#heardAtMs.set(raftId, this.#context.clock.monoMs());
+  }
+
+  isPresent(raftId: RaftId): boolean {
+    const { core, transport, clock, options, leadership, cannotWrite } = this.#context;
+    if (raftId === core.id) return true;
+    if (!transport.reachable(raftId) || cannotWrite?.(raftId)) return false;
+    const heardAtMs = this.#heardAtMs.get(raftId);
+    if (leadership().role !== "leader" || heardAtMs === undefined) return true;
+    return clock.monoMs() - heardAtMs < SILENT_ELECTIONS * electionMs(options);
+  }
+}

@@ -1,0 +1,95 @@
+import { type Clock, sleep } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
+import { type FailedProbes, PROBED, type ProbedCondition } from "../../model/state/host-faults.ts";
+
+/** Time is counted in ticks, so that a pause of the daemon is not held against its host. */
+const TICK_MS = 5_000;
+/** From the start of a successful probe to the next one. */
+const REST_TICKS = 4;
+/** From the start of a probe to its condition. A slow or busy host needs less. */
+const PATIENCE_TICKS = 5;
+
+export interface Probe {
+  /** Does a little real work. Rejects with the reason, in words for users, or never ends. */
+  run(signal: AbortSignal): Promise<void>;
+  /** The reason while `run` does not end. */
+  hanging?(): string;
+}
+
+export interface HostMonitorDeps {
+  readonly probes: { readonly [Name in ProbedCondition]?: Probe };
+  readonly onChange: () => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Watch {
+  readonly name: ProbedCondition;
+  readonly probe: Probe;
+  /** The tick since which a success is due. */
+  dueAt: number;
+  isRunning: boolean;
+  error: string;
+}
+
+/** Probes this host. Only one probe of a kind runs at a time, so those that hang do not pile up. */
+export class HostMonitor {
+  readonly #deps: HostMonitorDeps;
+  readonly #failed = new Map<ProbedCondition, string>();
+  #tick = 0;
+
+  constructor(deps: HostMonitorDeps) {
+    this.#deps = deps;
+  }
+
+  get failed(): FailedProbes {
+    return Object.fromEntries(this.#failed);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { probes, clock } = this.#deps;
+    const watches = PROBED.flatMap((name): Watch[] => {
+      const probe = probes[name];
+      return probe === undefined ? [] : [{ name, probe, dueAt: 1, isRunning: false, error: "" }];
+    });
+    for (;;) {
+      await sleep(clock, TICK_MS, signal, "routine");
+      this.#tick += 1;
+      for (const watch of watches) {
+        if (this.#tick >= watch.dueAt + PATIENCE_TICKS) this.#raise(watch);
+        if (this.#tick >= watch.dueAt && !watch.isRunning) void this.#try(watch, signal);
+      }
+    }
+  }
+
+  async #try(watch: Watch, signal: AbortSignal): Promise<void> {
+    watch.isRunning = true;
+    try {
+      await watch.probe.run(signal);
+      watch.error = "";
+      // All probes keep the same beat, so that they share a wake-up.
+      watch.dueAt = this.#tick + REST_TICKS - (this.#tick % REST_TICKS);
+      this.#clear(watch);
+    } catch (error) {
+      watch.error = errorMessage(error);
+    } finally {
+      watch.isRunning = false;
+    }
+  }
+
+  /** The first reason stays, because each change is a write of the cluster's state. */
+  #raise({ name, probe, error }: Watch): void {
+    if (this.#failed.has(name)) return;
+    const reason = error || probe.hanging?.() || "it does not answer";
+    this.#failed.set(name, reason);
+    this.#deps.logger.warn("a probe of this host fails", { condition: name, reason });
+    this.#deps.onChange();
+  }
+
+  #clear({ name }: Watch): void {
+    if (!this.#failed.delete(name)) return;
+    this.#deps.logger.info("a probe of this host succeeds again", { condition: name });
+    this.#deps.onChange();
+  }
+}

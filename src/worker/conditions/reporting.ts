@@ -1,0 +1,55 @@
+import type { Clock } from "../../base/clock.ts";
+import { waitAtMost } from "../../base/deadline.ts";
+import type { AgentPort } from "../../model/node/assignment.ts";
+import type { FailedProbes } from "../../model/state/host-faults.ts";
+import type { NodeDescription } from "../../model/state/rows.ts";
+
+/** A session begins with a description, and a node without a session soon counts as down. */
+const PATIENCE_MS = 1_500;
+
+export interface ReportingDeps {
+  readonly failed: () => FailedProbes;
+  /** A description that came too late is ready. */
+  readonly onLate: () => void;
+  readonly clock: Clock;
+}
+
+/**
+ * Adds the failed probes to the node's description. Describing the host reads its disks, so while that
+ * hangs, the last description carries the news.
+ */
+export function withFailedProbes(agent: AgentPort, deps: ReportingDeps): AgentPort {
+  let last: NodeDescription | null = null;
+  let overdue = 0;
+  const never = new AbortController().signal;
+
+  const current = async (): Promise<NodeDescription> => {
+    if (last !== null && overdue > 0) return last;
+    const before = last;
+    const describing = agent.describe().then(description => {
+      last = description;
+      return description;
+    });
+    if (before === null) return describing;
+    let isDone = false;
+    const ended = describing.finally(() => {
+      isDone = true;
+    });
+    await waitAtMost(deps.clock, PATIENCE_MS, ended, never);
+    if (isDone) return describing;
+    overdue += 1;
+    // It still counts as overdue during the call, which so gets this description and starts no other.
+    void Promise.allSettled([describing]).then(() => {
+      deps.onLate();
+      overdue -= 1;
+    });
+    return last ?? before;
+  };
+
+  return {
+    describe: async () => ({ ...(await current()), failedProbes: deps.failed() }),
+    applyAssignments: (changes, complete) => agent.applyAssignments(changes, complete),
+    programmed: () => agent.programmed(),
+    readLogs: (subscription, signal) => agent.readLogs(subscription, signal),
+  };
+}
