@@ -123,6 +123,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchReach(process.argv.slice(3));
     },
   },
+  sick: {
+    what: "three managers: how soon a sick host is named and avoided ([--peer]: Docker's too)",
+    load: async () => {
+      const { benchSick } = await import("./sick.ts");
+      process.exitCode = await benchSick(process.argv.slice(3));
+    },
+  },
   standby: {
     what: "three managers: PostgreSQL with a standby, its commits and ten power cuts",
     load: async () => {

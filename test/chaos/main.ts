@@ -144,8 +144,11 @@ async function report(
   return EXIT_FAILURE;
 }
 
-function failureAdvice(dir: string, { minutes, seed, project, standby }: ChaosOptions): string {
-  const mode = `${project ? " --project" : ""}${standby ? " --standby" : ""}`;
+function failureAdvice(
+  dir: string,
+  { minutes, seed, project, standby, sick }: ChaosOptions,
+): string {
+  const mode = `${project ? " --project" : ""}${standby ? " --standby" : ""}${sick ? " --sick" : ""}`;
   return (
     `seed ${seed}; again: npm run chaos --${mode} --minutes ${minutes} --seed ${seed}\n` +
     `logs and history: ${dir}`

@@ -1,5 +1,6 @@
 import { UsageError } from "./errors.ts";
 import { MAX_MANAGERS, MAX_WORKERS } from "./plan.ts";
+import { SICKNESS_NAMES } from "./sickness.ts";
 
 /** The lab's command line, as data. */
 
@@ -76,6 +77,12 @@ export const VERBS: Readonly<Record<string, VerbSpec>> = {
   },
   unpartition: { hosts: ["A", "B"], help: "undo partition, both ways" },
   "own-disk": host("reboot the host with its data on an ext4 of 512 MB"),
+  sicken: {
+    hosts: ["HOST", "FAULT"],
+    help: `let the host fail half-way: ${SICKNESS_NAMES.join(", ")}`,
+  },
+  cure: { hosts: ["HOST", "FAULT"], help: "undo sicken" },
+  clone: { hosts: ["A", "B"], help: "boot B, which is off, with a copy of A's data directory" },
   poweroff: {
     ...host("end everything on the host at once; its disk stays"),
     flags: { "lose-cache": { takes: "nothing", help: "lose unsynced writes; after own-disk" } },

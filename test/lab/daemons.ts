@@ -1,6 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { NODE_FLAGS } from "../../packaging/node-flags.ts";
+import { DAEMON_ENV } from "../../src/base/node-flags.ts";
 import { binPath, engineOf, type LabContext } from "./context.ts";
 import { engineStart } from "./engines.ts";
 import { withHeldSocket } from "./held-socket.ts";
@@ -55,7 +56,7 @@ export function daemonService(lab: LabContext, host: string): Service {
     host,
     name: "swarmd",
     command: lab.config.holdsSocket ? withHeldSocket(paths.socket, command) : command,
-    env: {},
+    env: DAEMON_ENV,
     socket: paths.socket,
     log: paths.log,
     pidFile: paths.pid,

@@ -7,6 +7,7 @@ import { prepareEngine } from "./engines.ts";
 import { LabError, UsageError } from "./errors.ts";
 import { Lab, type LabHost } from "./lab.ts";
 import { importProgram } from "./programs.ts";
+import { bootClone, SICKNESS_NAMES, SICKNESSES } from "./sickness.ts";
 import { formatStatus, readStatus } from "./status.ts";
 
 /** `npm run lab -- VERB`. Exits with 0, with 1 on a failure, with 2 on bad usage. */
@@ -57,6 +58,13 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   cut: onHost("link cut", host => host.cut()),
   heal: onHost("link healed", host => host.heal()),
   "own-disk": onHost("has its own disk", host => host.useOwnDisk()),
+  sicken: onHost("is sick", async (host, command) => void (await sicknessOf(command).cause(host))),
+  cure: onHost("is cured", async (host, command) => void (await sicknessOf(command).cure(host))),
+  clone: async (lab, { hosts: [original = "", spare = ""] }) => {
+    await bootClone(lab.host(original), lab.host(spare));
+    console.log(`${spare}: is a clone of ${original}`);
+    return 0;
+  },
   poweroff: onHost("powered off", (host, { flags }) =>
     host.poweroff({ losesCache: flags["lose-cache"] === true }),
   ),
@@ -65,6 +73,12 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   "start-engine": onHost("Engine started", host => host.startEngine()),
   "restart-engine": onHost("Engine restarted", host => host.restartEngine()),
 };
+
+function sicknessOf({ hosts: [, wanted] }: Command) {
+  const name = SICKNESS_NAMES.find(one => one === wanted);
+  if (name !== undefined) return SICKNESSES[name];
+  throw new UsageError(`no fault "${wanted}": there are ${SICKNESS_NAMES.join(" ")}`);
+}
 
 async function up(lab: Lab, { flags }: Command): Promise<number> {
   if (flags["bare"] && flags["engines-only"]) {

@@ -82,3 +82,11 @@ export async function shutDownOwnDisk(
   const { disk, docker } = hostPaths(labDir, host);
   await must(host, [...onHost, "perl", "-e", SHUT_DOWN, disk, docker]);
 }
+
+/** Runs a script in which `$device` is the host's own disk. On any other disk it would harm the machine. */
+export function onOwnDisk(disk: string, script: string): string[] {
+  const guard = `device=$(findmnt -no SOURCE /run/.disk); [ "$(losetup -nO BACK-FILE "$device")" = "$1" ]`;
+  return ["sh", "-ec", `${guard}; ${script}`, "sh", disk];
+}
+
+export const THAW = "fsfreeze --unfreeze /run/.disk";

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
@@ -6,7 +7,7 @@ import { engineOf, type LabContext, readIfThere } from "./context.ts";
 import { preparedUsr } from "./engines.ts";
 import { LabError } from "./errors.ts";
 import { attachHost, detachHost, hostsFile, setLink } from "./network.ts";
-import { mountOwnDisk, requireOwnDisk, shutDownOwnDisk } from "./own-disk.ts";
+import { mountOwnDisk, onOwnDisk, requireOwnDisk, shutDownOwnDisk, THAW } from "./own-disk.ts";
 import { type HostPlan, hostPaths, hostScope, planHosts } from "./plan.ts";
 import { bootId, isRunning, namespaceOf, readStat, signal } from "./proc.ts";
 import { describeFailure, run } from "./run.ts";
@@ -134,6 +135,9 @@ export async function cutPower(lab: LabContext, host: string, losesCache: boolea
 }
 
 export async function killInit(record: InitRecord, dir: string, host: string): Promise<void> {
+  const { disk } = hostPaths(dir, host);
+  // A process that waits for a frozen disk cannot end. The command fails if the disk is not frozen.
+  if (existsSync(disk)) await run([...hostPrefix(dir, host), ...onOwnDisk(disk, THAW)]);
   signal(record.pid, "SIGKILL");
   const hasEnded = (): boolean => {
     thawCgroups(hostScope(dir, host));

@@ -1,6 +1,7 @@
 import { SeededRng } from "../../../src/base/rng.ts";
 import type { NodeView } from "../../lab/cluster.ts";
 import type { LabHost } from "../../lab/lab.ts";
+import { bootClone, SICKNESS_NAMES, SICKNESSES, type Sickness } from "../../lab/sickness.ts";
 import { Chance } from "../../sim/chance.ts";
 import { FAULTS, REQUEST_KINDS, type Trouble } from "../../support/faulty-s3.ts";
 import { pause } from "../pause.ts";
@@ -74,7 +75,30 @@ async function victimOf(
   return isOfStandby ? (await standbyOf(world))?.standby.hostname : undefined;
 }
 
+/** Half of the time, it hits the leader. */
+function sicken(scene: Scene, { cause, cure }: { cause: Act; cure: Act }): Promise<void> {
+  return onHost(scene, cause, cure, scene.chance.is(0.5) ? scene.leader : undefined);
+}
+
+const BY_SICKNESS = Object.fromEntries(
+  SICKNESS_NAMES.map(name => [name, (scene: Scene) => sicken(scene, SICKNESSES[name])]),
+) as Record<Sickness, (scene: Scene) => Promise<void>>;
+
 const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> = {
+  ...BY_SICKNESS,
+  clone: scene => {
+    const { lab, hosts, spare } = scene.world;
+    return sicken(scene, {
+      cause: async host => {
+        await Promise.all(hosts.map(one => lab.unpartition(one.name, spare.name)));
+        await bootClone(host, spare);
+        // While the original's daemon restarts, only the clone asks for its session.
+        await host.stop();
+        await host.start();
+      },
+      cure: () => spare.poweroff(),
+    });
+  },
   "kill-command": async ({ world, chance }) => {
     const signal = chance.pick(["SIGINT", "SIGKILL"] as const);
     world.say(`FAULT ${signal} to ${world.running.size} commands`);
@@ -171,11 +195,13 @@ export async function inject(
   // A user may be replacing the manager that is asked.
   const wasPromised = isLoss && (await isPromised(world).catch(() => false));
   const startMs = Date.now();
+  let hit = "";
   const last = async (where: string): Promise<void> => {
+    hit = where;
     world.say(`FAULT ${kind}: ${where}`);
     await pause(isLong ? forMs + FAILOVER_MS : forMs, NEVER);
     world.say(`FAULT ${kind} ends`);
   };
   await INJECTIONS[kind]({ world, chance: new Chance(new SeededRng(seed)), leader, victim, last });
-  return { startMs, endMs: Date.now(), wasPromised };
+  return { startMs, endMs: Date.now(), wasPromised, where: hit };
 }

@@ -30,7 +30,7 @@ import { DATA_ACTIONS, restoreLost } from "./data-actions.ts";
 import { noteFailover } from "./failovers.ts";
 import { inject } from "./faults.ts";
 import { leftoversOfProject, leftoversOfWork } from "./leftovers.ts";
-import { checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
+import { blamedIn, checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
 import { startReceiver } from "./receiver.ts";
 import { deploy, RELEASE_ACTIONS } from "./release-actions.ts";
 import { runAway } from "./runaway.ts";
@@ -275,7 +275,11 @@ export class Life {
     for (; !signal.aborted; await pause(3_000, signal)) {
       await Promise.all([problemsOf(this.#world), noteFailover(this.#world)]).then(
         ([problems]) =>
-          this.#statuses.push({ atMs: Date.now(), problems: problems.map(({ key }) => key) }),
+          this.#statuses.push({
+            atMs: Date.now(),
+            problems: problems.map(({ key }) => key),
+            blamed: blamedIn(problems),
+          }),
         (error: unknown) => this.#world.say(`status does not answer: ${errorMessage(error)}`),
       );
     }

@@ -10,7 +10,14 @@ import { parseChaosArgs } from "../args.ts";
 import { formatViolations } from "../core/report.ts";
 import { Checkout } from "./checkout.ts";
 import { meetingsOf, meetingsTable } from "./core/meetings.ts";
-import { FAULTS, roundsOf, STANDBY_FAULTS, withUndo } from "./core/plan.ts";
+import {
+  FAULTS,
+  roundsOf,
+  SICK_FAULTS,
+  STANDBY_FAULTS,
+  sickRounds,
+  withUndo,
+} from "./core/plan.ts";
 import { violationsOf } from "./core/rules.ts";
 import { Life } from "./life.ts";
 import { DISK_MB, World } from "./world.ts";
@@ -21,8 +28,8 @@ import { DISK_MB, World } from "./world.ts";
  */
 
 const [labDir, recordsDir = "", ...flags] = process.argv.slice(2);
-const { minutes, seed, rounds, standby } = parseChaosArgs(flags);
-const faults = standby ? [...FAULTS, ...STANDBY_FAULTS] : FAULTS;
+const { minutes, seed, rounds, standby, sick } = parseChaosArgs(flags);
+const faults = sick ? SICK_FAULTS : standby ? [...FAULTS, ...STANDBY_FAULTS] : FAULTS;
 const ADDR = clientAddr(DEFAULT_NETWORK);
 /** A runaway write follows the first of so many rounds. */
 const RUNAWAY_ROUNDS = 5;
@@ -62,16 +69,13 @@ async function live(life: Life): Promise<void> {
   );
   await life.begin(ADDR);
   const untilMs = Date.now() + minutes * 60_000;
-  for (const round of withUndo(
-    seed,
-    roundsOf(seed, faults),
-    number => number % UNDO_ROUNDS === 1,
-  )) {
+  const usual = withUndo(seed, roundsOf(seed, faults), number => number % UNDO_ROUNDS === 1);
+  for (const round of sick ? sickRounds(seed) : usual) {
     const isOver = rounds.length > 0 ? round.number > Math.max(...rounds) : Date.now() > untilMs;
     if (isOver || !life.isWorking) break;
     if (rounds.length > 0 && !rounds.includes(round.number)) continue;
     await life.play(round);
-    const hasRunaway = standby && round.number % RUNAWAY_ROUNDS === 1 && life.isWorking;
+    const hasRunaway = standby && !sick && round.number % RUNAWAY_ROUNDS === 1 && life.isWorking;
     if (hasRunaway) await life.runAway(seed + round.number);
     if (violationsOf(life.history).length > 0) return;
   }

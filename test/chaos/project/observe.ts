@@ -73,6 +73,11 @@ export async function problemsOf(world: World): Promise<readonly Problem[]> {
   return (await world.get<Problem[]>("/swarmd/v1/problems")).filter(needsAttention);
 }
 
+export function blamedIn(problems: readonly Problem[]): readonly string[] {
+  const ofHosts = problems.filter(({ link }) => link.startsWith("#/hosts/"));
+  return ofHosts.flatMap(({ text }) => /\b[mw]\d\b/.exec(text)?.[0] ?? []);
+}
+
 /** Throws what is still under way. */
 export async function checkAtRest(world: World): Promise<true> {
   const hosts = clusterFault(await world.get<NodeView[]>("/nodes"), world.hosts);

@@ -258,6 +258,7 @@ t.test("command line", async t => {
     edge: false,
     project: false,
     standby: false,
+    sick: false,
     rounds: [],
   });
   t.same(parseChaosArgs(["--minutes", "0.5", "--seed", "42", "--keep"]), {
@@ -267,6 +268,7 @@ t.test("command line", async t => {
     edge: false,
     project: false,
     standby: false,
+    sick: false,
     rounds: [],
   });
   t.match(parseChaosArgs(["--edge"]), { edge: true });

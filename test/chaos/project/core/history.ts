@@ -58,6 +58,8 @@ export interface Rest {
 export interface FaultSpan extends Span {
   /** It hit the database's home right after `status` had promised a failover. */
   readonly wasPromised?: boolean;
+  /** The host that it has hit, or what else it has hit. */
+  readonly where?: string;
 }
 
 /** A look at a standby whose copy swarmd calls verified. */
@@ -126,6 +128,8 @@ export interface ContainerRun extends Span {
 export interface Report {
   readonly atMs: number;
   readonly problems: readonly string[];
+  /** The host that each problem of a host names first. */
+  readonly blamed?: readonly string[];
 }
 
 /** After the last fault, and after following the advice of `status`. */

@@ -43,7 +43,20 @@ export const FAULTS = [
 ] as const;
 /** With `--standby`, in the lab. */
 export const STANDBY_FAULTS = ["standby-off", "prune", "one-link"] as const;
-export type FaultKind = (typeof FAULTS | typeof STANDBY_FAULTS)[number];
+/** With `--sick`, in the lab. */
+export const SICK_FAULTS = [
+  "hung-disk",
+  "read-only-disk",
+  "hung-engine",
+  "hung-containerd",
+  "hung-proxy",
+  "no-daemon",
+  "small-mtu",
+  "no-udp",
+  "no-memory",
+  "clone",
+] as const;
+export type FaultKind = (typeof FAULTS | typeof STANDBY_FAULTS | typeof SICK_FAULTS)[number];
 
 export interface Step {
   readonly user: 0 | 1;
@@ -96,6 +109,31 @@ export function* roundsOf(
     const [first, second] = chance.is(0.5) ? ([0, 1] as const) : ([1, 0] as const);
     const steps = [step(first, 0), ...(chance.is(0.5) ? [step(second, soon())] : [])];
     yield { number, steps, fault: chance.is(0.65) ? fault() : null };
+  }
+}
+
+/** Longer than `status` may take to name a host. */
+const SICK_MS = 100_000;
+
+/** In each round a host is sick, and a release begins before or after the cluster has noticed. */
+export function* sickRounds(seed: number): Generator<Round, never> {
+  const chance = new Chance(new SeededRng(seed));
+  const kinds = deck(chance, SICK_FAULTS);
+  for (let number = 1; ; number += 1) {
+    const fault = {
+      kind: kinds.next().value,
+      afterMs: 2_000,
+      forMs: SICK_MS,
+      seed: chance.rng.uint32(),
+    };
+    const action = chance.pick(["deploy", "change-secret", "scale"] as const);
+    const step = {
+      user: 0,
+      action,
+      afterMs: chance.int(3_000, 60_000),
+      seed: chance.rng.uint32(),
+    } as const;
+    yield { number, steps: [step], fault };
   }
 }
 

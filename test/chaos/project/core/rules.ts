@@ -1,4 +1,5 @@
 import type { Violation } from "../../core/history.ts";
+import { checkBlame } from "./check-blame.ts";
 import { checkExitCodes, checkReleases } from "./check-commands.ts";
 import { checkBackups, checkData, checkOneWriter, checkUndo } from "./check-data.ts";
 import { checkPromise } from "./check-promise.ts";
@@ -13,6 +14,7 @@ const RULES = {
   undo: checkUndo,
   "exit codes": checkExitCodes,
   truth: checkTruth,
+  blame: checkBlame,
   releases: checkReleases,
   promise: checkPromise,
   space: checkSpace,
