@@ -5,6 +5,7 @@ import type { BackupFlags } from "../compose/backup.ts";
 import type { ConfigFlags } from "../compose/config.ts";
 import type { ProjectExecFlags } from "../compose/containers.ts";
 import type { DownFlags } from "../compose/down.ts";
+import { failedUp, noteUp } from "../compose/last-up.ts";
 import type { ProjectLogFlags } from "../compose/logs.ts";
 import type { ProjectFlags } from "../compose/open.ts";
 import type { UndoFlags } from "../compose/restore.ts";
@@ -12,6 +13,7 @@ import type { RunFlags } from "../compose/run.ts";
 import type { PsFlags } from "../compose/services.ts";
 import type { UpFlags } from "../compose/up.ts";
 import type { CliContext } from "../context.ts";
+import { CliError, EXIT_USAGE } from "../errors.ts";
 import { timeoutFlag } from "../follow.ts";
 import type { ListFlags } from "../format/list.ts";
 import { addRollbackFlags } from "../releases/flags.ts";
@@ -46,6 +48,11 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--project-directory <directory>", "where relative paths start");
   accepted(group, "--ansi <when>", "--parallel <n>", "--progress <type>");
   const project = (): ProjectFlags => group.opts<ProjectFlags>();
+  // Before its flags are read, because a mistake in them fails it too.
+  group.hook("preSubcommand", async (_, command) => {
+    const isHelp = group.args.some(word => word === "--help" || word === "-h");
+    if (command.name() === "up" && !isHelp) await noteUp(context, project(), 0);
+  });
   accepted(group.command("up"), "--build", "--no-color", "--quiet-build", "--quiet-pull")
     .description("Build, send and deploy the project, and wait until it runs")
     .argument("[service...]")
@@ -53,7 +60,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--dry-run", "build, check and show the plan, but change nothing")
     .option("--force-recreate", "also replace the containers of services that have not changed")
     .addOption(interruptJobsFlag())
-    .option("--no-backup", "do not back up the data before a job or a new image of its service")
+    .option("--no-backup", "do not back up the data before new code runs")
     .option("--no-build", "keep the images that the services have")
     .option("--no-deps", "do not deploy the services on which the named ones depend")
     .option("--no-start", "build and send the images and files, but deploy nothing")
@@ -76,9 +83,14 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--wait", "wait until the services are ready, also with -d")
     .addOption(waitTimeoutFlag())
     .option("-y, --yes", "do not ask before a port of a database becomes public")
-    .action(async (services: string[], flags: UpFlags) =>
-      (await load()).up(context, project(), services, withWaitTimeout(flags)),
-    );
+    .action(async (services: string[], flags: UpFlags) => {
+      const onRelease = (release: number): Promise<void> => noteUp(context, project(), release);
+      await (await load()).up(context, project(), services, {
+        ...withWaitTimeout(flags),
+        onRelease,
+      });
+      await noteUp(context, project(), null);
+    });
   // Hosts remove the images that nothing needs.
   accepted(group.command("down"), "--remove-orphans", "--rmi <type>")
     .description("Remove the services, networks, secrets and configs of the project")
@@ -142,12 +154,19 @@ export function addComposeCommands(program: Command, context: CliContext): void 
   addRollbackFlags(group.command("rollback"))
     .description("Return all services of the project to the previous release, or to another one")
     .argument("[release]")
+    .option("--at <time>", "with --data: the release's last data until then, such as 14:00 or 2d")
     .option("--data", "also return to the data that the project had at the end of that release")
     .option("-y, --yes", "do not ask before --data discards writes")
     .action(async (release: string | undefined, flags: UndoFlags & { readonly data?: boolean }) => {
       const { projectName, rollBack, rollBackWithData } = await load();
       const name = await projectName(context, project());
-      await (flags.data === true ? rollBackWithData : rollBack)(context, name, release, flags);
+      if (flags.data === true)
+        return rollBackWithData(context, name, release, {
+          ...flags,
+          failedUp: await failedUp(project()),
+        });
+      if (flags.at !== undefined) throw new CliError("--at needs --data", EXIT_USAGE);
+      await rollBack(context, name, release, flags);
     });
   group
     .command("backup")

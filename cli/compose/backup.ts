@@ -1,7 +1,7 @@
 import type { ListedProjectBackup, ProjectVolume } from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
-import { ApiError } from "../client.ts";
+import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -17,6 +17,8 @@ export interface BackupFlags extends WaitFlags {
 const ATTEMPTS_MAX = 3;
 /** A release waits for this poll. */
 const POLL_MS = 50;
+/** How long new code waits for a backup without which it may start. */
+const PATIENCE = "30s";
 const NOT_ONE_MOMENT =
   "The volumes are not from one moment: a host was slow or down, or a label has turned a pause off";
 
@@ -46,20 +48,30 @@ async function backUp(
   context: CliContext,
   name: string,
   isEnough: (volume: ProjectVolume) => boolean,
-  { afterwards, timeout }: WaitFlags & { readonly afterwards: string },
+  {
+    afterwards,
+    timeout,
+    hint = "",
+  }: WaitFlags & { readonly afterwards: string; readonly hint?: string },
 ): Promise<readonly ProjectVolume[]> {
   const params = { name };
   await context.client().own("POST /swarmd/v1/stacks/{name}/backups", { params });
   return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
-    const { volumes } = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
+    const { volumes, oldDumps = [] } = await context
+      .client()
+      .own("GET /swarmd/v1/stacks/{name}/data", { params });
     if (volumes.length === 0)
       throw new CliError(`${name} has no volume that is backed up any more`);
     const open = volumes.filter(one => !isEnough(one));
-    if (open.length === 0) return volumes;
+    if (open.length === 0) {
+      for (const service of oldDumps)
+        context.warn(`warning: ${service} does not run, so this backup has only its previous dump`);
+      return volumes;
+    }
     return new Pending(
       open.some(({ state }) => state === "waiting")
-        ? `an earlier backup, a check or a move of the volumes of ${name} must end`
-        : `the backup of ${open.map(one => one.name).join(", ")} must end`,
+        ? `an earlier backup, a check or a move of the volumes of ${name} must end${hint}`
+        : `the backup of ${open.map(one => one.name).join(", ")} must end${hint}`,
     );
   });
 }
@@ -82,36 +94,58 @@ function timeOf(volumes: readonly ProjectVolume[]): string {
   return dateText(Math.min(...volumes.flatMap(({ copy }) => copy?.atMs ?? [])));
 }
 
-/** Backs up the project, and calls `deploy` with that moment as soon as the hosts have their copies. */
+/** Returns the moment of a new backup once the hosts have their copies. Null if another came between. */
+async function copyData(
+  context: CliContext,
+  name: string,
+  timeout: string | undefined,
+  hint: string,
+): Promise<number | null> {
+  const isCopied = ({ state, copy }: ProjectVolume): boolean =>
+    state === "ended" || (state === "running" && copy !== null);
+  const volumes = await backUp(context, name, isCopied, { timeout, hint, afterwards: "" });
+  if (failureLines(volumes).length > 0) throw new CliError(failureLines(volumes).join("\n"));
+  const moment = momentOf(volumes);
+  if (moment === null) return null;
+  context.out(
+    `Saved the data of ${timeOf(volumes)}, for ${composeCommand(name, "rollback --data")}\n`,
+  );
+  if (!isOneMoment(volumes)) context.warn(NOT_ONE_MOMENT);
+  return moment;
+}
+
+/**
+ * Backs up the project, and calls `deploy` with that moment. If the backup is not needed, and fails or
+ * is slow, `deploy` gets 0.
+ */
 export async function afterBackup<T>(
   context: CliContext,
   name: string,
-  flags: WaitFlags,
+  { timeout, isNeeded }: WaitFlags & { readonly isNeeded: boolean },
   deploy: (moment: number) => Promise<T>,
 ): Promise<T> {
-  const afterwards = "No service was changed. To deploy without a backup, add --no-backup";
-  const fail = (reasons: readonly string[]): CliError =>
-    new CliError(["the backup before the release has failed:", ...reasons, afterwards].join("\n"));
-  const isCopied = ({ state, copy }: ProjectVolume): boolean =>
-    state === "ended" || (state === "running" && copy !== null);
+  const giveUp = (reason: string): number => {
+    if (isNeeded || context.interrupt.aborted) {
+      const advice = isNeeded ? ". To deploy without a backup, add --no-backup" : "";
+      throw new CliError(
+        `the backup before the release has failed:\n${reason}\nNo service was changed${advice}`,
+      );
+    }
+    context.warn(`warning: the new code starts without a backup of this moment: ${reason}`);
+    return 0;
+  };
+  const [limit, hint] = isNeeded ? [timeout, " (--no-backup does not wait)"] : [PATIENCE, ""];
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
-    const volumes = await backUp(context, name, isCopied, { ...flags, afterwards }).catch(
-      (error: unknown) => {
-        throw error instanceof ApiError ? fail([error.message]) : error;
-      },
+    const moment = await copyData(context, name, limit, hint).catch((error: unknown) =>
+      giveUp(faultText(error)),
     );
-    if (failureLines(volumes).length > 0) throw fail(failureLines(volumes));
-    const moment = momentOf(volumes);
-    if (moment === null) continue;
-    context.out(`Saved the data of ${timeOf(volumes)}, for swarmd compose rollback --data\n`);
-    if (!isOneMoment(volumes)) context.warn(NOT_ONE_MOMENT);
     try {
-      return await deploy(moment);
+      if (moment !== null) return await deploy(moment);
     } catch (error) {
       if (!isRefusal(error, "backup-outdated")) throw error;
     }
   }
-  throw fail([`it was interrupted ${ATTEMPTS_MAX} times`]);
+  return deploy(giveUp(`it was interrupted ${ATTEMPTS_MAX} times`));
 }
 
 /** A release does not wait for the upload of its backup, which may fail meanwhile. */
@@ -124,7 +158,14 @@ export async function warnOfLostBackup(
   const params = { name };
   try {
     const { volumes } = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
-    if (volumes.every(({ copy, failure }) => copy?.moment === moment && failure === "")) return;
+
+    const isHeld = ({ unsentAtMs }: ProjectVolume): boolean => unsentAtMs !== undefined;
+    if (volumes.every(one => isHeld(one) || (one.copy?.moment === moment && one.failure === ""))) {
+      const [failure] = failureLines(volumes);
+      if (failure) context.warn(`${what} stays on its hosts until the bucket takes it: ${failure}`);
+      else if (volumes.some(isHeld)) context.out(`${what} is still being uploaded\n`);
+      return;
+    }
     const all = await context.client().own("GET /swarmd/v1/stacks/{name}/backups", { params });
     if (all.some(({ precedes, lacks }) => precedes === release && lacks.length === 0)) return;
     context.warn(

@@ -13,8 +13,9 @@ import { checkScalable, parseScale } from "../service/write.ts";
 import { inStages, withDependencies } from "./core/service-order.ts";
 import { editSpec } from "./edit.ts";
 import { downLines, placedTasks } from "./hosts.ts";
-import { type Deployed, openDeployed, type ProjectFlags, statusOf } from "./open.ts";
+import { type Deployed, openDeployed, type ProjectFlags, projectName, statusOf } from "./open.ts";
 import { untilReady } from "./ready.ts";
+import { settleRestore } from "./restore.ts";
 
 /** The commands that stop and start the services of a project. None of them makes a release. */
 
@@ -112,7 +113,13 @@ export async function start(
   names: readonly string[],
   flags: WaitFlags,
 ): Promise<void> {
-  const { stack, all, chosen } = await openDeployed(context, project, names);
+  const name = await projectName(context, project);
+  await settleRestore(context, name, names.length === 0);
+  const { stack, all, chosen } = await openDeployed(
+    context,
+    { ...project, projectName: name },
+    names,
+  );
   if (names.length > 0) refuseEmpty(stack, chosen);
   const specs = withDependencies(chosen, all);
   await changeInOrder(context, stack, specs.filter(isStopped), { verb: "Starting", edit: started });
@@ -144,6 +151,7 @@ export async function restart(
   const deployed = await openDeployed(context, project, names);
   const { stack, chosen, isNamed } = deployed;
   if (isNamed) refuseEmpty(stack, chosen);
+  if (chosen.some(isStopped)) await settleRestore(context, stack, !isNamed);
   const specs = [...new Set([...restartable(deployed), ...chosen.filter(isStopped)])];
   const [first] = chosen;
   if (specs.length === 0 && first !== undefined && isNamed)

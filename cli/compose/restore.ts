@@ -1,12 +1,18 @@
+import { MS_PER_MINUTE } from "../../src/base/units.ts";
 import type { ProjectRestoreView, RestoreProgress } from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
+import { isStopped } from "../../src/model/service/stopping.ts";
+import { runsOlder } from "../../src/model/state/abilities.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
+import { ApiError } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
-import { dateText, parseAt, whenText } from "../format/backup-times.ts";
+import { dateText, parseAt, whenText, zoneText } from "../format/backup-times.ts";
+import { parseTime } from "../format/typed-time.ts";
 import { localUser } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
 import { type RollbackFlags, releaseNumber } from "../releases/releases.ts";
@@ -15,17 +21,30 @@ import { statusOf } from "./open.ts";
 export interface UndoFlags extends RollbackFlags {
   readonly yes?: boolean;
   readonly at?: string;
+  /** As `failedUp` returns it. */
+  readonly failedUp?: number | null;
 }
 
 /** Which data a command wants, as the query says it. */
-type Wish = { readonly at: number } | { readonly rollback: true; readonly to: number };
+interface Wish {
+  /** 0: the obvious data. */
+  readonly at: number;
+  readonly rollback?: true;
+  readonly to?: number;
+}
 
 const POLL_MS = 100;
 
 /** `swarmd compose restore`. */
 export function restore(context: CliContext, name: string, flags: UndoFlags): Promise<void> {
-  const at = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
-  return undo(context, name, { at }, flags);
+  return undo(context, name, { at: wishedTime(context, flags) }, flags);
+}
+
+function wishedTime(context: CliContext, { at }: UndoFlags): number {
+  if (at === undefined) return 0;
+  if (parseTime(at, context.nowMs()).firstMs > context.nowMs() + MS_PER_MINUTE)
+    context.warn(`warning: ${at} is in the future, so it stands for the newest data`);
+  return parseAt(at, context.nowMs());
 }
 
 /** `swarmd compose rollback --data`. */
@@ -35,7 +54,12 @@ export function rollBackWithData(
   number: string | undefined,
   flags: UndoFlags,
 ): Promise<void> {
-  return undo(context, name, { rollback: true, to: releaseNumber(name, number) }, flags);
+  return undo(
+    context,
+    name,
+    { at: wishedTime(context, flags), rollback: true, to: releaseNumber(name, number) },
+    flags,
+  );
 }
 
 async function undo(
@@ -46,26 +70,71 @@ async function undo(
 ): Promise<void> {
   const open = flags.dryRun === true ? undefined : await openRestore(context, name, wish);
   if (open !== undefined) context.out(`The restore of ${name} is already in progress\n`);
-  const id = open?.id ?? (await start(context, name, wish, flags));
-  if (id === "" || flags.detach === true) return;
-  const done = await awaitRestore(context, name, id, flags);
-  const wayBack = wayBackText(done);
+  if (open?.phase !== undefined && flags.interruptJobs === true)
+    await consent(context, name, { interruptJobs: true });
+  const plan = open === undefined ? await start(context, name, wish, flags) : undefined;
+  if (flags.dryRun === true || flags.detach === true) return;
+  if (plan?.isDone) return waitForRelease(context, name, 0, flags);
+  const done = await awaitRestore(context, name, (open ?? plan)?.id ?? "", flags);
+  const wayBack = wayBackLines(name, done);
   await waitForRelease(context, name, done.release, flags).catch((error: unknown) => {
-    // Another deployment may have followed, which `rollback --data` would undo instead.
-    const undoIt = done.isUndoable
-      ? "To undo this, see the releases: swarmd compose history\n"
-      : "";
-    const kept = wayBackText({ ...done, isUndoable: false });
-    throw new CliError(`${faultText(error)}\nThe data is restored. ${undoIt}${kept}`.trimEnd());
+    throw new CliError([faultText(error), "The data is restored.", ...wayBack].join("\n"));
   });
-  const { services } = await statusOf(context, name);
-  const stopped = services.flatMap(one => (one.text === "stopped" ? unscoped(name, one.name) : []));
-  if (stopped.length > 0)
-    context.out(`Still stopped: ${stopped.join(", ")}. To start: swarmd compose start\n`);
-  const what = done.returnsTo
-    ? `is back at release ${done.returnsTo}, with its data`
-    : "is restored";
-  context.out(`${name} ${what}.\n${wayBack}${wayBack && "\n"}`);
+  const { specs } = await statusOf(context, name);
+  const stopped = specs.filter(isStopped).map(({ Name }) => Name);
+  context.out(`${[...resultLines(name, done, { ...plan, stopped }), ...wayBack].join("\n")}\n`);
+}
+
+function resultLines(
+  name: string,
+  { returnsTo }: RestoreProgress,
+  {
+    stopped,
+    staying = [],
+    unseenJobs = [],
+  }: Partial<ProjectRestoreView> & { readonly stopped: readonly string[] },
+): readonly string[] {
+  const todo = (what: string, services: readonly string[], verb: string): readonly string[] => {
+    const names = services.map(one => unscoped(name, one)).join(", ");
+    return names === "" ? [] : [`${what}: ${names}. To start: ${composeCommand(name, verb)}`];
+  };
+  const what = returnsTo ? `is back at release ${returnsTo}, with its data` : "is restored";
+  return [
+    ...todo("Still stopped", stopped, "start"),
+    `${name} ${what}${staying.length > 0 ? `, except for ${staying.join(", ")}` : ""}.`,
+    ...todo("Not yet run on this data", unseenJobs, "up"),
+  ];
+}
+
+function consent(
+  context: CliContext,
+  name: string,
+  query: { readonly mixedData: true } | { readonly interruptJobs: true },
+): Promise<unknown> {
+  return context.client().own("POST /swarmd/v1/stacks/{name}/consent", { params: { name }, query });
+}
+
+/** Before services start. To start the whole project accepts what a failed restore has left. */
+export async function settleRestore(
+  context: CliContext,
+  name: string,
+  isWhole: boolean,
+): Promise<void> {
+  const restores = await restoresOf(context, name).catch((error: unknown) => {
+    // COMPAT(0.4): it has no such route. A user may also lack the right to see a volume.
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return [];
+    throw error;
+  });
+  const running = restores.find(({ state }) => state === "running");
+  if (running !== undefined)
+    throw new CliError(
+      `the data of ${name} is being restored, so no service can start yet: ${running.text}`,
+    );
+  if (!restores.some(({ phase }) => phase === "torn")) return;
+  context.warn(
+    `warning: a restore of ${name} has failed half-way, so its volumes may not fit each other`,
+  );
+  if (isWhole) await consent(context, name, { mixedData: true });
 }
 
 /** A rollback that is repeated continues the first one, and does not undo it. */
@@ -74,9 +143,11 @@ async function openRestore(
   name: string,
   wish: Wish,
 ): Promise<RestoreProgress | undefined> {
-  if (!("rollback" in wish)) return undefined;
   const last = (await restoresOf(context, name)).at(-1);
-  if (!last?.returnsTo || (wish.to !== 0 && wish.to !== last.returnsTo)) return undefined;
+  if (last === undefined || Boolean(last.returnsTo) !== Boolean(wish.rollback)) return undefined;
+  if (wish.to && wish.to !== last.returnsTo) return undefined;
+  // Another time may mean other data.
+  if ((wish.at > 0 || !wish.rollback) && wish.at !== Math.floor(last.atMs ?? -1)) return undefined;
   if (last.state === "running") return last;
   const { release } = await statusOf(context, name);
   return release?.number === last.release && release.state === "deploying" ? last : undefined;
@@ -87,34 +158,47 @@ async function restoresOf(context: CliContext, name: string): Promise<readonly R
     .restores;
 }
 
-/** Shows the plan, asks, and returns the id of the restore. Empty for a dry run. */
+/** Shows the plan, asks, and starts the restore. */
 async function start(
   context: CliContext,
   name: string,
   wish: Wish,
   flags: UndoFlags,
-): Promise<string> {
+): Promise<ProjectRestoreView> {
   const { interruptJobs, timeout, yes = false, dryRun = false } = flags;
-  const send = (query: object): Promise<ProjectRestoreView> =>
-    context.client().own("POST /swarmd/v1/stacks/{name}/restore", {
-      params: { name },
-      query: { ...wish, interruptJobs, user: localUser(), ...query },
-    });
-  const first = { plan: dryRun || !yes, force: yes };
-  let view: ProjectRestoreView | undefined;
-  while (view === undefined) {
-    view = await send(first).catch(async (error: unknown) => {
+  const send = async (more: object): Promise<ProjectRestoreView> => {
+    const query = { ...wish, interruptJobs, user: localUser(), ...more };
+    try {
+      return await context
+        .client()
+        .own("POST /swarmd/v1/stacks/{name}/restore", { params: { name }, query });
+    } catch (error) {
       if (!isRefusal(error, "backup-running")) throw error;
-      await awaitUpload(context, name, timeout);
-      return undefined;
-    });
+    }
+    await awaitUpload(context, name, timeout);
+    return send(more);
+  };
+  const failedUp = wish.to === 0 && wish.at === 0 ? (flags.failedUp ?? null) : null;
+  const hasTime = wish.rollback === true && wish.at > 0;
+  const plan = dryRun || !yes || hasTime || failedUp !== null;
+  const view = await send({ plan, force: yes });
+  // COMPAT(0.5): it ignores the time of a rollback.
+  if (hasTime && view.isDone === undefined) throw new CliError(runsOlder("the leader"));
+  if (failedUp !== null && failedUp !== view.lastRelease) {
+    const text = `the last compose up in this directory failed without making release ${view.lastRelease}`;
+    const command = undoCommand(name, view.returnsTo, view.atMs);
+    if (yes)
+      throw new CliError(
+        `${text}, so nothing was changed. To undo that release all the same:\n  ${command}`,
+      );
+    context.warn(`warning: ${text}`);
   }
   context.out(planText(name, view, context.nowMs()));
-  if (dryRun || yes) return view.id;
-  await confirm(context, "Continue?");
+  if (dryRun || !plan || view.isDone) return view;
+  if (!yes) await confirm(context, "Continue?");
   // Only what was shown: a further backup or release may have come meanwhile.
-  const shown = { lastRelease: view.lastRelease, force: view.silentHosts.length > 0 };
-  return (await send("at" in wish ? { ...shown, at: view.atMs } : shown)).id;
+  const force = yes || view.silentHosts.length > 0;
+  return send({ lastRelease: view.lastRelease, at: Math.floor(view.atMs), force });
 }
 
 function awaitUpload(
@@ -134,10 +218,13 @@ function awaitUpload(
 
 function planText(name: string, view: ProjectRestoreView, nowMs: number): string {
   const { returnsTo, atMs, isOneMoment } = view;
+  if (view.isDone)
+    return `${name} has already returned to release ${returnsTo} and the data of ${dateText(atMs)}.\n`;
   const volumes = view.volumes.map(one => {
     const time = isOneMoment ? "" : `, of ${dateText(one.atMs)}`;
     return `  ${one.name} on ${one.host}: ${formatBytes(one.bytes)}${time}`;
   });
+  const oldestMs = view.discardsSinceMs ?? atMs;
   const lines = [
     `${name} returns to ${returnsTo ? `release ${returnsTo} and ` : ""}the data of ${whenText(atMs, nowMs)}:`,
     ...view.changes.map(line => `  ${line}`),
@@ -146,7 +233,8 @@ function planText(name: string, view: ProjectRestoreView, nowMs: number): string
       ? []
       : ["These volumes are not from one moment, so they may not fit each other."]),
     ...view.notes,
-    `This discards all writes since ${dateText(atMs)}. The present data is kept under other names.`,
+    `This discards all writes since ${dateText(oldestMs)} ${zoneText(oldestMs)}. ` +
+      "The present data is kept under other names.",
     "All services stop while the data is replaced.",
     ...view.silentHosts.map(
       host => `Make sure that ${host} is off: it may still run some of them.`,
@@ -170,6 +258,10 @@ function awaitRestore(
       );
     const { state, text, keptAs } = found;
     if (state === "done") return found;
+    if (found.phase === "accepted")
+      throw new CliError(
+        `the restore has failed half-way, and a user has accepted the data as it is: ${text}`,
+      );
     if (state === "failed")
       throw new CliError(
         `the restore has failed: ${text}\n${name} keeps its services and its data.`,
@@ -179,7 +271,7 @@ function awaitRestore(
         keptAs.length === 0 ? "" : ` Where one was replaced, its data is in ${keptAs.join(" ")}.`;
       throw new CliError(
         `the restore has failed half-way: ${text}\nThe services stay stopped, because the volumes ` +
-          `may not fit each other.${earlier}\nRun this command again to restore all of them.`,
+          `may not fit each other.${earlier}\nFor the command that restores all of them: swarmd status`,
       );
     }
     progress.tell(`${name}: ${text}`);
@@ -187,11 +279,18 @@ function awaitRestore(
   });
 }
 
-function wayBackText({ isUndoable, keptAs }: RestoreProgress): string {
-  const lines = [
-    isUndoable && "To undo this: swarmd compose rollback --data",
-    keptAs.length > 0 &&
-      `The replaced data stays until you run: swarmd volume rm ${keptAs.join(" ")}`,
+function wayBackLines(
+  name: string,
+  { isUndoable, undo, keptAs }: RestoreProgress,
+): readonly string[] {
+  // COMPAT(0.5): its leader does not name the data.
+  const command = undo
+    ? undoCommand(name, undo.release, undo.atMs)
+    : composeCommand(name, "rollback --data");
+  return [
+    ...(isUndoable ? [`To undo this: ${command}`] : []),
+    ...(keptAs.length > 0
+      ? [`The replaced data stays until you run: swarmd volume rm ${keptAs.join(" ")}`]
+      : []),
   ];
-  return lines.filter(Boolean).join("\n");
 }

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { isSwarmError } from "../../src/base/errors.ts";
 import { splitShell } from "../../src/base/shell-words.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
+import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
@@ -11,6 +12,7 @@ import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { variable } from "../variables.ts";
+import { afterBackup } from "./backup.ts";
 import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./containers.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
@@ -66,12 +68,16 @@ export async function run(
   // The job runs on the host that its service has.
   const OnOneHost = request.OnOneHost?.includes(spec.Name ?? "") ? [spec.Name ?? "", jobName] : [];
   const body = await withAuth(context, { ...request, OnOneHost, Services: [job] });
-  const deploy = (Services: readonly ServiceSpec[]): Promise<unknown> =>
+  const deploy = (Services: readonly ServiceSpec[], query = {}): Promise<DeployOutcome> =>
     context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
       params: { name },
+      query,
       body: { ...body, Services },
     });
-  await deploy([job]);
+  const { wantsBackup } = await deploy([job], { plan: true });
+  if (wantsBackup)
+    await afterBackup(aside, name, { isNeeded: false }, backup => deploy([job], { backup }));
+  else await deploy([job]);
   if (!isAttached) return context.out(`${jobName}\n`);
   await attachToJob(context, {
     name: jobName,

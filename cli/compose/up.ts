@@ -41,6 +41,8 @@ export interface UpFlags extends PrepareFlags, JobWaitFlags {
   readonly forceRecreate?: boolean;
   /** Such as `web=3`. */
   readonly scale?: readonly string[];
+  /** Gets the number of the release as soon as the cluster has it. */
+  readonly onRelease?: (release: number) => Promise<void>;
 }
 
 /** `swarmd compose up`. */
@@ -121,18 +123,24 @@ export async function up(
   let moment = 0;
   const withBackup = async (): Promise<DeployOutcome> => {
     await waitForJobs(context, name, flags);
-    return afterBackup(context, name, flags, backup => {
-      moment = backup;
-      return deploy(sent, { ...query, backup });
-    });
+    return afterBackup(
+      context,
+      name,
+      { ...flags, isNeeded: outcome.needsBackup === true },
+      backup => {
+        moment = backup;
+        return deploy(sent, { ...query, backup });
+      },
+    );
   };
-  const needsBackup = outcome.needsBackup === true && flags.backup !== false;
+  const needsBackup = (outcome.needsBackup || outcome.wantsBackup) && flags.backup !== false;
   const { release } = await afterJobs(
     context,
     name,
     flags,
     needsBackup ? withBackup : () => deploy(sent, query),
   );
+  await flags.onRelease?.(release);
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.forceRecreate === true) {
     const isNamed = services.length > 0;

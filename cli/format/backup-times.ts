@@ -1,4 +1,4 @@
-import { MS_PER_S } from "../../src/base/units.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../../src/base/units.ts";
 import type { BackupView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { parseDurationMs } from "../../src/model/text/durations.ts";
@@ -10,6 +10,13 @@ import { invalidTime, parseTime, wallTime } from "./typed-time.ts";
 /** Such as `2026-03-01 14:00:07`, which `--at` takes. */
 export function dateText(atMs: number): string {
   return wallTime(atMs).replace("T", " ");
+}
+
+/** `UTC`, or such as `+01:00`. */
+export function zoneText(atMs: number): string {
+  const offsetMs = -new Date(atMs).getTimezoneOffset() * MS_PER_MINUTE;
+  if (offsetMs === 0) return "UTC";
+  return `${offsetMs > 0 ? "+" : "-"}${wallTime(Math.abs(offsetMs), 0).slice(11, 16)}`;
 }
 
 export function agoText(atMs: number, nowMs: number): string {

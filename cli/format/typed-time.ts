@@ -11,8 +11,9 @@ export interface TypedTime {
 }
 
 const AGO = /^(?:(\d+)w)?(?:(\d+(?:\.\d+)?)d)?((?:(?:\d+(?:\.\d*)?|\.\d+)(?:[nuµμm]?s|m|h))*)$/;
-const TIME =
-  /^(?:(\d{4}-\d\d-\d\d)[ T]?)?(?:(\d\d?):(\d\d)(?::(\d\d)(?:\.(\d+))?)?)? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$/i;
+const CLOCK = /(\d\d?):(\d\d)(?::(\d\d)(?:\.(\d+))?)?/.source;
+const ZONE = /Z|UTC|GMT|[+-]\d\d(?::?\d\d)?/.source;
+const TIME = new RegExp(`^(?:(\\d{4}-\\d\\d-\\d\\d)[ T]?)?(?:${CLOCK})? ?(${ZONE})?$`, "i");
 /** As `date` prints it. */
 const WITH_MONTH_NAME = /\b(jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec)|^\d+\/\d+\/\d+/i;
 const FORMS =

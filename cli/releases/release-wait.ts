@@ -1,6 +1,7 @@
 import { text } from "node:stream/consumers";
 import type { ReleaseView, ServiceProgress } from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
 import { ApiError } from "../client.ts";
 import { frames } from "../container/frames.ts";
 import type { CliContext } from "../context.ts";
@@ -69,8 +70,14 @@ function endText(
   } else if (release?.state === "failed") {
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);
   }
-  if (release?.hasDataOf !== undefined && release.failure?.jobs.length)
-    lines.push("To return to the data from before its jobs too: swarmd compose rollback --data");
+  if (release?.hasDataOf !== undefined && release.dataAtMs === undefined && release.failure) {
+    const { hasDataOf, savedAtMs } = release;
+    // Without a time, the command lists the choices.
+    const command = savedAtMs
+      ? undoCommand(stack, hasDataOf, savedAtMs)
+      : composeCommand(stack, `rollback --data ${hasDataOf}`);
+    lines.push(`If it has changed the data, take that back too: ${command}`);
+  }
   return [...lines, `See the logs: swarmd logs ${service}`].join("\n");
 }
 

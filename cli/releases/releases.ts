@@ -102,6 +102,7 @@ export async function rollBack(
     context.out(`${name} ${isPlan ? "would return" : "returns"} to release ${returnsTo}:\n`);
     for (const line of changes) context.out(`  ${line}\n`);
   } else context.out(`${name} has the services of release ${returnsTo} already\n`);
+  for (const line of planned.warnings ?? []) context.warn(`warning: ${line}`);
   const awaited = release || open?.number;
   if (awaited && !isPlan && flags.detach !== true)
     await waitForRelease(context, name, awaited, flags);

@@ -4,6 +4,7 @@ import { LinkedController } from "../base/linked-controller.ts";
 import { MS_PER_DAY } from "../base/units.ts";
 import type { BackupJob, BackupResult, JointReport } from "../model/node/backup-work.ts";
 import type { JobReport } from "../model/node/volume-work.ts";
+import type { UnsentCopy } from "../model/state/bucket-rows.ts";
 import {
   type Backup,
   type BackupFields,
@@ -13,15 +14,23 @@ import {
 } from "../model/state/bucket-rows.ts";
 import { type Change, isStale } from "../model/state/change.ts";
 import { currentNumber } from "../model/state/releases.ts";
-import { backupOf, bucketOf } from "../model/volumes/backups.ts";
+import { backupOf, bucketOf, isCopyInUse } from "../model/volumes/backups.ts";
+import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { resticRepository } from "../recovery/repositories.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
 import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
+import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
-import { pinnedBackups } from "./core/projects.ts";
+import { projectRecord } from "./core/project-record.ts";
+import {
+  PROJECT_VOLUMES_MAX,
+  pinnedBackups,
+  projectOf,
+  volumesOfProject,
+} from "./core/projects.ts";
 import { writerOf } from "./core/receipts.ts";
 import type { JointBackup } from "./joint-backup.ts";
 import { failure } from "./restic.ts";
@@ -45,6 +54,8 @@ export class BackupRun {
   /** As they were at the start. */
   readonly #rows: readonly Backup[];
   readonly #joint: JointBackup | undefined;
+  /** It has made no copy, because a restore reads the previous one. */
+  #hasYielded = false;
 
   /** @param joint - the backup of a project, of which the item is a part. */
   constructor(item: WorkItem, deps: BackupRunDeps, joint?: JointBackup) {
@@ -90,7 +101,8 @@ export class BackupRun {
     this.#joint?.leave();
     signal.throwIfAborted();
     if (typeof result === "string") {
-      if (this.#isOutdated(run.id)) return this.#write(() => START_AGAIN, signal);
+      if (this.#isOutdated(run.id) || this.#hasYielded)
+        return this.#write(() => START_AGAIN, signal);
       logger.error("a backup has failed", { volumes: names, error: result });
       return this.#write(({ failure, generation }, i) => {
         // A restore has replaced that data meanwhile, as after the loss of its host.
@@ -98,6 +110,7 @@ export class BackupRun {
         return { run: null, failure: { atMs, message: result, count: (failure?.count ?? 0) + 1 } };
       }, signal);
     }
+    const held = backupOf(this.#deps.store.view, names[0] ?? "")?.unsent;
     await this.#write((row, i) => {
       const generation = this.#rows[i]?.generation ?? 0;
       const { bytes, pauseMs, order } = result;
@@ -107,8 +120,16 @@ export class BackupRun {
         row.id !== CLUSTER_BACKUP && (row.generation === generation || row.isAwaited);
       // A node that has restarted has made another copy than the one that was recorded.
       const copy = row.copy?.atMs === result.atMs ? (row.copy ?? null) : this.#copyOf(result);
-      return { run: null, failure: null, last, isAwaited, copy };
+      return {
+        run: null,
+        failure: null,
+        last,
+        isAwaited,
+        copy,
+        ...(row.unsent && { unsent: null }),
+      };
     }, signal);
+    if (held) await this.#release(held, signal);
     // A time in the future is from a wrong clock.
     if (this.#rows.some(({ cleanUp }) => Math.abs(atMs - cleanUp.atMs) >= MS_PER_DAY)) {
       await this.#cleanUp(bucket, signal);
@@ -131,8 +152,6 @@ export class BackupRun {
       if (fault !== "") throw failure(fault);
       return { pauseMs: 0, bytes: [bytes], order };
     }
-    const before = commandsBefore(store.view, nodeId, names);
-    if (typeof before === "string") throw failure(before);
     const volumes = this.#rows.map(({ id: name, generation }) => {
       return { name, generation, repository: resticRepository(bucket, name) };
     });
@@ -142,17 +161,77 @@ export class BackupRun {
     const job = {
       action: "backup",
       volumes,
-      before,
+      before: [],
       pauseLimitMs,
       writer: writerOf(bucket),
     } as const;
-    const { result } = await this.#runJob(job, id, signal);
+    await this.#sendEarlierCopies(
+      job,
+      id,
+      sent => catalog.complete(bucket, sent, record, signal),
+      signal,
+    );
+    const before = commandsBefore(store.view, nodeId, names);
+    if (typeof before === "string") throw failure(before);
+    const { result } = await this.#runJob({ ...job, before }, id, signal);
     if (result?.bytes.length !== volumes.length)
       throw failure("the node has backed up other volumes");
     if (this.#isOutdated(id)) throw failure("a volume has moved during its backup");
     const { atMs } = result;
     if (atMs === undefined) return result;
     return { ...result, order: await catalog.complete(bucket, { names, atMs }, record, signal) };
+  }
+
+  /** A new copy replaces the held one. So that is uploaded first, if a release needs it. */
+  async #sendEarlierCopies(
+    job: BackupJob,
+    id: string,
+    confirm: (sent: {
+      readonly names: readonly string[];
+      readonly atMs: number;
+    }) => Promise<unknown>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const {
+      store: { view },
+      logger,
+    } = this.#deps;
+    const isEarlier = ({ unsent, copy }: Backup): boolean =>
+      Boolean(unsent) && unsent?.atMs !== copy?.atMs;
+    const rows = this.#rows.flatMap(row => backupOf(view, row.id) ?? []).filter(isEarlier);
+    if (rows.length === 0) return;
+    for (const row of rows) {
+      const needed = neededCopy(view, row);
+      if (needed === null) continue;
+      const { nodeId, atMs } = needed;
+      const upload = {
+        ...job,
+        volumes: job.volumes.filter(({ name }) => name === row.id),
+        heldAtMs: atMs,
+      };
+      // After a failover, the new home needs its backups more than the old one's copy.
+      const report =
+        isGone(nodeOf(view, nodeId)) && nodeId !== this.#item.nodeId
+          ? null
+          : await this.#jobs.run(nodeId, upload, signal, `${id}-${row.id}`);
+      if (report?.result?.atMs === atMs) await confirm({ names: [row.id], atMs });
+      else logger.error("the copy from before a release is lost", { volume: row.id });
+    }
+    await this.#write(() => ({ unsent: null }), signal);
+    this.#hasYielded = rows.some(row => isCopyInUse(view, row.id));
+    if (this.#hasYielded) throw failure("a restore reads the previous copy");
+  }
+
+  /** If it is not released now, the next backup does that. */
+  async #release({ nodeId, atMs }: UnsentCopy, signal: AbortSignal): Promise<void> {
+    const { store, logger } = this.#deps;
+    const { names } = this.#item;
+    if (names.some(name => isCopyInUse(store.view, name))) return;
+    const error = await failureMessage(
+      this.#jobs.run(nodeId, { action: "release-copies", names, atMs }, signal),
+    );
+    if (error !== "" && !signal.aborted)
+      logger.warn("copies for backups are removed later", { error });
   }
 
   /** A part of a project's backup gets its cues meanwhile. Its local copy is recorded before the upload. */
@@ -170,17 +249,28 @@ export class BackupRun {
       .conduct(
         (stage, cue) =>
           jobs.ask(nodeId, { kind: "joint-backup", id, stage, ...(cue && { cue }) }, ended.signal),
-        () => currentNumber(store.view, joint.work.stack),
+        () => ({
+          release: currentNumber(store.view, joint.work.stack),
+          record: projectRecord(store.view, joint.work.stack, this.#deps.clock.nowMs()),
+        }),
         ended.signal,
       )
-      .then(report => this.#write(() => ({ copy: this.#copyOf(report) }), signal))
+      .then(report => {
+        const held = report.isHeld && { unsent: { nodeId, atMs: report.atMs } };
+        return this.#write(() => ({ copy: this.#copyOf(report), ...held }), signal);
+      })
       .catch((error: unknown) => {
         joint.leave();
         if (ended.signal.aborted) return;
         logger.warn("a backup continues without its project", { error: errorMessage(error) });
       });
     try {
-      return await this.#jobs.run(nodeId, { ...job, isJoint: true }, signal, id);
+      return await this.#jobs.run(
+        nodeId,
+        { ...job, isJoint: true, holdsCopy: joint.work.isRequested },
+        signal,
+        id,
+      );
     } finally {
       ended.abort();
       await conducted;
@@ -207,7 +297,10 @@ export class BackupRun {
       keep: backupPolicyOf(store.view, id).keep,
       pinned: pinnedBackups(store.view, id),
     }));
-    const problem = await failureMessage(catalog.expire(bucket, volumes, signal));
+    const stack = projectOf(store.view, this.#item.names[0] ?? "");
+    const all = stack === "" ? [] : volumesOfProject(store.view, stack);
+    const project = all.length <= PROJECT_VOLUMES_MAX ? all : [];
+    const problem = await failureMessage(catalog.expire(bucket, volumes, signal, project));
     signal.throwIfAborted();
     if (problem !== "") {
       logger.warn("old backups are removed later", { volumes: this.#item.names, error: problem });

@@ -12,12 +12,12 @@ import { BackupRun, type BackupRunDeps } from "./backup-run.ts";
 import {
   dueWorkItems,
   hasMovedDuringRun,
-  neededShadowCopies,
   RECHECK_MS,
   START_AGAIN,
   type WorkItem,
 } from "./core/agenda.ts";
 import { bucketView, newBackup } from "./core/bucket-view.ts";
+import { neededShadowCopies } from "./core/needed-copies.ts";
 import { dueProjects, jointVolumes, type ProjectWork } from "./core/projects.ts";
 import { JointBackup } from "./joint-backup.ts";
 

@@ -5,6 +5,7 @@ import type { Snapshot } from "../model/node/backup-work.ts";
 import { type Bucket, type BucketAccess, CLUSTER_BACKUP } from "../model/state/bucket-rows.ts";
 import { plural } from "../model/text/amounts.ts";
 import { resticRepository } from "../recovery/repositories.ts";
+import { projectBackups } from "./core/project-backups.ts";
 import {
   isForeign,
   RECEIPTS_DIR,
@@ -94,7 +95,11 @@ export class Catalog {
         ? []
         : receipts.filter(one => isForeign(one, writer, lastOrder));
       const keys = new Set(others.map(receiptKey));
-      return complete.map(({ tags, ...one }) => ({ ...one, isForeign: keys.has(receiptKey(one)) }));
+      const orders = new Map(receipts.map(one => [receiptKey(one), one.order]));
+      return complete.map(({ tags, ...one }) => {
+        const order = orders.get(receiptKey(one));
+        return { ...one, ...(order && { order }), isForeign: keys.has(receiptKey(one)) };
+      });
     });
   }
 
@@ -162,11 +167,16 @@ export class Catalog {
     return last + 1;
   }
 
-  /** Removes the old backups of volumes that are copied together, and images that no state needs. */
+  /**
+   * Removes the old backups of volumes that are copied together, and images that no state needs.
+   *
+   * @param project - all volumes of their project. Only these together tell which backups are complete.
+   */
   async expire(
     bucket: Bucket,
     volumes: readonly (Keeping & { readonly name: string })[],
     signal: AbortSignal,
+    project: readonly string[] = [],
   ): Promise<void> {
     await this.#ownReceipts(openFiles(bucket, this.#clock, signal), bucket);
     const all: (Contents & Keeping & { readonly repository: BackupRepository })[] = [];
@@ -174,7 +184,10 @@ export class Catalog {
       const repository = this.#repository(bucket, name, signal);
       all.push({ ...(await repository.contents()), ...keeping, repository });
     }
-    const olds = expired(all);
+    const histories = new Map<string, readonly ListedBackup[]>();
+    for (const name of project.length > 1 ? project : [])
+      histories.set(name, await this.list(bucket, name, signal));
+    const olds = expired(all, projectBackups(histories));
     for (const [i, contents] of all.entries()) {
       const old = new Set(olds[i]);
       const kept = [...contents.complete, ...contents.unconfirmed].filter(one => !old.has(one));

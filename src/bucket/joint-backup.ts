@@ -2,6 +2,7 @@ import { newDeferred } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { waitAtMost } from "../base/deadline.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
+import type { PauseCue } from "../model/node/backup-work.ts";
 import { type Cue, HOLD_MS, type JointReport, type JointStage } from "../model/node/backup-work.ts";
 import type { ProjectWork } from "./core/projects.ts";
 
@@ -66,7 +67,11 @@ export class JointBackup {
   }
 
   /** Gives one part its cues, until it has its local copy. */
-  async conduct(ask: Ask, releaseNow: () => number, signal: AbortSignal): Promise<JointReport> {
+  async conduct(
+    ask: Ask,
+    projectNow: () => Pick<PauseCue, "release" | "record">,
+    signal: AbortSignal,
+  ): Promise<JointReport> {
     const leave = async (stage: JointStage, cue?: Cue): Promise<JointReport> => {
       for (;;) {
         const report = await ask(stage, cue);
@@ -74,8 +79,10 @@ export class JointBackup {
       }
     };
     const pause = (isWhole: boolean): Promise<JointReport> => {
-      const way = this.work.parts.length === 1 ? "only" : isWhole ? "hold" : "apart";
-      return leave("ready", { kind: "pause", moment: this.moment, release: releaseNow(), way });
+      const { parts, isPartial } = this.work;
+      const alone = isPartial ? "apart" : "only";
+      const way = parts.length === 1 ? alone : isWhole ? "hold" : "apart";
+      return leave("ready", { kind: "pause", moment: this.moment, ...projectNow(), way });
     };
     let report = await leave("preparing");
     if (report.stage === "ready") {

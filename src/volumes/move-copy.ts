@@ -21,8 +21,8 @@ export async function download({ id, row, jobs, deps, signal }: OpenMove): Promi
   const bucket = bucketOf(deps.store.view);
   if (bucket === undefined) throw new SwarmError("failed_precondition", "no bucket is set");
   const volumes = row.names.map((name, i) => {
-    const { snapshot = "", length, copyOf } = row.backups?.[i] ?? {};
-    return { name, repository: resticRepository(bucket, name), snapshot, length, copyOf };
+    const { snapshot = "", length, copyOf, heldAtMs } = row.backups?.[i] ?? {};
+    return { name, repository: resticRepository(bucket, name), snapshot, length, copyOf, heldAtMs };
   });
   await jobs.run(row.toId, { action: "restore", stageId: id, volumes }, signal, `${id}-restore`);
 }

@@ -8,7 +8,7 @@ import { heldTasks } from "../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { besidePresentData, install, overOlderState } from "./move-install.ts";
-import { type MoverDeps, OpenMove, type Step } from "./open-move.ts";
+import { endWait, type MoverDeps, OpenMove, type Step } from "./open-move.ts";
 import { PROJECT_STEPS, partsWith } from "./project-steps.ts";
 
 const RETRY_MS = 1_000;
@@ -58,19 +58,16 @@ export function runMove(
   });
 }
 
-async function endWait(move: OpenMove): Promise<void> {
-  if (move.row.message !== "") await move.patch({ message: "" });
-}
-
 async function stopTasks(move: OpenMove): Promise<void> {
   const { view } = move.deps.store;
   // A job that is stopped runs again from its start, which it may not bear.
   const jobOf = (row: VolumeMove): string | undefined =>
     heldTasks(view, row).find(task => task.desiredState === "complete")?.serviceName;
   const job = jobOf(move.row);
-  if (job !== undefined) await move.patch({ message: `waits for the end of job ${job}` });
+  if (job !== undefined)
+    await move.patch({ waitsFor: "job", message: `waits for the end of job ${job}` });
   await move.until(row => jobOf(row) === undefined);
-  await move.patch({ phase: "stopping", message: "" });
+  await move.patch({ phase: "stopping", waitsFor: null, message: "" });
 }
 
 function awaitStop(move: OpenMove): Promise<void> {

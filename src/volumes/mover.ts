@@ -13,7 +13,7 @@ import { discardStage, sweepStages } from "./stage-removal.ts";
  * or the network allow.
  */
 const AT_ONCE = 2;
-const QUEUED = "waits for other moves";
+const QUEUED = { waitsFor: "turn", message: "waits for other moves" } as const;
 
 /** Runs on the leader, until the signal aborts. It carries out the moves, also those of earlier leaders. */
 export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<void> {
@@ -31,9 +31,9 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       await discardStage(move, deps, leading);
     });
   };
-  // A move that waits for a job gives its place to the next one.
-  const isAtWork = ({ id, message }: VolumeMove): boolean =>
-    runs.has(id) && (message === "" || message === QUEUED);
+  // A move gives its place to the next one while it waits for a job, or for the rest of its project.
+  const isAtWork = ({ id, step, waitsFor }: VolumeMove): boolean =>
+    runs.has(id) && step === undefined && waitsFor !== "job";
   const step = async (inner: AbortSignal): Promise<null> => {
     const moves = store.view.table("moves").unordered().filter(isUnderWay);
     for (const [id, ended] of runs) {
@@ -45,10 +45,10 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       if (runs.has(move.id)) continue;
       const rivals = moves.filter(one => isAtWork(one) && isRoutine(one) === isRoutine(move));
       // Tasks that have stopped must not wait for other moves.
-      if (rivals.length < AT_ONCE || isHolding(move)) start(move);
+      if (rivals.length < AT_ONCE || isHolding(move) || move.step !== undefined) start(move);
     }
-    const queued = moves.filter(({ id, message }) => !runs.has(id) && message !== QUEUED);
-    for (const part of inParts(queued.map(move => patchMove(move, { message: QUEUED }))))
+    const queued = moves.filter(({ id, waitsFor }) => !runs.has(id) && waitsFor !== "turn");
+    for (const part of inParts(queued.map(move => patchMove(move, QUEUED))))
       await store.submit(part, inner);
     return null;
   };

@@ -69,3 +69,8 @@ export class OpenMove {
     return untilState(store, ["moves", "tasks"], isOver, this.signal);
   }
 }
+
+export async function endWait(move: OpenMove): Promise<void> {
+  if (move.row.waitsFor || move.row.message !== "")
+    await move.patch({ waitsFor: null, message: "" });
+}

@@ -1,10 +1,11 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
-import { isPastReturn, partsOf, WAITS_FOR_PARTS } from "../model/volumes/project-restores.ts";
+import { isPastReturn, partsOf } from "../model/volumes/project-restores.ts";
 import { download } from "./move-copy.ts";
 import { besidePresentData, install } from "./move-install.ts";
 import type { OpenMove, Step } from "./open-move.ts";
+import { endWait } from "./open-move.ts";
 
 /**
  * The steps of a move that is a part of a project's restore. They do the work on its node. The
@@ -19,9 +20,9 @@ export function partsWith({ deps, row }: OpenMove): readonly VolumeMove[] {
 
 async function fill(move: OpenMove): Promise<void> {
   if (move.row.step !== undefined) return;
-  if (move.row.message !== "") await move.patch({ message: "" });
+  await endWait(move);
   await download(move);
-  await move.patch({ step: "filled", message: WAITS_FOR_PARTS });
+  await move.patch({ step: "filled", message: "waits for the other volumes" });
 }
 
 function awaitAllStopped(move: OpenMove): Promise<void> {

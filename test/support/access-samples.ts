@@ -192,6 +192,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "GET /swarmd/v1/stacks/{name}/backups": stack,
   "POST /swarmd/v1/stacks/{name}/backups": stack,
   "POST /swarmd/v1/stacks/{name}/restore": stack,
+  "POST /swarmd/v1/stacks/{name}/consent": stack,
   "GET /swarmd/v1/stacks/{name}/releases": stack,
   "POST /swarmd/v1/stacks/{name}/releases": stack,
   "POST /swarmd/v1/stacks/{name}/rollback": stack,

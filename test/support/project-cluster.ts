@@ -34,6 +34,8 @@ export interface ServiceForm {
   readonly port?: number;
   readonly secret?: string;
   readonly bind?: string;
+  /** The id of its node. */
+  readonly node?: string;
   readonly volume?: string;
   readonly restart?: "none" | "on-failure" | "any";
   readonly restartDelayS?: number;
@@ -67,6 +69,7 @@ export function projectSpec(name: string, form: ServiceForm = {}): ServiceSpec {
           ...(volume ? [{ Type: "volume", Source: volume, Target: "/data" } as const] : []),
         ],
       },
+      ...(form.node && { Placement: { Constraints: [`node.id==${form.node}`] } }),
       RestartPolicy: {
         Condition: form.restart ?? (isJob ? "none" : "any"),
         ...(form.restartDelayS && { Delay: form.restartDelayS * 1e9 }),
@@ -93,6 +96,7 @@ export class ProjectCluster extends SimCluster {
   readonly listening = new Map<string, readonly number[]>();
   /** By the name of a volume: what the bucket has, the newest first. */
   readonly snapshots = new Map<string, readonly ListedBackup[]>();
+  readonly warnings: string[] = [];
   readonly #ids: RngIdSource;
   readonly #seen = new Set<string>();
 
@@ -124,6 +128,7 @@ export class ProjectCluster extends SimCluster {
         expected: () => null,
       },
       catalog: { ...NO_CATALOG, list: async (_, name) => this.snapshots.get(name) ?? [] },
+      warn: text => void this.warnings.push(text),
       pause: async () => undefined,
       submit: async changes => void (await this.store.submit(changes, never)),
       exclusive: (_locks, work) => work(),

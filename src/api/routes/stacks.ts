@@ -155,8 +155,18 @@ export const STACK_ROUTES = [
     help:
       "Starts to restore all volumes of a compose project from its newest backup, or the last one until " +
       "`?at=` in epoch milliseconds. `?rollback=true`: returns to the services and the data before the " +
-      "last release instead, or to those of release `?to=N`. `?lastRelease=N`: only if that is still the " +
+      "last release instead, or to those of release `?to=N`. If several choices are reasonable, it needs " +
+      "`?at=`. `?lastRelease=N`: only if that is still the " +
       "newest. `?force=true`: also if a node that is down may still run services. `?plan=true`, " +
       "`?interruptJobs=true` and `?user=`: as for a rollback.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/consent",
+    operation: "stack.consent",
+    query: { mixedData: boolParam, interruptJobs: boolParam },
+    help:
+      "`?mixedData=true`: accepts the data that a restore has left when it failed half-way. " +
+      "`?interruptJobs=true`: the restore that is in progress waits for no job.",
   }),
 ] as const satisfies readonly ApiRoute[];

@@ -5,13 +5,12 @@ import { runsOlder } from "../../model/state/abilities.ts";
 import { type Backup, CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { backupOf } from "../../model/volumes/backups.ts";
+import { backupOf, isCopyInUse } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { isUnderWay, isWaiting, moveOf } from "../../model/volumes/moves.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
-import { OFF } from "./policy.ts";
 
 /** What the leader does next with the bucket. */
 
@@ -68,7 +67,7 @@ export function isAtRest(view: StateView, name: string): boolean {
     .table("moves")
     .unordered()
     .some(one => one.isTorn && one.names.includes(name));
-  return !isTorn && (move === undefined || isWaiting(move));
+  return !isTorn && !isCopyInUse(view, name) && (move === undefined || isWaiting(move));
 }
 
 /** A state from the middle of a project's restore would bring that project back stopped. */
@@ -147,20 +146,4 @@ export function dueWorkItems(
       ({ name }): WorkItem => ({ kind: "sample", names: [name], nodeId: "", obstacle: "" }),
     ),
   ];
-}
-
-/** By node id: the volumes whose shadow copies are needed again. */
-export function neededShadowCopies(
-  view: StateView,
-  backups: readonly BackupView[],
-): ReadonlyMap<string, readonly string[]> {
-  const nodes = view
-    .table("nodes")
-    .unordered()
-    .filter(({ status, description }) => status.state === "ready" && description?.backsUp);
-  const shadowCopies = new Map(nodes.map(({ id }): [string, string[]] => [id, []]));
-  for (const { name, schedule } of backups) {
-    if (schedule !== OFF) shadowCopies.get(backupSource(view, name).nodeId)?.push(name);
-  }
-  return shadowCopies;
 }

@@ -1,12 +1,12 @@
+import { deepEqual } from "../../base/deep-equal.ts";
 import { groupBy } from "../../base/group-by.ts";
-import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
+import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { ListedBackup } from "../../model/answers/bucket-views.ts";
-import type { ProjectBackup } from "../../model/answers/project-data.ts";
-import type { Chosen } from "./moments.ts";
+import type { ProjectRecord } from "../../model/state/data-history.ts";
+import type { Chosen, Listed } from "./choice.ts";
+import { asOneBackup } from "./choice.ts";
 
 /** The backups of a project, put together from those of its volumes. */
-
-export type Listed = ProjectBackup & { readonly volumes: readonly Chosen[] };
 
 /** COMPAT(0.4): it backed up one service after the other. Backups this close count as one. */
 const NEAR_MS = 5 * MS_PER_MINUTE;
@@ -33,9 +33,17 @@ export function projectBackups(
   const firstOf = new Map(all.toReversed().map(({ name, atMs }) => [name, atMs]));
   const existingAt = (atMs: number): readonly string[] =>
     [...firstOf].flatMap(([name, sinceMs]) => (sinceMs <= atMs ? name : []));
+  const expectedIn = (volumes: Group): readonly string[] =>
+    recordOf(volumes)?.volumes.filter(name => histories.has(name)) ??
+    // COMPAT(0.5): its backups do not say which volumes the project had.
+    existingAt(volumes[0]?.atMs ?? 0);
+  // Receipts depend on no clock.
+  const isOrdered = all.every(({ order }) => order !== undefined);
+  const rank = ({ volumes, atMs }: Listed): number =>
+    isOrdered ? Math.min(...volumes.map(({ order = 0 }) => order)) : atMs;
   return withParts(joint, [...parts.values()])
-    .map(volumes => backupOf(volumes, existingAt(volumes[0]?.atMs ?? 0)))
-    .sort((a, b) => b.atMs - a.atMs);
+    .map(volumes => asOneBackup(volumes, expectedIn(volumes)))
+    .sort((a, b) => rank(b) - rank(a));
 }
 
 type Group = readonly Chosen[];
@@ -73,27 +81,9 @@ function fits(backup: Group, part: Group): boolean {
   );
 }
 
-function backupOf(volumes: readonly Chosen[], expected: readonly string[]): Listed {
-  const atMs = Math.min(...volumes.map(one => one.atMs));
-  const lacks = expected.filter(name => volumes.every(one => one.name !== name)).sort();
-  const isStill =
-    volumes.every(one => one.isTogether === true) ||
-    volumes.every(one => one.atMs === atMs && !one.isLive);
-  const release = volumes.find(one => one.release !== undefined)?.release ?? 0;
-  return { atMs, release, volumes, lacks, isOneMoment: isStill && lacks.length === 0 };
-}
-
-/**
- * The last backup until that time that lacks no volume, unless the time is exactly that of another one.
- * What it lacks comes from earlier backups. Null: the newest.
- */
-export function backupAt(backups: readonly Listed[], atMs: number | null): Listed | undefined {
-  const earlier = backups.filter(one => atMs === null || one.atMs <= atMs);
-  const exact = earlier.filter(one => atMs !== null && atMs - one.atMs < MS_PER_S);
-  const candidates = exact.length > 0 ? exact : earlier;
-  const chosen = candidates.find(({ lacks }) => lacks.length === 0) ?? candidates[0];
-  if (chosen === undefined) return undefined;
-  const older = earlier.slice(earlier.indexOf(chosen)).flatMap(({ volumes }) => volumes);
-  const rest = chosen.lacks.flatMap(name => older.find(one => one.name === name) ?? []);
-  return { ...chosen, volumes: [...chosen.volumes, ...rest] };
+/** What the snapshots say about their project. The history counts only if all agree on it. */
+export function recordOf(volumes: Group): ProjectRecord | undefined {
+  const record = volumes.find(one => one.record !== undefined)?.record;
+  const isAgreed = volumes.every(one => deepEqual(one.record?.history, record?.history));
+  return record && (isAgreed ? record : { ...record, history: undefined });
 }

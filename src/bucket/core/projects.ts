@@ -3,7 +3,7 @@ import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { BackupView } from "../../model/answers/bucket-views.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../model/service/schedule.ts";
-import { currentNumber } from "../../model/state/releases.ts";
+import { currentNumber, savedData } from "../../model/state/releases.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
@@ -41,7 +41,8 @@ export function pinnedBackups(view: StateView, name: string): readonly number[] 
   return view
     .table("releases")
     .unordered()
-    .flatMap(({ dataBefore }) => dataBefore?.volumes ?? [])
+    .flatMap(savedData)
+    .flatMap(({ volumes }) => volumes)
     .flatMap(one => (one.name === name && "atMs" in one ? one.atMs : []));
 }
 
@@ -51,6 +52,8 @@ export interface ProjectWork {
   readonly release: number;
   /** A user waits for it. */
   readonly isRequested: boolean;
+  /** Some volumes of the project are not due, or not free. */
+  readonly isPartial?: boolean;
   /** A container mounts the volumes of one part at most. */
   readonly parts: readonly WorkItem[];
 }
@@ -92,12 +95,9 @@ export function dueProjects(
     const isRequested = isWhole && all.some(({ name }) => backupOf(view, name)?.isProjectRequested);
     const due = isRequested ? all : dueAmong(free, occasion);
     if (due.length === 0) return [];
-    return {
-      stack,
-      release: currentNumber(view, stack),
-      isRequested,
-      parts: inParts(view, due, free),
-    };
+    const parts = inParts(view, due, free);
+    const isPartial = parts.flatMap(({ names }) => names).length < all.length;
+    return { stack, release: currentNumber(view, stack), isRequested, isPartial, parts };
   });
 }
 

@@ -1,6 +1,7 @@
 import { MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
 import type { Snapshot } from "../../model/node/backup-work.ts";
 import type { Retention } from "../../model/state/bucket-rows.ts";
+import type { Listed } from "./choice.ts";
 import { hasShrunk } from "./snapshots.ts";
 
 /** Which backups are kept. Lists have the newest first, whatever their times say. */
@@ -61,12 +62,21 @@ function keptByTime<T extends Snapshot>(backups: readonly T[], keep: Retention):
 
 /**
  * Each node's volumes expire on their own, but must keep the same backups of their project. So these count
- * by their common time, and a later backup of the day does not push out the last that was one moment.
+ * by their common time, and a later backup of the day pushes out neither the last complete one, nor the last
+ * that was also one moment.
  */
-function keptWithProject<T extends Snapshot>(backups: readonly T[], keep: Retention): readonly T[] {
+function keptWithProject<T extends Snapshot>(
+  backups: readonly T[],
+  keep: Retention,
+  project: readonly Listed[],
+): readonly T[] {
+  const byId = new Map(
+    project.flatMap(whole => whole.volumes.map(({ id }) => [id, whole] as const)),
+  );
   const dated = backups.map(one => ({ ...one, atMs: one.moment ?? one.atMs, one }));
-  const together = dated.filter(({ isTogether }) => isTogether === true);
-  return [...keptByTime(dated, keep), ...keptByTime(together, keep)].map(({ one }) => one);
+  const complete = dated.filter(({ id }) => byId.get(id)?.lacks.length === 0);
+  const together = dated.filter(({ id, isTogether }) => byId.get(id)?.isOneMoment ?? isTogether);
+  return [dated, complete, together].flatMap(some => keptByTime(some, keep)).map(({ one }) => one);
 }
 
 /** The last ones before the volume shrank or got other data: all later ones may be of an empty database. */
@@ -93,9 +103,10 @@ export interface Retained<T extends Snapshot> {
  */
 export function expired<T extends Snapshot>(
   volumes: readonly Retained<T>[],
+  project: readonly Listed[] = [],
 ): readonly (readonly T[])[] {
   const kept = volumes.flatMap(({ complete, keep }) => {
-    return [...keptWithProject(complete, keep), ...beforeBreaks(complete)];
+    return [...keptWithProject(complete, keep, project), ...beforeBreaks(complete)];
   });
   const moments = new Set(kept.map(({ atMs }) => atMs));
   return volumes.map(({ complete, unconfirmed, keep, pinned = [] }) => {
@@ -106,7 +117,7 @@ export function expired<T extends Snapshot>(
     );
     return [
       ...complete.filter(({ atMs }) => !moments.has(atMs) && !pinned.includes(atMs)),
-      ...unconfirmed.filter(({ atMs }) => atMs < limitMs),
+      ...unconfirmed.filter(({ atMs }) => atMs < limitMs && !pinned.includes(atMs)),
     ];
   });
 }

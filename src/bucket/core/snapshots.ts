@@ -1,5 +1,7 @@
 import { KIB, MIB, MS_PER_MINUTE } from "../../base/units.ts";
+import { jsonOf } from "../../model/api/untrusted.ts";
 import type { Snapshot } from "../../model/node/backup-work.ts";
+import { decodeProjectRecord } from "../../model/state/data-history.ts";
 import type { Receipt } from "./receipts.ts";
 
 /** What swarmd notes in the tags of restic's snapshots, and which of them are complete backups. */
@@ -27,6 +29,7 @@ export function tagsOf({
   moment,
   release,
   isTogether,
+  record,
 }: Omit<Snapshot, "id">): string[] {
   const tags = [`at=${atMs}`, `bytes=${bytes}`, `generation=${generation}`];
   if (length !== undefined) tags.push(`length=${length}`);
@@ -34,6 +37,9 @@ export function tagsOf({
   if (moment !== undefined) tags.push(`moment=${moment}`);
   if (release !== undefined) tags.push(`release=${release}`);
   if (isTogether === true) tags.push("together");
+  // restic splits tags at commas. No name in a record has a semicolon or an apostrophe.
+  if (record)
+    tags.push(`project=${JSON.stringify(record).replaceAll(",", ";").replaceAll('"', "'")}`);
   return isLive ? [...tags, "live"] : tags;
 }
 
@@ -52,7 +58,15 @@ export function snapshotsIn(all: readonly Tagged[]): readonly (Tagged & Snapshot
     };
     if (!Object.values(facts).every(Number.isSafeInteger)) return [];
     const together = one.tags.includes("together") && { isTogether: true };
-    return { ...one, ...facts, ...together, isLive: one.tags.includes("live") };
+    const [text = "null"] = tagValues(one, "project");
+    const record = decodeProjectRecord(jsonOf(text.replaceAll(";", ",").replaceAll("'", '"')));
+    return {
+      ...one,
+      ...facts,
+      ...together,
+      ...(record && { record }),
+      isLive: one.tags.includes("live"),
+    };
   });
 }
 

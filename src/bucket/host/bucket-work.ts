@@ -31,6 +31,8 @@ import { quickly } from "../quickly.ts";
 import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
+import type { NotedCopy } from "./held-copies.ts";
+import { HeldCopies } from "./held-copies.ts";
 import { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 import {
@@ -68,6 +70,7 @@ export interface BucketWorkDeps {
       signal: AbortSignal,
       around: AroundSnapshot,
     ): Promise<VolumeSnapshot | null>;
+    backupSnapshots(signal: AbortSignal): Promise<readonly VolumeSnapshot[]>;
   };
 }
 
@@ -97,6 +100,7 @@ export class BucketWork implements BucketWorker {
   readonly #cacheDir: string;
   readonly #deps: PauseDeps & BucketWorkDeps;
   readonly #shadowCopies: ShadowCopies;
+  readonly #held: HeldCopies;
   readonly #stages: Stages;
   readonly #runDir: string;
   /** By the id of their job. */
@@ -108,20 +112,37 @@ export class BucketWork implements BucketWorker {
     this.#cacheDir = cacheDir;
     this.#runDir = runDir;
     this.#deps = { ...deps, engineSocket };
+    this.#held = new HeldCopies(
+      deps.engine,
+      async signal => deps.pool?.backupSnapshots(signal) ?? [],
+    );
     this.#stages = new Stages(deps.engine);
     this.#shadowCopies = new ShadowCopies(runDir, this.#deps);
   }
 
   async backUp(job: BackupJob, signal: AbortSignal, id = ""): Promise<BackupResult> {
     if (job.isJoint) this.#parts.set(id, new JointPart(this.#deps.clock));
-    return this.#backUp(job, this.#parts.get(id), signal).finally(() => this.#parts.delete(id));
+    return this.#resumeOrBackUp(job, id, signal).finally(() => this.#parts.delete(id));
   }
 
-  async #backUp(
-    job: BackupJob,
-    part: JointPart | undefined,
-    signal: AbortSignal,
-  ): Promise<BackupResult> {
+  /** After a restart, the leader repeats the job. A new copy would have what has happened since. */
+  async #resumeOrBackUp(job: BackupJob, id: string, signal: AbortSignal): Promise<BackupResult> {
+    const held = await this.#held.find(
+      job.volumes.map(({ name }) => name),
+      signal,
+    );
+    const own = held.filter(({ jobId, facts }) => jobId === id || facts.atMs === job.heldAtMs);
+    if (own[0] !== undefined && own.length === job.volumes.length) {
+      this.#parts.get(id)?.copied(own[0].facts.atMs, false, true);
+      return this.#uploadInTurn(job, own, signal);
+    }
+    if (job.heldAtMs !== undefined) return { pauseMs: 0, bytes: [] };
+    await this.#held.release(held);
+    return this.#backUp(job, id, signal);
+  }
+
+  async #backUp(job: BackupJob, jobId: string, signal: AbortSignal): Promise<BackupResult> {
+    const part = this.#parts.get(jobId);
     const { volumes, before, writer } = job;
     await checkPrograms(signal);
     // COMPAT(0.3): such a leader creates no repositories.
@@ -139,18 +160,39 @@ export class BucketWork implements BucketWorker {
     if (!isStill && (await part?.ready(signal))) await part?.hold(2 * HOLD_MS, signal);
     const pausing = isStill ? part : undefined;
     const pooled = await this.#snapshot(job, pausing, signal);
+    let isHeld = false;
     try {
       for (const name of pooled ? names : []) await removeShadowCopy(this.#deps.engine, name);
-      const moment =
+      const { folders, atMs, pauseMs } =
         pooled ?? (await this.#shadowCopies.take(names, job.pauseLimitMs, signal, pausing));
-      const ofProject = part?.copied(moment.atMs, isStill && pooled?.isSpoiled !== true);
-      const upload = this.#uploads.then(() => this.#upload(job, moment, ofProject, signal));
-      this.#uploads = Promise.allSettled([upload]).then(() => undefined);
-      return await upload;
+      const wasStill = isStill && pooled?.isSpoiled !== true;
+      const copies = volumes.map(({ name, generation }, i): NotedCopy => {
+        const facts = { ...part?.tags(wasStill), atMs, generation, isLive: !isStill };
+        const isReused = !pooled && !this.#shadowCopies.isClone(name);
+        return { name, dir: folders[i] ?? "", jobId, pauseMs, facts, isReused };
+      });
+      if (job.holdsCopy) {
+        await this.#held.hold(copies, signal);
+        isHeld = true;
+      }
+      part?.copied(atMs, wasStill, isHeld);
+      return await this.#uploadInTurn(job, copies, signal);
     } finally {
-      await pooled?.remove();
-      await this.#shadowCopies.release(names);
+      if (!isHeld) {
+        await pooled?.remove();
+        await this.#shadowCopies.release(names);
+      }
     }
+  }
+
+  #uploadInTurn(
+    job: BackupJob,
+    copies: readonly NotedCopy[],
+    signal: AbortSignal,
+  ): Promise<BackupResult> {
+    const upload = this.#uploads.then(() => this.#upload(job, copies, signal));
+    this.#uploads = Promise.allSettled([upload]).then(() => undefined);
+    return upload;
   }
 
   /** Null unless the volumes are in the pool. There they are paused only to be one moment with others. */
@@ -184,22 +226,24 @@ export class BucketWork implements BucketWorker {
   }
 
   async #upload(
-    { volumes, pauseLimitMs, writer }: BackupJob,
-    { folders, atMs, pauseMs }: Moment,
-    ofProject: Partial<Snapshot> | undefined,
+    { volumes, writer }: BackupJob,
+    copies: readonly NotedCopy[],
     signal: AbortSignal,
   ): Promise<BackupResult> {
-    const shadowCopies: Measured[] = [];
-    for (const dir of folders) shadowCopies.push(await measure(dir, signal));
-    for (const [i, { name, repository, generation }] of volumes.entries()) {
-      const { dir = "", bytes = 0, length, files } = shadowCopies[i] ?? {};
-      const facts = { ...ofProject, atMs, bytes, length, generation, isLive: pauseLimitMs === 0 };
-      const tags = tagsOf(writer === undefined ? facts : { ...facts, writer });
+    const shadowCopies: (Measured & NotedCopy)[] = [];
+    for (const copy of copies) shadowCopies.push({ ...copy, ...(await measure(copy.dir, signal)) });
+    const { pauseMs = 0, facts: { atMs = 0 } = {} } = copies[0] ?? {};
+    for (const [i, { name, repository }] of volumes.entries()) {
+      const copy = shadowCopies[i];
+      if (copy === undefined) throw new SwarmError("internal", `volume ${name} has no copy`);
+      const { dir, bytes, length, files, facts } = copy;
+      const tags = tagsOf({ ...facts, bytes, length, ...(writer !== undefined && { writer }) });
       // By its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
       // Users may remove a shadow copy. restic ignores files that were gone before it came to them.
       if ((await countFiles(dir, signal)) !== files) {
+        await this.#held.release(await this.#held.find([name], signal));
         const text = `the copy of volume ${name} has lost files during the upload`;
         throw new SwarmError("failed_precondition", text);
       }
@@ -208,13 +252,23 @@ export class BucketWork implements BucketWorker {
   }
 
   async restore({ stageId, volumes }: RestoreJob, signal: AbortSignal): Promise<void> {
-    for (const { name, repository, snapshot, length = 0, copyOf } of volumes) {
+    for (const { name, repository, snapshot, length = 0, copyOf, heldAtMs } of volumes) {
       const dir = await this.#stages.open(stageId, name, signal);
       // The daemon has restarted during an earlier attempt.
       if (!(await isEmptyFolder(dir)))
         await outputOf(["find", dir, "-mindepth", "1", "-delete"], signal);
+      if (heldAtMs !== undefined) {
+        await this.#copyHeld(name, heldAtMs, dir, signal);
+        continue;
+      }
       if (copyOf !== undefined) {
-        if (copyOf !== "") await this.#copyVolume(copyOf, dir, signal);
+        if (copyOf !== "")
+          await this.#copyVolume(
+            copyOf,
+            await folderOf(this.#deps.engine, copyOf, signal),
+            dir,
+            signal,
+          );
         continue;
       }
       const restic = this.#restic(repository, signal);
@@ -225,9 +279,20 @@ export class BucketWork implements BucketWorker {
     }
   }
 
+  async #copyHeld(name: string, atMs: number, to: string, signal: AbortSignal): Promise<void> {
+    const folder = async (): Promise<string> => {
+      const [held] = await this.#held.findAt([name], atMs, signal);
+      if (held !== undefined) return held.dir;
+      const text = `its copy of volume ${name} is gone. The bucket may have it by now: try again`;
+      throw new SwarmError("failed_precondition", text);
+    };
+    await this.#copyVolume(name, await folder(), to, signal);
+    // Whatever changes the copy removes its note first.
+    await folder();
+  }
+
   /** The volume stays, so that a failure loses nothing. */
-  async #copyVolume(name: string, to: string, signal: AbortSignal): Promise<void> {
-    const from = await folderOf(this.#deps.engine, name, signal);
+  async #copyVolume(name: string, from: string, to: string, signal: AbortSignal): Promise<void> {
     const files = await countFiles(from, signal);
     await needRoom(to, await bytesOf(from, signal), `a copy of volume ${name}`);
     await copyFolder({ from, to, runDir: this.#runDir }, "none", signal);
@@ -248,7 +313,12 @@ export class BucketWork implements BucketWorker {
   }
 
   async maintain(job: UpkeepJob, signal: AbortSignal): Promise<void> {
-    if (job.action === "keep-stills") return keepShadowCopies(this.#deps.engine, job.names, signal);
+    if (job.action === "release-copies")
+      return this.#held.release(await this.#held.findAt(job.names, job.atMs, signal));
+    if (job.action === "keep-stills") {
+      await keepShadowCopies(this.#deps.engine, job.names, signal);
+      return this.#held.keepSnapshots(job.names, signal);
+    }
     if (job.action === "expire") {
       throw new SwarmError("failed_precondition", runsOlder("the leader"));
     }

@@ -10,6 +10,8 @@ import {
   type Snapshot,
 } from "../../model/node/backup-work.ts";
 
+export type ProjectTags = Pick<Snapshot, "moment" | "release" | "isTogether" | "record">;
+
 /** A question about a part is answered after this time. */
 const REPORT_AFTER_MS = 1_000;
 /** A leader that has not asked for this long is gone, and the next one gives no cues. */
@@ -66,13 +68,28 @@ export class JointPart {
     }
   }
 
-  /** Returns the tags of the snapshots. `isStill`: nothing could write during the copy. */
-  copied(atMs: number, isStill: boolean): Pick<Snapshot, "moment" | "release" | "isTogether"> {
+  /** Tells the leader that the copy is done, and returns its tags. */
+  copied(atMs: number, isStill: boolean, isHeld = false): ProjectTags {
+    const tags = this.tags(isStill);
+    this.#tell({
+      stage: "copied",
+      atMs,
+      isTogether: tags.isTogether === true,
+      ...(isHeld && { isHeld }),
+    });
+    return tags;
+  }
+
+  /** `isStill`: nothing could write during the copy. */
+  tags(isStill: boolean): ProjectTags {
     const wasHeld = this.#isTogether === true && this.#pauses === 1;
     const isTogether = isStill && (wasHeld || this.#cue?.way === "only");
-    this.#tell({ stage: "copied", atMs, isTogether });
     if (this.#cue === null) return {};
-    return { moment: this.#cue.moment, release: this.#cue.release, isTogether };
+    const { moment, release, record } = this.#cue;
+    if (record === undefined) return { moment, release, isTogether };
+    // Other code may have started between the cue and a second pause.
+    const history = this.#pauses > 1 ? undefined : record.history;
+    return { moment, release, isTogether, record: { ...record, history } };
   }
 
   #tell(news: Partial<JointReport> = {}): void {

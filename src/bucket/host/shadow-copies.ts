@@ -29,7 +29,7 @@ const ATTEMPTS_MAX = 3;
 /** Left for the services. */
 const SPARE_BYTES = 256 * MIB;
 
-function shadowCopyName(name: string): string {
+export function shadowCopyName(name: string): string {
   return `swarmd-still-${createHash("sha256").update(name).digest("hex").slice(0, HASH_CHARS)}`;
 }
 
@@ -93,6 +93,10 @@ export class ShadowCopies {
         if (attempt === ATTEMPTS_MAX || !isSwarmError(error, "unavailable")) throw error;
       }
     }
+  }
+
+  isClone(name: string): boolean {
+    return this.#cloned.has(name);
   }
 
   /**

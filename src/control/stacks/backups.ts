@@ -1,14 +1,22 @@
 import { SwarmError } from "../../base/errors.ts";
-import { type Listed, projectBackups } from "../../bucket/core/project-backups.ts";
+import type { Listed } from "../../bucket/core/choice.ts";
+import { projectBackups } from "../../bucket/core/project-backups.ts";
+import { dataHistory } from "../../bucket/core/project-record.ts";
 import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../bucket/core/projects.ts";
 import type { ListedBackup } from "../../model/answers/bucket-views.ts";
 import type { ListedProjectBackup, ProjectVolume } from "../../model/answers/project-data.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
+import { serviceCode } from "../../model/service/code.ts";
+import { imagesOf } from "../../model/service/images.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
-import type { DataBefore } from "../../model/state/release-rows.ts";
+import type { Change } from "../../model/state/change.ts";
+import { patchOf } from "../../model/state/change.ts";
+import type { DataBefore, RunOfNewCode } from "../../model/state/release-rows.ts";
 import { currentNumber, releasesOf } from "../../model/state/releases.ts";
+import { unscoped } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { composeCommand } from "../../model/text/compose-commands.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { whyTorn } from "../../model/volumes/project-restores.ts";
@@ -16,6 +24,7 @@ import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
 import { isStep, servicesOfStack } from "../core/releases/history.ts";
 import type { Step } from "../core/releases/steps.ts";
+import type { Moment } from "../core/services/service-rows.ts";
 import { backupsOf } from "../ops/bucket/backup-choice.ts";
 import { patchBackups, theBucket } from "../ops/bucket/bucket.ts";
 import { keptVolumesOf } from "./data-places.ts";
@@ -30,7 +39,10 @@ interface Named {
 export function theVolumes(view: StateView, stack: string): readonly string[] {
   theBucket(view);
   if (servicesOfStack(view, stack).length === 0)
-    throw new SwarmError("not_found", `project ${stack} is not deployed: swarmd compose up`);
+    throw new SwarmError(
+      "not_found",
+      `project ${stack} is not deployed: ${composeCommand(stack, "up")}`,
+    );
   const names = volumesOfProject(view, stack);
   if (names.length === 0)
     refusePlainly(
@@ -66,12 +78,20 @@ export function projectVolumes(view: StateView, stack: string): readonly Project
       last = null,
       copy = null,
       failure,
+      unsent,
     } = backupOf(view, name) ?? {};
     const state = isProjectRequested ? "waiting" : run ? "running" : "ended";
     // After a failure the upload will probably fail again, so no release may rely on the local copy alone.
     const isDoubted = state === "running" && Boolean(failure);
     const message = state === "ended" ? (failure?.message ?? "") : "";
-    return { name, state, last, copy: isDoubted ? null : copy, failure: message };
+    return {
+      name,
+      state,
+      last,
+      copy: isDoubted ? null : copy,
+      failure: message,
+      ...(unsent && { unsentAtMs: unsent.atMs }),
+    };
   });
 }
 
@@ -106,14 +126,19 @@ export async function listProjectBackups(
 
 interface BackupPlan {
   readonly needsBackup: boolean;
+  readonly wantsBackup?: boolean;
   readonly notes: readonly string[];
 }
 
-/** For the plan of a release. A cluster that was restored, as for a drill, writes nothing to the bucket. */
+/** For the plan of a release or a run. A restored cluster, as for a drill, writes nothing to the bucket. */
 export function backupPlan(view: StateView, stack: string, steps: readonly Step[]): BackupPlan {
   const bucket = bucketOf(view);
   const none = { needsBackup: false, notes: [] };
-  if (bucket === undefined || !putsDataAtRisk(view, steps)) return none;
+  const ofRelease = steps.filter(({ after }) => readService(after).oneOff === null);
+  const needsBackup = putsDataAtRisk(view, ofRelease);
+  const wantsBackup =
+    needsBackup || ofRelease.some(hasNewCode) || newRuns(view, stack, steps).length > 0;
+  if (bucket === undefined || !wantsBackup) return none;
   const without = (reason: string): BackupPlan => ({
     needsBackup: false,
     notes: [`no backup precedes this release, because ${reason}`],
@@ -125,14 +150,54 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
   }
   if (volumesOfProject(view, stack).length === 0) return none;
   if (bucket.isPaused) return without("backups are paused: see swarmd bucket status");
-  return { needsBackup: true, notes: [] };
+  return { needsBackup, wantsBackup, notes: [] };
+}
+
+/** Any program may migrate when it starts. */
+function hasNewCode({ before, after }: Step): boolean {
+  return after !== undefined && (!before || serviceCode(before.spec) !== serviceCode(after));
+}
+
+/** The one-off jobs with images or files that have not run on the project's data. */
+function newRuns(view: StateView, stack: string, steps: readonly Step[]): readonly RunOfNewCode[] {
+  const known = new Set([
+    ...servicesOfStack(view, stack).flatMap(({ spec }) => imagesOf(readService(spec))),
+    ...(releasesOf(view, stack).at(-1)?.runs ?? []).flatMap(({ images }) => images),
+  ]);
+  return steps.flatMap(({ before, after }) => {
+    const settings = readService(after);
+    const images = imagesOf(settings).filter(image => !known.has(image));
+    if (before !== undefined || settings.oneOff === null || images.length === 0) return [];
+    return { service: unscoped(stack, settings.name).replace(/-run-\w+$/, ""), images };
+  });
+}
+
+const RUNS_MAX = 10;
+
+/** Records the runs of new code with the newest release. `moment` is that of their backup, or 0. */
+export function recordRuns(
+  { view, nowMs }: Moment,
+  stack: string,
+  steps: readonly Step[],
+  moment: number,
+): readonly Change[] {
+  const [last, history] = [releasesOf(view, stack).at(-1), dataHistory(view, stack, nowMs)];
+  const added = newRuns(view, stack, steps);
+  if (last === undefined || history === undefined || added.length === 0) return [];
+  const saved = moment > 0 && {
+    dataBefore: { ...dataBeforeRelease(view, stack, moment), release: history.release, history },
+  };
+  const all = [...(last.runs ?? []), ...added.map(run => ({ ...run, ...saved }))];
+  // Only the first has data that none of them has touched.
+  const runs = all.filter((_, i) => i === 0 || i > all.length - RUNS_MAX);
+  return [patchOf("releases", last, { runs })];
 }
 
 function hasData(view: StateView, spec: NamedSpec): boolean {
   return keptVolumesOf(spec).some(name => homesOf(view, name).length > 0);
 }
 
-/** Whether the steps run a job, or give data another image. */
+/** Whether the steps run a job, or give data another image. Such a release needs its backup. */
 function putsDataAtRisk(view: StateView, steps: readonly Step[]): boolean {
   const mayChangeData = ({ before, after }: Step): boolean => {
     if (after === undefined) return false;

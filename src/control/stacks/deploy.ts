@@ -4,6 +4,7 @@ import type { NamedRequest, StackRequest } from "../../model/answers/stack-reque
 import type { DeployOutcome, ServiceStep, StackOutcome } from "../../model/answers/stack-views.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../model/service/affinity.ts";
+import { isUndone } from "../../model/service/code.ts";
 import {
   authOf,
   restarted,
@@ -49,8 +50,8 @@ import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
-import { backupPlan, dataBeforeRelease } from "./backups.ts";
 import { backupNotes, checkOwners, locateKeptVolumes } from "./data-places.ts";
+import { backupPlan, dataBeforeRelease, recordRuns } from "./backups.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
@@ -140,9 +141,9 @@ export async function deployProject(
   };
   if (isPlan) {
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
-    const { needsBackup, notes } = backupPlan(ctx.view, stack, isRun ? [] : steps);
+    const { notes, ...backup } = backupPlan(ctx.view, stack, steps);
     const warnings = [...facts.warnings, ...notes];
-    return { ...facts, ...plan, warnings, obstacles, steps: shown, needsBackup };
+    return { ...facts, ...plan, warnings, obstacles, steps: shown, ...backup };
   }
   const spareJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true
@@ -192,8 +193,10 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     return { outcome: { release: 0, changes: [] }, steps, writes: [] };
   const writes = await checkedChanges(ctx, steps, { ids });
   const changes = changeLines(stack, steps);
-  if (isRun || (!wasRolledBack && steps.every(isStart)))
-    return { outcome: { release: 0, changes }, steps, writes };
+  if (isRun || (!wasRolledBack && steps.every(isStart))) {
+    const runs = recordRuns(ctx, stack, steps, backup);
+    return { outcome: { release: 0, changes }, steps, writes: [...writes, ...runs] };
+  }
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const history = appendRelease(live, stack, {
     origin: "compose up",
@@ -327,6 +330,8 @@ function withExposed(view: StateView, spec: NamedSpec, ports: string): NamedSpec
 
 /** As with docker compose, a deployment starts what has failed, even if nothing has changed. */
 function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
+  // A restore has taken the job's work from the data.
+  if (isUndone(service)) return true;
   return !service.startWait && releaseProgressOf(view, service, nowMs).state === "failed";
 }
 

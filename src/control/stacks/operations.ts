@@ -1,3 +1,4 @@
+import { oldDumpsOf } from "../../bucket/core/project-record.ts";
 import { volumesOfProject } from "../../bucket/core/projects.ts";
 import type { ProjectData } from "../../model/answers/project-data.ts";
 import type {
@@ -30,7 +31,7 @@ import { listProjectBackups, projectVolumes, requestProjectBackup } from "./back
 import { deployProject } from "./deploy.ts";
 import { pathVolumesOf } from "./path-volumes.ts";
 import { provenanceFields } from "./provenance.ts";
-import { restoreProject } from "./restore.ts";
+import { recordConsent, restoreProject } from "./restore.ts";
 import { rollBackStack } from "./rollback.ts";
 
 /** Nodes are asked for volumes, paths and devices. */
@@ -52,7 +53,11 @@ function ofStackData(asked: Asked, args: Named): readonly Subject[] {
 }
 
 function dataOf({ view }: OperationContext, { name }: Named): ProjectData {
-  return { volumes: projectVolumes(view, name), restores: restoresOf(view, name) };
+  return {
+    volumes: projectVolumes(view, name),
+    restores: restoresOf(view, name),
+    oldDumps: oldDumpsOf(view, name),
+  };
 }
 
 function viewOf(release: Release): ReleaseView {
@@ -68,6 +73,7 @@ function viewOf(release: Release): ReleaseView {
     ...(returnsTo && { returnsTo }),
     ...(failure && { failure }),
     ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
+    ...(release.dataBefore?.history?.others.length === 0 && { savedAtMs: release.dataBefore.atMs }),
     ...(release.restored && { dataAtMs: release.restored.atMs }),
   };
 }
@@ -203,7 +209,8 @@ export const STACK_OPERATIONS = {
     access: {
       role: "view",
       on: ofStackData,
-      show: (asked, { volumes, restores }) => ({
+      show: (asked, { volumes, restores, oldDumps = [] }) => ({
+        oldDumps: oldDumps.filter(name => sees(asked, name)),
         volumes: volumes.map(one => ({ ...one, failure: shownText(asked, one.failure) })),
         restores: restores.map(one => ({ ...one, text: shownText(asked, one.text) })),
       }),
@@ -221,6 +228,13 @@ export const STACK_OPERATIONS = {
     repeatable: true,
     access: { role: "deploy", on: ofStackData },
     run: requestProjectBackup,
+  }),
+  /** The role is that which may start the services, and interrupt jobs for a rollback. */
+  "stack.consent": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "operate", on: ofStack },
+    run: recordConsent,
   }),
   "stack.restore": operation({
     kind: "write",

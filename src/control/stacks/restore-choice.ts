@@ -1,32 +1,77 @@
-import { SwarmError } from "../../base/errors.ts";
-import { backupAt, projectBackups } from "../../bucket/core/project-backups.ts";
-import type { ListedBackup } from "../../model/answers/bucket-views.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { MS_PER_S } from "../../base/units.ts";
+import type { Chosen, Listed } from "../../bucket/core/choice.ts";
+import { backupAt, doubtsAbout, isNamedBy, preferred } from "../../bucket/core/choice.ts";
+import { projectBackups, recordOf } from "../../bucket/core/project-backups.ts";
+import { dataHistory } from "../../bucket/core/project-record.ts";
+import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../bucket/core/projects.ts";
+import { releaseCode } from "../../model/service/code.ts";
+import type { UnsentCopy } from "../../model/state/bucket-rows.ts";
+import type { DataHistory, OtherCode } from "../../model/state/data-history.ts";
+import { lossBeginsAt, otherCodeText } from "../../model/state/data-history.ts";
 import type {
   AsideVolume,
   BackedUpVolume,
   DataBefore,
   Release,
 } from "../../model/state/release-rows.ts";
-import { currentOf, releasesOf } from "../../model/state/releases.ts";
-import type { StateView } from "../../model/state/view.ts";
+import { currentOf, releasesOf, savedData } from "../../model/state/releases.ts";
+import { composeCommand, undoCommand } from "../../model/text/compose-commands.ts";
+import { duration } from "../../model/text/durations.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
-import { tornRestoreOf } from "../../model/volumes/project-restores.ts";
+import { usersOf } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
-import { KEPT_RELEASES } from "../core/releases/history.ts";
-import { isWhole } from "../ops/bucket/backup-choice.ts";
+import type { SavePoint } from "../core/releases/undo-choice.ts";
+import {
+  obviousPoint,
+  offeredPoints,
+  pointsWithCode,
+  undoTarget,
+} from "../core/releases/undo-choice.ts";
+import { backupsOf, isWhole } from "../ops/bucket/backup-choice.ts";
 import { theBucket } from "../ops/bucket/bucket.ts";
 import { historiesOf, theVolumes } from "./backups.ts";
+import { keptVolumesOf } from "./data-places.ts";
 
 /** Which data, and which release, the restore of a project brings back. */
 
-export type Source = (ListedBackup & { readonly name: string }) | AsideVolume;
+/** The copy of a backup that is still on its node, because the bucket does not have it yet. */
+export type LocalSource = UnsentCopy & { readonly name: string };
+
+export type Source = Chosen | AsideVolume | LocalSource;
 
 export interface Choice extends Pick<DataBefore, "atMs" | "isOneMoment"> {
   readonly sources: readonly Source[];
   /** Absent: the services stay. */
   readonly target?: Release;
+  readonly history: DataHistory | undefined;
   readonly notes: readonly string[];
+  /** Lists the choices if another one is as reasonable. Then only a time starts the restore. */
+  readonly question?: string;
+}
+
+interface Offer {
+  /** Absent: the services stay. */
+  readonly release?: number;
+  readonly atMs: number;
+  readonly what: string;
+  readonly history?: DataHistory | undefined;
+  readonly others?: readonly OtherCode[] | undefined;
+}
+
+function offerLines(
+  { view, nowMs }: OperationContext,
+  stack: string,
+  offer: Offer,
+): readonly string[] {
+  const { release, atMs, what, others = [] } = offer;
+  const sinceMs = lossBeginsAt(offer, dataHistory(view, stack, nowMs));
+  const kept = others.length > 0 ? `, and keeps what ${otherCodeText(others)} did to the data` : "";
+  return [
+    `  ${what}: discards the writes of the last ${duration(nowMs - sinceMs)}${kept}`,
+    `    ${undoCommand(stack, release, atMs)}`,
+  ];
 }
 
 /** For `compose restore`. `atMs`: the last backup until then; null: the newest. */
@@ -35,48 +80,79 @@ export async function chooseByTime(
   stack: string,
   atMs: number | null,
 ): Promise<Choice> {
-  const backups = projectBackups(await historiesOf(ctx, theVolumes(ctx.view, stack)));
+  const histories = await historiesOf(ctx, theVolumes(ctx.view, stack));
+  const backups = projectBackups(histories);
   const backup = backupAt(backups, atMs);
-  const see = "see swarmd compose backup --list";
   if (backup === undefined) {
     const when = atMs === null ? "yet" : "from that time or earlier";
-    throw new SwarmError("not_found", `project ${stack} has no backup ${when}: ${see}`);
+    throw new SwarmError("not_found", `project ${stack} has no backup ${when}: ${seeList(stack)}`);
   }
-  for (const one of backup.volumes) {
-    if (!(await isWhole(ctx, one)))
-      refusePlainly(`that backup of ${one.name} lacks files. Choose another one: ${see}`);
-  }
-  const later = backups.filter(one => one.atMs > backup.atMs && one.atMs <= (atMs ?? one.atMs));
+  const doubts =
+    atMs !== null
+      ? []
+      : backup.volumes.flatMap(one => doubtsAbout(one, histories.get(one.name) ?? []));
+  const later = backups.find(
+    one => one.lacks.length > 0 && one.atMs > backup.atMs && one.atMs <= (atMs ?? one.atMs),
+  );
   const notes = [
-    ...(later[0]
-      ? [`A later backup is not taken, because it lacks ${later[0].lacks.join(", ")}.`]
+    ...doubts.map(({ text }) => `Warning: ${text}.`),
+    ...(later
+      ? [
+          `A later backup is not taken, because it lacks ${later.lacks.join(", ")}. ` +
+            `To take it all the same: ${undoCommand(stack, undefined, later.atMs)}`,
+        ]
       : []),
-    ...releaseNotes(releasesOf(ctx.view, stack), backup.release),
+    ...releaseNotes(releasesOf(ctx.view, stack), backup),
   ];
-  return { atMs: backup.atMs, isOneMoment: backup.isOneMoment, sources: backup.volumes, notes };
+  const choice = { ...(await fromBucket(ctx, stack, backup)), notes };
+  const { text, rival } = doubts.find(one => one.rival !== undefined) ?? {};
+  const earlier = rival && backupAt(backups, rival.atMs + 1);
+  if (earlier === undefined) return choice;
+  const lines = [
+    `${text}. Choose one:`,
+    ...offerLines(ctx, stack, { atMs: backup.atMs, what: "the newest backup" }),
+    ...offerLines(ctx, stack, { atMs: earlier.atMs, what: "the last one before that loss" }),
+  ];
+  return { ...choice, question: lines.join("\n") };
 }
 
-/** The number of the release that first had these services. Rollbacks and restores repeat one. */
-function originalOf(releases: readonly Release[], number: number): number {
-  const { origin, returnsTo } = releases.find(one => one.number === number) ?? {};
-  return origin !== "compose up" && returnsTo ? originalOf(releases, returnsTo) : number;
+function seeList(stack: string): string {
+  return `see ${composeCommand(stack, "backup --list")}`;
 }
 
-function releaseNotes(releases: readonly Release[], ofBackup: number): readonly string[] {
-  const current = currentOf(releases)?.number;
-  if (current === undefined) return [];
-  const stays = `The services stay at release ${current}`;
-  if (ofBackup === 0) return [`${stays}. This backup does not say which release it is from.`];
-  if (originalOf(releases, ofBackup) === originalOf(releases, current)) return [];
-  // The restore is a release too, and may push out the oldest one.
-  const staying = releases.slice(1 - KEPT_RELEASES);
-  const hasBoth =
-    staying.some(({ number }) => number === ofBackup) &&
-    staying.some(({ dataBefore }) => dataBefore?.release === ofBackup);
-  const both = hasBoth
-    ? ` To return to its services too: swarmd compose rollback --data ${ofBackup}`
+async function fromBucket(ctx: OperationContext, stack: string, backup: Listed): Promise<Choice> {
+  const { atMs, isOneMoment, volumes } = backup;
+  for (const one of volumes) {
+    if (!(await isWhole(ctx, one)))
+      refusePlainly(
+        `that backup of ${one.name} lacks files. Choose another one: ${seeList(stack)}`,
+      );
+  }
+  return { atMs, isOneMoment, sources: volumes, history: recordOf(volumes)?.history, notes: [] };
+}
+
+/** Undefined if it is not known which code ran at the time of the backup. */
+function backupCode(releases: readonly Release[], backup: Listed): string | undefined {
+  const record = recordOf(backup.volumes);
+  if (record !== undefined) return record.history?.code;
+  // COMPAT(0.5): its backups have only a number, which may be from before a `compose down`.
+  const release = releases.find(
+    one => one.number === backup.release && one.createdAtMs <= backup.atMs,
+  );
+  return release && releaseCode(releases, release);
+}
+
+function releaseNotes(releases: readonly Release[], backup: Listed): readonly string[] {
+  const [current, code] = [currentOf(releases), backupCode(releases, backup)];
+  if (current === undefined || code === releaseCode(releases, current)) return [];
+  const stays = `The services stay at release ${current.number}`;
+  if (backup.release === 0) return [`${stays}. This backup does not say which release it is from.`];
+  if (code === undefined) return [`${stays}, but this backup may be from other code.`];
+  const own = releases.findLast(one => releaseCode(releases, one) === code);
+  const both = own
+    ? ` To return to its services too: ${undoCommand(own.stack, own.number, backup.atMs)}`
     : "";
-  return [`${stays}, but this backup is from release ${ofBackup}. No job runs again.${both}`];
+  return [`${stays}, but this backup is from release ${backup.release}.${both}`];
 }
 
 /** For `compose rollback --data`. `to` is a release; 0: the one before the last. */
@@ -84,77 +160,130 @@ export async function chooseByRelease(
   ctx: OperationContext,
   stack: string,
   to: number,
+  atMs: number | null,
 ): Promise<Choice> {
   theBucket(ctx.view);
   const releases = releasesOf(ctx.view, stack);
-  const endsOfTarget = releases.filter(one => one.dataBefore?.release === to);
-  // An undo that has failed half-way is repeated with the same data.
-  const tornMs = tornRestoreOf(ctx.view, stack)?.atMs;
-  const named = endsOfTarget.find(one => one.dataBefore?.atMs === tornMs) ?? endsOfTarget[0];
-  const undone = to === 0 ? releases.at(-1) : named;
-  const data = undone?.dataBefore;
-  const target = releases.find(({ number }) => number === data?.release);
-  if (undone === undefined || data === undefined || target === undefined)
-    throw new SwarmError("not_found", lackOfData(releases, stack, to));
-  const backedUp = data.volumes.filter(one => "atMs" in one);
-  for (const one of backedUp) checkUploaded(ctx.view, one);
-  const histories = await historiesOf(
-    ctx,
-    backedUp.map(({ name }) => name),
+  const target = undoTarget(releases, to);
+  if (atMs === null || target === undefined) {
+    const point = obviousPoint(releases, to);
+    if (point !== undefined) return fromPoint(ctx, point, target ?? point.target);
+    throw await listChoices(ctx, stack, to);
+  }
+  const points = pointsWithCode(releases, target).map(one => ({
+    ...one,
+    atMs: Math.floor(one.data.atMs),
+  }));
+  const [point] = preferred(points, atMs);
+  // A save point may need no bucket.
+  const backup =
+    point && isNamedBy(atMs, point.atMs)
+      ? undefined
+      : backupAt(await backupsWithCode(ctx, target), atMs);
+  if (backup !== undefined && backup.atMs > (point?.atMs ?? 0))
+    return { ...(await fromBucket(ctx, stack, backup)), target };
+  if (point !== undefined) return fromPoint(ctx, point, target);
+  const lack = `release ${target.number} of ${stack} has no backup from that time or earlier`;
+  throw new SwarmError("not_found", `${lack}: ${seeList(stack)}`);
+}
+
+/** Also with the volumes that only the target mounts. */
+async function backupsWithCode(ctx: OperationContext, target: Release): Promise<readonly Listed[]> {
+  const { view } = ctx;
+  const releases = releasesOf(view, target.stack);
+  const former = target.services
+    .flatMap(keptVolumesOf)
+    .filter(name => usersOf(view, name).length === 0);
+  const names = [...new Set([...volumesOfProject(view, target.stack), ...former])];
+  if (names.length > PROJECT_VOLUMES_MAX) return [];
+  const code = releaseCode(releases, target);
+  return projectBackups(await historiesOf(ctx, names)).filter(
+    one => backupCode(releases, one) === code,
   );
-  const sources = data.volumes.map((one): Source => {
-    if (!("atMs" in one)) return one;
-    const found = histories.get(one.name)?.find(({ atMs }) => atMs === one.atMs);
-    if (found !== undefined) return { ...found, name: one.name };
+}
+
+async function fromPoint(
+  ctx: OperationContext,
+  { data, precedes }: SavePoint,
+  target: Release,
+): Promise<Choice> {
+  const sourceOf = async (one: BackedUpVolume): Promise<Source> => {
+    const { name, atMs } = one;
+    const { unsent, run, copy } = backupOf(ctx.view, name) ?? {};
+    if (unsent?.atMs === atMs) return { ...unsent, name };
+    // COMPAT(0.5): its nodes cannot restore from their copy.
+    if (run && copy?.atMs === atMs) throw stillUploading(name);
+    const found = (await backupsOf(ctx, name)).find(backup => backup.atMs === atMs);
+    if (found !== undefined) return { ...found, name };
     return refusePlainly(
-      `the backup of ${one.name} before release ${undone.number} is not in the bucket: its upload ` +
-        "may have failed. To find an earlier one for swarmd compose restore: swarmd compose backup --list",
+      `the backup of ${name} before ${otherCodeText([precedes])} is not in the bucket, and its host has ` +
+        "lost the copy. For the backup before that: " +
+        undoCommand(target.stack, target.number, data.atMs - MS_PER_S),
     );
+  };
+  const sources = await Promise.all(data.volumes.map(one => ("atMs" in one ? sourceOf(one) : one)));
+  const { atMs, isOneMoment, history } = data;
+  return { atMs, isOneMoment, sources, target, history, notes: [] };
+}
+
+export function stillUploading(name: string): SwarmError {
+  const text = `the backup of ${name} is still being uploaded: try again`;
+  return new SwarmError("failed_precondition", text, { refusal: "backup-running" });
+}
+
+/** The refusal if no data is the obvious choice. */
+async function listChoices(ctx: OperationContext, stack: string, to: number): Promise<SwarmError> {
+  const releases = releasesOf(ctx.view, stack);
+  const [last, target] = [releases.at(-1), undoTarget(releases, to)];
+  if (last === undefined)
+    return new SwarmError(
+      "not_found",
+      `project ${stack} has no releases: ${composeCommand(stack, "up")}`,
+    );
+  const points = offeredPoints(releases, to).map(({ data, precedes, others }): Offer => {
+    const what = `release ${data.release} as it was before ${otherCodeText([precedes])}`;
+    return { ...data, what, others };
   });
-  // A second attempt at a release is preceded by the work of the first one.
-  const first = releases.find(one => one.dataBefore?.release === target.number);
-  const notes =
-    first !== undefined && first !== undone && first.failure?.jobs.length
-      ? [
-          `This data has what the jobs of release ${first.number} did. ` +
-            `For the data before that: swarmd compose rollback --data ${target.number}`,
-        ]
-      : [];
-  return { atMs: data.atMs, isOneMoment: data.isOneMoment, sources, target, notes };
-}
-
-function checkUploaded(view: StateView, { name, atMs }: BackedUpVolume): void {
-  const { run, copy } = backupOf(view, name) ?? {};
-  if (!run || copy?.atMs !== atMs) return;
-  throw new SwarmError(
-    "failed_precondition",
-    `the backup of ${name} is still being uploaded: try again`,
-    {
-      refusal: "backup-running",
-    },
+  const backups = (target ? await backupOffers(ctx, target) : []).filter(({ atMs, others }) =>
+    points.every(point => point.atMs < atMs || (point.others?.length && !others?.length)),
   );
-}
-
-function lackOfData(releases: readonly Release[], stack: string, to: number): string {
-  const last = releases.at(-1);
-  if (last === undefined) return `project ${stack} has no releases: swarmd compose up`;
-  const what = to === 0 ? `before release ${last.number}` : `at the end of release ${to}`;
-  const others = releases.filter(({ number }) =>
-    releases.some(one => one.dataBefore?.release === number),
-  );
-  const ways = [
-    ...others
-      .slice(-1)
-      .map(
-        ({ number }) =>
-          `an earlier release with its data: swarmd compose rollback --data ${number}`,
-      ),
-    "only the services: swarmd compose rollback",
-    "only the data: swarmd compose restore --at TIME",
+  const offers = [...backups, ...points].flatMap(one => offerLines(ctx, stack, one));
+  const isSaved =
+    to === 0 ? savedData(last).length > 0 : target && pointsWithCode(releases, target).length > 0;
+  if (isSaved) {
+    const question = `it is not clear which data ${stack} should get, so nothing was changed. Choose one:`;
+    return new SwarmError("failed_precondition", [question, ...offers].join("\n"));
+  }
+  const when = to === 0 ? `before release ${last.number}` : `at the end of release ${to}`;
+  const lack =
+    to === 0 || target
+      ? `the data of ${stack} was not saved ${when}`
+      : `the history of ${stack} does not have release ${to}`;
+  const lines = [
+    `${lack}. You can return to`,
+    ...offers,
+    `  only the services: ${composeCommand(stack, "rollback")}`,
+    `  only the data: ${composeCommand(stack, "restore --at TIME")}`,
   ];
-  const isKept = to === 0 || releases.some(({ number }) => number === to);
-  const lack = isKept
-    ? `the data of ${stack} was not saved ${what}`
-    : `the history of ${stack} does not have release ${to}`;
-  return [`${lack}. You can return to`, ...ways].join("\n  ");
+  return new SwarmError("not_found", lines.join("\n"));
+}
+
+/** The target's last backup, and the last that no other code has touched. */
+async function backupOffers(ctx: OperationContext, target: Release): Promise<readonly Offer[]> {
+  const backups = await backupsWithCode(ctx, target).catch((error: unknown) => {
+    ctx.signal.throwIfAborted();
+    ctx.warn(`the bucket may have further choices: ${errorMessage(error)}`);
+    return [];
+  });
+  const offers = backups
+    .filter(({ lacks }) => lacks.length === 0)
+    .map(({ atMs, volumes }) => ({
+      release: target.number,
+      atMs,
+      what: `release ${target.number} with one of its backups`,
+      history: recordOf(volumes)?.history,
+      others: recordOf(volumes)?.history?.others,
+    }));
+  const untouched = offers.find(({ others }) => others?.length === 0);
+  return offers.filter((one, i) => i === 0 || one === untouched);
 }

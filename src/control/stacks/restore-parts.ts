@@ -2,6 +2,8 @@ import { groupBy } from "../../base/group-by.ts";
 import { projectOf } from "../../bucket/core/projects.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Node } from "../../model/state/rows.ts";
+import { composeCommand } from "../../model/text/compose-commands.ts";
+import { backupOf } from "../../model/volumes/backups.ts";
 import { whyMoving } from "../../model/volumes/moves.ts";
 import { groupOf, isKept, usersOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -32,7 +34,7 @@ export function volumesOf(source: Source): readonly string[] {
   return "keptAs" in source && source.keptAs !== "" ? [source.name, source.keptAs] : [source.name];
 }
 
-/** A backup returns to the home of its volume. Data that was set aside is on one node only. */
+/** A backup returns to the home of its volume. Data that the bucket does not have is on one node only. */
 export async function partsFor(
   ctx: OperationContext,
   stack: string,
@@ -44,12 +46,12 @@ export async function partsFor(
     const { name } = source;
     if (usersOf(view, name).length > 0 && projectOf(view, name) !== stack)
       refusePlainly(`a service outside ${stack} uses volume ${name} now`);
-    if ("keptAs" in source) {
+    if ("nodeId" in source) {
       const node = nodeOf(view, source.nodeId);
       if (node === undefined || isGone(node))
         refusePlainly(
           `node ${nodeHostname(view, source.nodeId)} has the earlier data of ${name}, and is down ` +
-            "or removed. Start it, or return to a backup: swarmd compose restore --at TIME",
+            `or removed. Start it, or take an earlier backup: ${composeCommand(stack, "backup --list")}`,
         );
       nodes.set(name, node);
       continue;
@@ -81,7 +83,13 @@ async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]
   const report = await reportOf(ctx, node, all, all.length > own.length ? MEASURE_WAIT_MS : 0);
   const foundOf = (name: string) => report.volumes.find(one => one.name === name);
   const sources = own.map(source => {
-    if (!("keptAs" in source)) return source;
+    if ("id" in source) return source;
+    // The node checks its room again before it copies.
+    if (!("keptAs" in source))
+      return {
+        ...source,
+        bytes: backupOf(view, source.name)?.last?.bytes ?? foundOf(source.name)?.size?.bytes ?? 0,
+      };
     const aside = foundOf(source.keptAs);
     if (source.keptAs !== "" && aside?.isEmpty !== false)
       refusePlainly(

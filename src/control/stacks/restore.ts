@@ -1,12 +1,19 @@
+import { dataHistory } from "../../bucket/core/project-record.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { ProjectRestoreView } from "../../model/answers/project-data.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import type { Change } from "../../model/state/change.ts";
-import type { Provenance } from "../../model/state/release-rows.ts";
+import { patchOf } from "../../model/state/change.ts";
+import { lossBeginsAt, withGap } from "../../model/state/data-history.ts";
+import type { Provenance, Release } from "../../model/state/release-rows.ts";
 import { releasesOf } from "../../model/state/releases.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type MoveFields, PROJECT_RESTORE_FEATURE } from "../../model/state/volume-rows.ts";
+import { composeCommand } from "../../model/text/compose-commands.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { backupOf } from "../../model/volumes/backups.ts";
+import { isUnderWay } from "../../model/volumes/moves.ts";
+import { acceptTorn, restoreMovesOf, tornRestoreOf } from "../../model/volumes/project-restores.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { fenced } from "../../volumes/core/guard.ts";
@@ -15,15 +22,18 @@ import { againIfStale, type OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
 import { nodeHostname } from "../core/lookup.ts";
 import { servicesOfStack } from "../core/releases/history.ts";
-import { changeLines, type Step } from "../core/releases/steps.ts";
+import { changeLines, type Step, specsToRestore } from "../core/releases/steps.ts";
+import { standingUndo } from "../core/releases/undo-choice.ts";
 import { stepsWithData } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
-import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
 import { switchChanges } from "../ops/volumes/volume-data.ts";
+import type { None } from "../views.ts";
 import { checkedChanges, checkNotRestoring } from "./apply-steps.ts";
-import { keptVolumesOf } from "./data-places.ts";
 import { provenanceFields } from "./provenance.ts";
-import { type Choice, chooseByRelease, chooseByTime } from "./restore-choice.ts";
+import type { Source } from "./restore-choice.ts";
+import { type Choice, chooseByRelease, chooseByTime, stillUploading } from "./restore-choice.ts";
+import { fetchImages } from "./restore-images.ts";
+import { describeRestore } from "./restore-notes.ts";
 import { type Part, partsFor, volumesOf } from "./restore-parts.ts";
 
 /** Checks the restore of a project, and starts a move for each of its nodes (docs/design/undo.md). */
@@ -34,7 +44,7 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly id: string;
   /** The services return too: to this release, or with 0 to the one before the last. Null: they stay. */
   readonly to: number | null;
-  /** Without a release: the last backup until then. Null: the newest. */
+  /** The last data until then. Null: the obvious choice, if there is one. */
   readonly atMs: number | null;
   /** `lastRelease` of the plan to which the user has agreed. 0: any. */
   readonly lastRelease: number;
@@ -55,12 +65,21 @@ export async function restoreProject(
   const lastRelease = args.lastRelease || (releasesOf(view, stack).at(-1)?.number ?? 0);
   checkUnchanged(view, stack, lastRelease);
   if (to === null) checkJudged(view, stack);
+  const standing = tornRestoreOf(view, stack)
+    ? undefined
+    : standingUndo(releasesOf(view, stack), dataHistory(view, stack, ctx.nowMs));
+  if (standing?.returnsTo === to && args.atMs === null) return repeatedUndo(standing, lastRelease);
   const choice = await (to === null
     ? chooseByTime(ctx, stack, args.atMs)
-    : chooseByRelease(ctx, stack, to));
+    : chooseByRelease(ctx, stack, to, args.atMs));
+  if (to !== null && standing?.restored?.atMs === choice.atMs)
+    return repeatedUndo(standing, lastRelease);
+  if (choice.question !== undefined && !isPlan) refusePlainly(choice.question);
   const steps = await checkedSteps(ctx, args, choice);
+  const present = servicesOfStack(view, stack).map(({ spec }) => spec);
   if (!isPlan)
-    await Promise.all(steps.flatMap(({ after }) => (after ? fetchEarlierImage(ctx, after) : [])));
+    await fetchImages(ctx, choice.target ? specsToRestore(view, choice.target) : present);
+  const description = describeRestore(ctx, stack, choice, steps);
   const locks = choice.sources.flatMap(volumesOf).map(name => `volume/${name}` as const);
   return ctx.exclusive([`stack/${stack}`, "volumes", ...locks], async () => {
     const parts = await partsFor(ctx, stack, choice.sources);
@@ -70,6 +89,7 @@ export async function restoreProject(
     if (!isPlan) {
       await againIfStale(() => {
         checkUnchanged(view, stack, lastRelease);
+        for (const source of choice.sources) checkStillLocal(view, source);
         return ctx.submit(startChanges(ctx, args, choice, parts));
       });
     }
@@ -87,17 +107,44 @@ export async function restoreProject(
       lastRelease,
       returnsTo: choice.target?.number ?? 0,
       changes: changeLines(stack, steps),
-      notes: [...choice.notes, ...dataNotes(view, stack, choice)],
+      ...description,
+      discardsSinceMs: lossBeginsAt(
+        { ...choice, atMs: oldestTime(choice) },
+        dataHistory(view, stack, ctx.nowMs),
+      ),
+      isDone: false,
       silentHosts,
     };
   });
+}
+
+/** A volume that the backup lacks comes from an earlier one. */
+function oldestTime({ atMs, sources }: Choice): number {
+  return Math.min(atMs, ...sources.flatMap(one => ("atMs" in one ? one.atMs : [])));
+}
+
+function repeatedUndo(
+  { restored, returnsTo = 0 }: Release,
+  lastRelease: number,
+): ProjectRestoreView {
+  const nothing = { id: "", volumes: [], changes: [], silentHosts: [], isOneMoment: true };
+  const notes = ["This was done already, so nothing changes."];
+  return { ...nothing, atMs: restored?.atMs ?? 0, lastRelease, returnsTo, notes, isDone: true };
+}
+
+/** If its upload has ended meanwhile, the node may have removed the copy. */
+function checkStillLocal(view: StateView, source: Source): void {
+  if ("id" in source || "keptAs" in source) return;
+  if (backupOf(view, source.name)?.unsent?.atMs !== source.atMs) throw stillUploading(source.name);
 }
 
 function checkUnchanged(view: StateView, stack: string, lastRelease: number): void {
   checkNotRestoring(view, stack);
   const number = releasesOf(view, stack).at(-1)?.number ?? 0;
   if (number !== lastRelease)
-    refusePlainly(`${stack} has got release ${number} meanwhile: see swarmd compose history`);
+    refusePlainly(
+      `${stack} has got release ${number} meanwhile: see ${composeCommand(stack, "history")}`,
+    );
 }
 
 /** A restore that keeps the services replaces their release, which then cannot go back by itself. */
@@ -108,7 +155,7 @@ function checkJudged(view: StateView, stack: string): void {
   if (last?.state !== "deploying" || last.origin !== "compose up" || !mayGoBack) return;
   refusePlainly(
     `release ${last.number} of ${stack} is still being deployed. ` +
-      "Wait for its result, or end it first: swarmd compose rollback",
+      `Wait for its result, or end it first: ${composeCommand(stack, "rollback")}`,
   );
 }
 
@@ -134,27 +181,19 @@ function silentHostsOf(view: StateView, stack: string): readonly string[] {
   return [...new Set(silent.map(({ nodeId }) => nodeHostname(view, nodeId)))].sort();
 }
 
-function dataNotes(view: StateView, stack: string, { sources, target }: Choice): readonly string[] {
-  const specs = target?.services ?? servicesOfStack(view, stack).map(({ spec }) => spec);
-  const staying = [...new Set(specs.flatMap(keptVolumesOf))].filter(
-    name => sources.every(one => one.name !== name) && view.volumesNamed(name).length > 0,
-  );
-  const live = sources.filter(one => "isLive" in one && one.isLive);
-  return [
-    ...staying.map(name => `${name} is not in this backup, and keeps its present data.`),
-    ...live.map(
-      ({ name }) =>
-        `${name} was copied without a pause: a database in it is damaged, so load its dump.`,
-    ),
-  ];
+function backupField(source: Source): NonNullable<MoveFields["backups"]>[number] {
+  if ("keptAs" in source) return { snapshot: "", copyOf: source.keptAs, keptAs: "" };
+  if ("nodeId" in source) return { snapshot: "", heldAtMs: source.atMs, keptAs: "" };
+  return { snapshot: source.id, ...(source.length && { length: source.length }), keptAs: "" };
 }
 
 function startChanges(
   ctx: OperationContext,
   { name: stack, id, interruptsJobs, user = "" }: ProjectRestoreArgs,
-  { atMs, target }: Choice,
+  choice: Choice,
   parts: readonly Part[],
 ): readonly Change[] {
+  const { atMs, target, history } = choice;
   const { by } = provenanceFields(ctx, { user });
   const project = {
     id,
@@ -162,6 +201,7 @@ function startChanges(
     by,
     atMs,
     interruptsJobs,
+    ...(history && { history: withGap(history, oldestTime(choice), ctx.nowMs) }),
     ...(target && { returnsTo: target.number }),
   };
   const ids = idsFrom(id);
@@ -171,11 +211,7 @@ function startChanges(
       kind: "restore",
       project,
       names: sources.map(({ name }) => name),
-      backups: sources.map(one =>
-        "keptAs" in one
-          ? { snapshot: "", copyOf: one.keptAs, keptAs: "" }
-          : { snapshot: one.id, ...(one.length && { length: one.length }), keptAs: "" },
-      ),
+      backups: sources.map(backupField),
       fromId: "",
       toId: node.id,
       phase: "copying",
@@ -189,4 +225,22 @@ function startChanges(
     parts.flatMap(({ askGuard }) => askGuard()),
     changes,
   );
+}
+
+/** Records what a user allows after the start of a restore. */
+export async function recordConsent(
+  ctx: OperationContext,
+  args: { readonly name: string; readonly mixedData: boolean; readonly interruptJobs: boolean },
+): Promise<None> {
+  const { view, by } = ctx;
+  await againIfStale(async () => {
+    if (args.mixedData) checkNotRestoring(view, args.name);
+    const changes = restoreMovesOf(view, args.name).flatMap(move => {
+      if (args.mixedData && move.isTorn) return acceptTorn(move, by);
+      if (!args.interruptJobs || !isUnderWay(move) || !move.project) return [];
+      return patchOf("moves", move, { project: { ...move.project, interruptsJobs: true } });
+    });
+    if (changes.length > 0) await ctx.submit(changes);
+  });
+  return {};
 }

@@ -1,6 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
+import { isLaterCode, releaseCode } from "../../model/service/code.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Provenance, Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
@@ -9,10 +10,12 @@ import { againIfStale, type OperationContext } from "../context.ts";
 import { appendRelease, outsideChanges, servicesOfStack } from "../core/releases/history.ts";
 import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
+import { unseenText } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
 import { provenanceFields } from "./provenance.ts";
+import { jobsLacking } from "./restore-notes.ts";
 
 export interface RollbackArgs extends Pick<Provenance, "user"> {
   readonly name: string;
@@ -62,6 +65,19 @@ function targetOf(ctx: OperationContext, { name, to }: RollbackArgs): Release {
   throw new SwarmError("not_found", `stack ${name} has no ${what}: swarmd stack history ${name}`);
 }
 
+/** A rollback runs no job. After a restore, the data may be from before those of the target. */
+function dataWarnings({ view }: OperationContext, target: Release): readonly string[] {
+  const { stack, services } = target;
+  const releases = releasesOf(view, stack);
+  // A deployment after the restore has run its own jobs.
+  const { restored, began } =
+    releases.findLast(one => one.restored || one.origin === "compose up") ?? {};
+  if (!restored || isLaterCode(releases, began?.code ?? "", releaseCode(releases, target)))
+    return [];
+  const jobs = jobsLacking(view, services, began);
+  return jobs.length > 0 ? [unseenText(stack, jobs)] : [];
+}
+
 /** Gives all services of a stack the specs of an earlier release, in one transaction. */
 export async function rollBackStack(
   ctx: OperationContext,
@@ -71,6 +87,8 @@ export async function rollBackStack(
   const { name: stack, isPlan } = args;
   const target = targetOf(ctx, args);
   const returnsTo = target.number;
+  const warnings = dataWarnings(ctx, target);
+  const warned = warnings.length > 0 && { warnings };
   const attempt = async (): Promise<RollbackOutcome> => {
     checkDataIsWhole(view, stack);
     const steps = stepsBackTo(view, target, nowMs);
@@ -83,7 +101,7 @@ export async function rollBackStack(
     };
     const writes = await checkedChanges(ctx, steps, options);
     const changes = changeLines(stack, steps);
-    if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes };
+    if (isPlan || steps.length === 0) return { release: 0, returnsTo, changes, ...warned };
     const changed = steps.flatMap(({ after }) => after ?? []);
     const kept = servicesOfStack(view, stack).filter(one =>
       steps.every(step => step.before !== one),
@@ -100,7 +118,7 @@ export async function rollBackStack(
     });
     const all = [...writes, ...history.changes];
     await ctx.submit(args.interruptsJobs === true ? all : sparingJobs(view, stack, all));
-    return { release: history.number, returnsTo, changes };
+    return { release: history.number, returnsTo, changes, ...warned };
   };
   const specs = specsToRestore(view, target);
   if (!isPlan) await Promise.all(specs.map(spec => fetchEarlierImage(ctx, spec)));

@@ -46,6 +46,8 @@ export interface BucketView {
 export interface ListedBackup extends Snapshot {
   /** Another cluster has made it, since this one got the bucket. */
   readonly isForeign: boolean;
+  /** That of its receipt. COMPAT(0.3): its backups have none. */
+  readonly order?: number;
 }
 
 /** A restore that would start, or has started. */

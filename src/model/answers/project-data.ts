@@ -1,4 +1,5 @@
 import type { LocalCopy } from "../state/bucket-rows.ts";
+import type { RestorePhase } from "../state/volume-rows.ts";
 import type { BackupView } from "./bucket-views.ts";
 
 /** The backups and restores of a compose project as users see them. */
@@ -7,7 +8,7 @@ export interface ProjectBackup {
   readonly atMs: number;
   /** The release that the project had. 0 if that is not known. */
   readonly release: number;
-  /** The volumes that have earlier backups, and are not in this one. */
+  /** The volumes that the project had, and that are not in this one. */
   readonly lacks: readonly string[];
   readonly isOneMoment: boolean;
 }
@@ -25,6 +26,8 @@ export interface ProjectVolume extends Pick<BackupView, "name" | "last"> {
   readonly copy: LocalCopy | null;
   /** Why the backup that has ended has failed. Else empty. */
   readonly failure: string;
+  /** The time of a copy that only its host has so far. */
+  readonly unsentAtMs?: number;
 }
 
 export interface RestoreProgress {
@@ -33,6 +36,12 @@ export interface RestoreProgress {
   readonly returnsTo?: number;
   /** `torn`: it has failed when some volumes may have had their new data, and the services are stopped. */
   readonly state: "running" | "done" | "failed" | "torn";
+  /** COMPAT(0.5): absent. */
+  readonly phase?: RestorePhase;
+  /** The time of its data. COMPAT(0.5): absent. */
+  readonly atMs?: number;
+  /** The release and the data to which its undo returns. COMPAT(0.5): absent. */
+  readonly undo?: { readonly release: number; readonly atMs: number };
   /** What it does or waits for, or why it has failed. */
   readonly text: string;
   /** The release that it has made. 0: none. */
@@ -47,14 +56,18 @@ export interface ProjectData {
   readonly volumes: readonly ProjectVolume[];
   /** Those of the last hour, the oldest first. */
   readonly restores: readonly RestoreProgress[];
+  /** The services that make no dump for a backup, because they do not run. COMPAT(0.5): absent. */
+  readonly oldDumps?: readonly string[];
 }
 
 /** A restore of a project that would start, or has started. */
 export interface ProjectRestoreView {
   /** Empty if it was only planned. */
   readonly id: string;
-  /** Writes since then are discarded. */
+  /** The time of the data. */
   readonly atMs: number;
+  /** No earlier write is discarded. COMPAT(0.5): absent. */
+  readonly discardsSinceMs?: number;
   readonly isOneMoment: boolean;
   readonly volumes: readonly {
     readonly name: string;
@@ -72,4 +85,10 @@ export interface ProjectRestoreView {
   readonly notes: readonly string[];
   /** Hosts that are down, and may still run services of the project. */
   readonly silentHosts: readonly string[];
+  /** The same undo has ended before, so nothing starts. COMPAT(0.5): this and the next two are absent. */
+  readonly isDone?: boolean;
+  /** The volumes and paths of the services that keep their present data. */
+  readonly staying?: readonly string[];
+  /** The jobs whose work the data may lack. The next deployment runs them. */
+  readonly unseenJobs?: readonly string[];
 }

@@ -11,6 +11,8 @@ export interface ReleaseView
   readonly atMs: number;
   /** The release whose data was saved just before this one, for `rollback --data`. */
   readonly hasDataOf?: number;
+  /** The time of that data, unless other code had run on it. COMPAT(0.5): absent. */
+  readonly savedAtMs?: number;
   /** The time of the data with which it began, if it has restored that. */
   readonly dataAtMs?: number;
 }
@@ -74,10 +76,14 @@ export interface DeployOutcome extends StackOutcome {
   readonly steps?: readonly ServiceStep[];
   /** In a plan: a backup of the project should come first. COMPAT(0.4): absent. */
   readonly needsBackup?: boolean;
+  /** In a plan: other new code runs, which a backup should precede if it can. COMPAT(0.5): absent. */
+  readonly wantsBackup?: boolean;
 }
 
 export interface RollbackOutcome extends StackOutcome {
   readonly returnsTo: number;
+  /** COMPAT(0.5): absent. */
+  readonly warnings?: readonly string[];
 }
 
 /** `compose up`, `rollback to 3` or `changed outside`. */

@@ -1,4 +1,5 @@
 import { countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+import type { ProjectRecord } from "../state/data-history.ts";
 
 /** What managers order nodes to do with the bucket (docs/design/bucket.md). */
 
@@ -31,6 +32,10 @@ export interface BackupJob {
   readonly writer?: number;
   /** It is a part of a project's backup, and waits for the leader's cues. */
   readonly isJoint?: true;
+  /** The node holds its copy until the leader releases it, or orders the next one. */
+  readonly holdsCopy?: boolean;
+  /** It only uploads the held copy of this time. If that is gone, its result has no volumes. */
+  readonly heldAtMs?: number;
 }
 
 /** How far a part of a project's backup is (docs/design/undo.md). */
@@ -45,6 +50,7 @@ export interface PauseCue {
   /** For the tags, as in `Snapshot`. */
   readonly moment: number;
   readonly release: number;
+  readonly record?: ProjectRecord;
   /** `hold`: it stays paused until the next cue. `only`: there is no other part. `apart`: one is missing. */
   readonly way: "hold" | "only" | "apart";
 }
@@ -56,14 +62,21 @@ export interface JointReport {
   /** These two are set when it has copied. */
   readonly atMs: number;
   readonly isTogether: boolean;
+  /** COMPAT(0.5): its nodes hold no copy. */
+  readonly isHeld?: true;
 }
 
 export function decodeJointReport(value: unknown): JointReport | null {
-  const { stage: sent, atMs, isTogether } = fieldsOf(value);
+  const { stage: sent, atMs, isTogether, isHeld } = fieldsOf(value);
   const stage = JOINT_STAGES.find(known => known === sent);
   return stage === undefined
     ? null
-    : { stage, atMs: timeOf(atMs), isTogether: isTogether === true };
+    : {
+        stage,
+        atMs: timeOf(atMs),
+        isTogether: isTogether === true,
+        ...(isHeld === true && { isHeld }),
+      };
 }
 
 /** Some files of a backup, or all if there are no `paths`. The sizes are those of the whole backup. */
@@ -75,23 +88,28 @@ export interface BackupPart extends Pick<Snapshot, "bytes" | "length"> {
 
 export type BucketJob =
   | BackupJob
-  /** Fills the stage of each volume from a snapshot, or as `copyOf` of its move says. */
+  /** Fills the stage of each volume from a snapshot, or as `copyOf` or `heldAtMs` of its move say. */
   | {
       readonly action: "restore";
       readonly stageId: string;
       readonly volumes: readonly (VolumeInBucket &
-        Pick<BackupPart, "snapshot" | "length"> & { readonly copyOf?: string | undefined })[];
+        Pick<BackupPart, "snapshot" | "length"> & {
+          readonly copyOf?: string | undefined;
+          readonly heldAtMs?: number | undefined;
+        })[];
     }
   /** Restores the newest snapshot into a stage, compares the files with it, and removes them. */
   | ({ readonly action: "verify"; readonly stageId: string } & VolumeInBucket)
   /** COMPAT(0.3): only such a leader leaves the removal of old backups to nodes. */
   | { readonly action: "expire" }
+  /** The bucket has the held copies of that time. */
+  | { readonly action: "release-copies"; readonly names: readonly string[]; readonly atMs: number }
   /** Removes the shadow copies of all other volumes. */
   | { readonly action: "keep-stills"; readonly names: readonly string[] };
 
 type Job<Action extends BucketJob["action"]> = Extract<BucketJob, { readonly action: Action }>;
 export type RestoreJob = Job<"restore">;
-export type UpkeepJob = Job<"verify" | "expire" | "keep-stills">;
+export type UpkeepJob = Job<"verify" | "expire" | "keep-stills" | "release-copies">;
 
 export interface BackupResult {
   readonly pauseMs: number;
@@ -133,4 +151,6 @@ export interface Snapshot {
   readonly release?: number;
   /** All other volumes of that backup were paused at the same instant, as far as this node knows. */
   readonly isTogether?: boolean;
+  /** COMPAT(0.5): its backups have none. */
+  readonly record?: ProjectRecord;
 }

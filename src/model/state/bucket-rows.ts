@@ -67,12 +67,19 @@ export interface Backup extends RowMeta {
   readonly isProjectRequested?: boolean;
   /** Of a project's backup: the local copy that the present job has made, or the last one. */
   readonly copy?: LocalCopy | null;
+  /** A copy that its node holds, and that the bucket does not have yet. */
+  readonly unsent?: UnsentCopy | null;
   /** A user has requested a check that has not ended. */
   readonly isCheckRequested: boolean;
   /** The last check. `problem` is empty if it passed. */
   readonly check: { readonly atMs: number; readonly problem: string } | null;
   /** When expired backups were last removed, and why that has failed since. */
   readonly cleanUp: { readonly atMs: number; readonly problem: string };
+}
+
+export interface UnsentCopy {
+  readonly nodeId: string;
+  readonly atMs: number;
 }
 
 export interface LocalCopy {

@@ -1,4 +1,5 @@
 import type { NamedSpec } from "../api/service-spec.ts";
+import type { DataHistory } from "./data-history.ts";
 import type { RowMeta } from "./row-meta.ts";
 
 /** An earlier release would neither finish a deployment nor keep the images of a stack's history. */
@@ -38,15 +39,29 @@ export interface Release extends RowMeta {
   /** The restore that has made it, and the time of the data with which it began. */
   readonly restored?: { readonly id: string; readonly atMs: number };
   readonly dataBefore?: DataBefore;
+  /** The fingerprint of its code. Read it with `releaseCode`. */
+  readonly code?: string;
+  /** The history of the data with which it began. COMPAT(0.5): absent. */
+  readonly began?: DataHistory;
+  /** The commands of `compose run` with new code, while this was the newest release. */
+  readonly runs?: readonly RunOfNewCode[];
 }
 
-/** The data of a project just before a release, to which `rollback --data` returns. */
+export interface RunOfNewCode {
+  readonly service: string;
+  readonly images: readonly string[];
+  readonly dataBefore?: DataBefore;
+}
+
+/** The data of a project just before a release or a run, to which `rollback --data` returns. */
 export interface DataBefore {
   /** The release that had this data. */
   readonly release: number;
   readonly atMs: number;
   readonly isOneMoment: boolean;
   readonly volumes: readonly (BackedUpVolume | AsideVolume)[];
+  /** COMPAT(0.5): absent. */
+  readonly history?: DataHistory;
 }
 
 /** `atMs` is that of its snapshot, which retention keeps as long as the release. */

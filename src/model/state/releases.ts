@@ -1,4 +1,4 @@
-import type { Release } from "./release-rows.ts";
+import type { DataBefore, Release, ReleaseFields } from "./release-rows.ts";
 import type { StateView } from "./view.ts";
 
 /** The oldest first. */
@@ -21,4 +21,9 @@ export function currentOf(releases: readonly Release[]): Release | undefined {
 /** The number of the stack's current release. 0 if it has none. */
 export function currentNumber(view: StateView, stack: string): number {
   return currentOf(releasesOf(view, stack))?.number ?? 0;
+}
+
+/** The data that was saved before the release, and before its runs. */
+export function savedData({ dataBefore, runs = [] }: ReleaseFields): readonly DataBefore[] {
+  return [dataBefore, ...runs.map(run => run.dataBefore)].filter(one => one !== undefined);
 }

@@ -313,6 +313,8 @@ export interface Service extends RowMeta {
   readonly jobLastExecutionMs: number;
   /** The replicas that its load has asked for. Read it with `replicasOf`. */
   readonly scaledTo?: number | null;
+  /** The run of this job whose work a restore has taken from the data. Read it with `isUndone`. */
+  readonly undoneRun?: string;
   /** Null or absent if the service has no schedule. */
   readonly schedule?: ScheduleState | null;
   /** Null or absent if the tasks need not wait for other services. */

@@ -1,3 +1,4 @@
+import type { DataHistory } from "./data-history.ts";
 import type { RowMeta } from "./row-meta.ts";
 
 /** A local volume on one node, as it is stored. `readVolume` says what the row means. */
@@ -80,6 +81,8 @@ export interface VolumeMove extends RowMeta {
     readonly keptAs: string;
     /** In place of a snapshot: the target's volume whose data is copied. Empty: the volume gets no data. */
     readonly copyOf?: string;
+    /** In place of a snapshot: the time of the copy that the target holds for its upload. */
+    readonly heldAtMs?: number;
   }[];
   /** Set if this restore is one of several that give a whole project other data. */
   readonly project?: ProjectRestore;
@@ -90,8 +93,12 @@ export interface VolumeMove extends RowMeta {
   readonly step?: "filled" | "installed" | "switched";
   /** The services that it has stopped, and starts at its end. */
   readonly stopped?: readonly string[];
-  /** It has failed after an order to install, and its services are still stopped. */
+  /** It has failed after an order to install, and nobody has finished it or accepted the data. */
   readonly isTorn?: boolean;
+  /** Who has accepted the data that it left when it failed half-way. */
+  readonly acceptedBy?: string;
+  /** While it is `copying`: other moves, the end of a job, or that of a scheduled run. */
+  readonly waitsFor?: "turn" | "job" | "schedule" | null;
   readonly names: readonly string[];
   /** Empty unless the kind is `move`. */
   readonly fromId: string;
@@ -128,6 +135,20 @@ export interface ProjectRestore {
   /** The release whose services come with the data. Absent: the present ones stay. */
   readonly returnsTo?: number;
   readonly interruptsJobs: boolean;
+  /** Of the data. Absent if it was not recorded. */
+  readonly history?: DataHistory;
 }
+
+/** The states of a project's restore. docs/design/undo.md has their order. */
+export type RestorePhase =
+  | "fetching"
+  | "waiting"
+  | "stopping"
+  | "replacing"
+  | "starting"
+  | "done"
+  | "failed"
+  | "torn"
+  | "accepted";
 
 export type MoveFields = Omit<VolumeMove, "version" | "createdAtMs" | "updatedAtMs">;

@@ -2,6 +2,7 @@ import { type Backup, BUCKET_ID, type Bucket } from "../state/bucket-rows.ts";
 import type { Change } from "../state/change.ts";
 import type { StateView } from "../state/view.ts";
 import { homesOf } from "./homes.ts";
+import { moveOf } from "./moves.ts";
 
 /** What a backup means for the tasks of its volume. */
 
@@ -47,4 +48,10 @@ export function giveUpData(
   nowMs: number,
 ): readonly Change[] {
   return newGeneration(view, names, nowMs, { isAwaited: false });
+}
+
+/** Whether a restore has yet to read the copy that the volume's node holds. */
+export function isCopyInUse(view: StateView, name: string): boolean {
+  const { step, names = [], backups = [] } = moveOf(view, name) ?? {};
+  return step === undefined && backups[names.indexOf(name)]?.heldAtMs !== undefined;
 }

@@ -39,8 +39,8 @@ export function isRoutine({ kind }: VolumeMove): boolean {
 }
 
 /** Whether the move does no work at present. Its message says what it waits for. */
-export function isWaiting({ phase, message }: VolumeMove): boolean {
-  return phase === "copying" && message !== "";
+export function isWaiting({ phase, step, waitsFor }: VolumeMove): boolean {
+  return phase === "copying" && (step === "filled" || Boolean(waitsFor));
 }
 
 /** Whether the move has not ended. */

@@ -1,12 +1,46 @@
+import { groupBy } from "../../base/group-by.ts";
 import { type Change, patchOf } from "../state/change.ts";
 import type { StateView } from "../state/view.ts";
-import type { ProjectRestore, VolumeMove } from "../state/volume-rows.ts";
+import type { MovePhase, ProjectRestore, RestorePhase, VolumeMove } from "../state/volume-rows.ts";
+import { composeCommand, undoCommand } from "../text/compose-commands.ts";
 import { isUnderWay } from "./moves.ts";
 
 /** The restore of a project has a move for each node. They end together (docs/design/undo.md). */
 
-/** With a message, a move gives its place to the next one. */
-export const WAITS_FOR_PARTS = "waits for the other volumes";
+/** One restore, as its moves tell it. */
+export interface Restore extends ProjectRestore {
+  readonly phase: RestorePhase;
+  /** The first one records the services that are stopped. */
+  readonly parts: readonly [VolumeMove, ...VolumeMove[]];
+}
+
+/** The stack's restores, the oldest first. */
+export function readRestores(view: StateView, stack: string): readonly Restore[] {
+  const moves = restoreMovesOf(view, stack).toSorted((a, b) => a.createdAtMs - b.createdAtMs);
+  return [...groupBy(moves, ({ project }) => project?.id).values()].flatMap(
+    ([first, ...others]) => {
+      if (first?.project === undefined) return [];
+      const parts = [first, ...others] as const;
+      return { ...first.project, parts, phase: phaseOf(parts) };
+    },
+  );
+}
+
+function phaseOf(parts: readonly VolumeMove[]): RestorePhase {
+  const isAny = (phase: MovePhase): boolean => parts.some(move => move.phase === phase);
+  if (parts.some(({ isTorn }) => isTorn)) return "torn";
+  if (parts.some(({ acceptedBy }) => acceptedBy !== undefined)) return "accepted";
+  if (isAny("failed")) return "failed";
+  if (!parts.some(isUnderWay))
+    return parts.some(({ stopped }) => stopped?.length) ? "starting" : "done";
+  if (parts.some(({ step }) => step === undefined)) return "fetching";
+  if (parts.every(({ phase }) => phase === "copying")) return "waiting";
+  return isAny("copying") || isAny("stopping") ? "stopping" : "replacing";
+}
+
+export function acceptTorn(move: VolumeMove, acceptedBy: string): Change {
+  return patchOf("moves", move, { isTorn: false, stopped: [], acceptedBy });
+}
 
 /** All moves of the restore with this id, also those that have ended. */
 export function partsOf(view: StateView, id: string): readonly VolumeMove[] {
@@ -38,20 +72,12 @@ export function leftStopped(view: StateView, stack: string): readonly string[] {
 
 /** The restore that has left the stack's volumes half replaced, if there is one. */
 export function tornRestoreOf(view: StateView, stack: string): ProjectRestore | undefined {
-  return restoreMovesOf(view, stack).findLast(({ isTorn }) => isTorn)?.project;
+  return readRestores(view, stack).findLast(({ phase }) => phase === "torn");
 }
 
 /** The command that repeats a restore with the same data. */
 export function commandToRepeat({ stack, returnsTo, atMs }: ProjectRestore): string {
-  // Swedish dates are those of ISO 8601.
-  const format = new Intl.DateTimeFormat("sv", {
-    timeZone: "UTC",
-    dateStyle: "short",
-    timeStyle: "medium",
-  });
-  const at = `${format.format(atMs).replace(" ", "T")}Z`;
-  const words = returnsTo ? `rollback --data ${returnsTo}` : `restore --at ${at}`;
-  return `swarmd compose -p ${stack} ${words}`;
+  return undoCommand(stack, returnsTo, atMs);
 }
 
 /** The refusal of what would run code on half replaced volumes, or back them up. Else empty. */
@@ -59,8 +85,8 @@ export function whyTorn(view: StateView, stack: string): string {
   const torn = tornRestoreOf(view, stack);
   if (torn === undefined) return "";
   return (
-    `a restore of ${stack} has failed half-way, so its volumes may not fit each other. ` +
-    `Finish it: ${commandToRepeat(torn)}. Or accept the data as it is: swarmd compose -p ${stack} start`
+    `a restore of ${stack} has failed half-way, so its volumes may not fit each other.` +
+    `\nTo finish it: ${commandToRepeat(torn)}\nTo accept the data as it is: ${composeCommand(stack, "start")}`
   );
 }
 
@@ -75,7 +101,7 @@ export function failParts(
   parts: readonly VolumeMove[],
   message: string,
 ): readonly Change[] {
-  const wasTorn = restoreMovesOf(view, parts[0]?.project?.stack ?? "").some(({ isTorn }) => isTorn);
+  const wasTorn = tornRestoreOf(view, parts[0]?.project?.stack ?? "") !== undefined;
   const fields = { phase: "failed", message, isTorn: wasTorn || isPastReturn(parts) } as const;
   return parts.filter(isUnderWay).map(move => patchOf("moves", move, fields));
 }

@@ -91,7 +91,15 @@ export function withoutDrain(view: StateView, nodeId: string): readonly Change[]
 export type MoveStep = Partial<
   Pick<
     VolumeMove,
-    "phase" | "message" | "flushedAtMs" | "asideNames" | "drains" | "step" | "stopped" | "isTorn"
+    | "phase"
+    | "message"
+    | "flushedAtMs"
+    | "asideNames"
+    | "drains"
+    | "step"
+    | "stopped"
+    | "isTorn"
+    | "waitsFor"
   >
 >;
 

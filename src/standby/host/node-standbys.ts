@@ -15,7 +15,7 @@ import { KernelGateRules } from "./gate-rules.ts";
 import { Gates } from "./gates.ts";
 import { standbyLack } from "./lack.ts";
 import { omittedFrom } from "./omissions.ts";
-import { Pool, type PoolDeps, removeSubvolume } from "./pool.ts";
+import { backupSnapshotsIn, Pool, type PoolDeps, removeSubvolume } from "./pool.ts";
 import { PoolMeter } from "./pool-meter.ts";
 import {
   Pooling,
@@ -156,6 +156,12 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
       return dataPathOf({ subvolume, folder });
     });
     return { folders, remove: () => removeSubvolume(subvolume, new AbortController().signal) };
+  }
+
+  /** Those that `snapshot` has made, also before a restart. */
+  async backupSnapshots(signal: AbortSignal): Promise<readonly VolumeSnapshot[]> {
+    const mount = await this.#pool.find(signal);
+    return mount === null ? [] : backupSnapshotsIn(mount);
   }
 
   async #report(

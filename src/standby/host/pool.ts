@@ -8,7 +8,8 @@ import type { Logger } from "../../base/logger.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { compareText } from "../../base/text.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
-import type { AroundSnapshot } from "../../bucket/host/shadow-copies.ts";
+import { readCopyNote } from "../../bucket/host/held-copies.ts";
+import type { AroundSnapshot, VolumeSnapshot } from "../../bucket/host/shadow-copies.ts";
 import {
   dataPathOf,
   isMountPoint,
@@ -134,7 +135,8 @@ export class Pool {
   }
 
   /**
-   * A snapshot of the subvolume, for one backup at a time. The caller removes it, or else the next daemon.
+   * A snapshot of the subvolume, for one backup at a time. The caller removes it, or else the next daemon,
+   * unless it is held for its upload.
    * Its path is always the same, because restic finds the previous backup by that.
    */
   async snapshotForBackup(
@@ -236,8 +238,8 @@ export class Pool {
     const paths = await this.mountOnly(signal);
     if (paths === null) return null;
     const { mount } = paths;
-    for (const name of await readdir(mount)) {
-      if (name.startsWith(BACKUP_PREFIX)) await removeSubvolume(join(mount, name), signal);
+    for (const { folders, remove } of await backupSnapshotsIn(mount)) {
+      if (!(await Promise.all(folders.map(readCopyNote))).some(Boolean)) await remove();
     }
     // One that a power cut has interrupted prevents every resizing. The command fails if there is none.
     await runProgram(["btrfs", "balance", "cancel", mount], { signal });
@@ -272,4 +274,18 @@ async function removeEmptySubvolumes(mount: string, signal: AbortSignal): Promis
     const entries = await readdir(join(mount, name), { withFileTypes: true });
     if (!entries.some(one => one.isDirectory())) await removeSubvolume(join(mount, name), signal);
   }
+}
+
+export async function backupSnapshotsIn(mount: string): Promise<readonly VolumeSnapshot[]> {
+  const names = (await readdir(mount)).filter(name => name.startsWith(BACKUP_PREFIX));
+  const snapshots = names.map(async name => {
+    const subvolume = join(mount, name);
+    // Its backup may be removing it.
+    const entries = (await orMissing(readdir(subvolume, { withFileTypes: true }))) ?? [];
+    const folders = entries
+      .filter(one => one.isDirectory())
+      .map(one => dataPathOf({ subvolume, folder: one.name }));
+    return { folders, remove: () => removeSubvolume(subvolume, new AbortController().signal) };
+  });
+  return Promise.all(snapshots);
 }

@@ -88,7 +88,7 @@ export const PROJECT_MUTANTS: readonly Mutant[] = [
         from: "completeIn(snapshots, receipts, this.#clock.nowMs())",
         to: "snapshots.toReversed()",
       },
-      { file: "src/bucket/core/moments.ts", from: "members.some(belongs)", to: "false" },
+      { file: "src/bucket/core/choice.ts", from: "members.some(belongs)", to: "false" },
     ],
   },
   {

@@ -462,9 +462,9 @@ t.test("a volume gets backups while its move waits, and none while it is copied"
       ({ kind, names }) => (kind === "backup" ? names : []),
     );
   const id = sim.hold({ kind: "move", names: ["data"], fromId: "n1", toId: "n2" });
-  for (const message of ["", "waits for other moves"]) {
-    sim.store.put({ op: "patch", table: "moves", id, fields: { phase: "copying", message } });
-    t.equal(due().includes("data"), message !== "");
+  for (const waitsFor of [null, "turn"] as const) {
+    sim.store.put({ op: "patch", table: "moves", id, fields: { phase: "copying", waitsFor } });
+    t.equal(due().includes("data"), waitsFor !== null);
   }
 });
 

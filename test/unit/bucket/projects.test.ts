@@ -2,7 +2,8 @@ import t from "tap";
 import { sleep } from "../../../src/base/clock.ts";
 import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { bucketView, newBackup } from "../../../src/bucket/core/bucket-view.ts";
-import { backupAt, projectBackups } from "../../../src/bucket/core/project-backups.ts";
+import { backupAt } from "../../../src/bucket/core/choice.ts";
+import { projectBackups } from "../../../src/bucket/core/project-backups.ts";
 import { dueProjects, jointVolumes } from "../../../src/bucket/core/projects.ts";
 import { expired } from "../../../src/bucket/core/retention.ts";
 import { snapshotsIn, tagsOf } from "../../../src/bucket/core/snapshots.ts";
@@ -42,7 +43,7 @@ async function backUp(...hosts: readonly Host[]) {
             now() < lostAtMs
               ? part.answer(stage, cue, never)
               : sleep(clock, MS_PER_HOUR).then(() => Promise.reject(new Error("lost"))),
-          () => 1,
+          () => ({ release: 1 }),
           never,
         )
         .catch(() => joint.leave());
@@ -108,7 +109,7 @@ for (const lostIn of ["ready", "paused"] as const) {
       void joint
         .conduct(
           (stage, cue) => partIn(stage).answer(stage, cue, never),
-          () => 1,
+          () => ({ release: 1 }),
           never,
         )
         .then(({ isTogether }) => areTogether.splice(i, 1, isTogether));

@@ -8,7 +8,7 @@ import {
 import { dateText, parseAt } from "../../../cli/format/backup-times.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../../src/base/units.ts";
 import { checkAccess, s3PlaceOf, sftpPlaceOf } from "../../../src/bucket/core/address.ts";
-import { preferred } from "../../../src/bucket/core/moments.ts";
+import { preferred } from "../../../src/bucket/core/choice.ts";
 import { DEFAULT_POLICY } from "../../../src/bucket/core/policy.ts";
 import { isForeign, receiptName, receiptsIn } from "../../../src/bucket/core/receipts.ts";
 import { expired } from "../../../src/bucket/core/retention.ts";

@@ -1,8 +1,10 @@
 import t from "tap";
+import { MS_PER_DAY } from "../../../src/base/units.ts";
 import { isAtRest } from "../../../src/bucket/core/agenda.ts";
 import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { pinnedBackups } from "../../../src/bucket/core/projects.ts";
 import { restoreProblems } from "../../../src/control/core/problems/releases.ts";
+import { keptReleases, UNDOABLE_MAX } from "../../../src/control/core/releases/kept-releases.ts";
 import { RESTORE_PLANNERS } from "../../../src/control/core/releases/restore-planners.ts";
 import { restoresOf } from "../../../src/control/core/releases/restore-progress.ts";
 import { projectVolumes } from "../../../src/control/stacks/backups.ts";
@@ -25,9 +27,9 @@ const VOLUMES = ["shop_db", "shop_files"];
 const CI = { name: "ci", rights: [{ role: "deploy", project: "shop" }] } as const;
 
 const version = (n: number | string): Record<string, ServiceForm> => ({
-  db: { image: "db:1", volume: "shop_db" },
+  db: { image: "db:1", volume: "shop_db", node: "n1" },
   migrate: { image: `migrate:${n === "bad" ? 9 : n}`, isJob: true, after: "db" },
-  web: { image: `web:${n}`, volume: "shop_files", after: "migrate:completed" },
+  web: { image: `web:${n}`, volume: "shop_files", node: "n2", after: "migrate:completed" },
   api: { image: `api:${n}`, after: "db" },
 });
 
@@ -118,7 +120,7 @@ class Shop extends ProjectCluster {
 const V1 = ["api api:1", "db db:1", "web web:1"];
 const V2 = ["api api:2", "db db:1", "web web:2"];
 
-t.test("a backup precedes a job and a new image on data, and nothing else", async t => {
+t.test("a job and a new image on data need a backup, and other new code wants one", async t => {
   const shop = await Shop.deployed();
   const needs = async (more: Record<string, ServiceForm>) =>
     (await shop.up({ ...version(1), ...more }, { isPlan: true })).needsBackup;
@@ -126,6 +128,9 @@ t.test("a backup precedes a job and a new image on data, and nothing else", asyn
   t.equal(await needs({ db: { image: "db:1", volume: "shop_db", labels: { a: "b" } } }), false);
   t.equal(await needs({ db: { image: "db:2", volume: "shop_db" } }), true);
   t.equal(await needs({ migrate: { image: "migrate:2", isJob: true } }), true);
+  const wants = async (api: ServiceForm) => (await shop.up({ api }, { isPlan: true })).wantsBackup;
+  t.ok(await wants({ image: "api:2" }));
+  t.notOk(await wants({ image: "api:1", labels: { a: "b" } }));
   const outdated = shop.backUp();
   await shop.pass(1).release(2);
   t.match(await refused(shop.release(3, outdated)), /has changed since its backup/);
@@ -238,7 +243,7 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   t.match(restoreProblems(shop.store.view), [
     { command: "swarmd compose -p shop rollback --data 1" },
   ]);
-  t.match(await refused(shop.up(version(2))), /failed half-way.*rollback --data 1/);
+  t.match(await refused(shop.up(version(2))), /failed half-way.*rollback --data 1/s);
   t.match(await refused(shop.rollBack()), /failed half-way/);
   t.notOk(isAtRest(shop.store.view, "shop_db"), "such data gets no backup");
   await shop.undo({ to: 1 });
@@ -291,7 +296,7 @@ t.test("the services run until a command of compose run has ended", async t => {
   await shop.release(2);
   shop.busy.add("slow:1");
   await shop.up({ run: { image: "slow:1", isJob: true, labels: { "swarmd.run": "started" } } });
-  await shop.pass(5).undo();
+  await shop.pass(5).undo({ to: 1 });
   t.match(shop.fill().pass(20).progress, { state: "running", text: /shop_run/ });
   t.same(shop.runs(), ["api api:2", "db db:1", "run slow:1", "web web:2"]);
   shop.busy.clear();
@@ -334,8 +339,9 @@ t.test("plans say whether a job runs, and name only releases that stay", async t
   t.match(await plan(), /rollback --data 1/);
   t.match((await shop.undo({ isPlan: true })).changes.join("\n"), /migrate: .*does not run now/);
   for (const n of [3, 4, 5]) await shop.pass(1).release(n);
-  t.notMatch(await plan(), /rollback --data/);
+  shop.clock.advance(8 * MS_PER_DAY);
   await shop.release(6);
+  t.notMatch(await plan(), /rollback --data/);
   t.match(await refused(shop.undo({ to: 1 })), /history of shop does not have release 1/);
 });
 
@@ -363,17 +369,25 @@ t.test("refusals change nothing", async t => {
 t.test("the advice after a failure half-way names the same data", async t => {
   const shop = await Shop.deployed();
   await shop.release("bad");
-  await shop.release(2);
-  const { atMs } = await shop.undo();
+  const atMs = shop.backUp();
+  await shop.release(2, atMs);
+  await shop.undo({ atMs });
   const [first, second] = shop.fill().parts;
   shop.install(first && [first]).setNode(second?.toId ?? "", "down", "active");
   await shop.pass(60).call("move.cancel", { name: second?.names[0] ?? "" });
   shop.setNode(second?.toId ?? "", "ready", "active");
-  t.match(await shop.pass(10).undo({ to: 1 }), { atMs }, "not the data from before release 2");
+  t.match(restoreProblems(shop.store.view), [
+    { command: `--data 1 --at ${new Date(atMs).toISOString()}` },
+  ]);
+  t.match(
+    await shop.pass(10).undo({ to: 1, atMs }),
+    { atMs },
+    "not the data from before release 2",
+  );
   const restore = { ...first?.project, stack: "shop", returnsTo: undefined, atMs: 1_500 };
   t.equal(
     commandToRepeat(restore as unknown as ProjectRestore),
-    "swarmd compose -p shop restore --at 1970-01-01T00:00:01Z",
+    "swarmd compose -p shop restore --at 1970-01-01T00:00:01.500Z",
   );
 });
 
@@ -387,4 +401,140 @@ t.test("a release that fails does not return to one that was undone", async t =>
   shop.store.put({ op: "patch", table: "releases", id, fields: { state: "failed" } });
   shop.pass(40);
   t.match((await shop.history()).at(-1), /^4 compose up, failed/);
+});
+
+t.test("a missing image is found while the services run", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  for (const image of ["web:1", "api:1"]) {
+    shop.missing.add(image);
+    t.match(await refused(shop.undo()), `lacks the image ${image}`);
+    shop.missing.clear();
+  }
+  t.same([shop.parts, shop.runs()], [[], V2]);
+});
+
+t.test("a scheduled run delays the stop by two minutes, or until the user's consent", async t => {
+  for (const consents of [false, true]) {
+    const shop = await Shop.deployed();
+    await shop.up({ report: { image: "report:1", labels: { "swarmd.cron": "@yearly" } } });
+    await shop.pass(20).release(2);
+    shop.busy.add("report:1");
+    await shop.call("cron.run", { ref: "shop_report" });
+    await shop.pass(5).undo();
+    t.match(shop.fill().pass(100).progress, { phase: "waiting", text: /--interrupt-jobs/ });
+    t.same(restoreProblems(shop.store.view), []);
+    await shop.call("stack.consent", { name: "shop", mixedData: false, interruptJobs: consents });
+    t.same(shop.pass(consents ? 5 : 30).runs(), ["report report:1"]);
+    const tasks = shop.store.view.tasksOfService(
+      shop.store.view.serviceByName("shop_report")?.id ?? "",
+    );
+    t.same(
+      tasks.map(task => task.desiredState),
+      ["remove"],
+    );
+    shop.busy.clear();
+    t.match(restoreProblems(shop.store.view), [{ text: /shop is stopped/ }]);
+    t.same(shop.install().pass(20).runs(), V1);
+  }
+});
+
+t.test("only a user's consent accepts mixed data, and not the removal of the services", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  const [first, second] = shop.fill().parts;
+  shop.install(first && [first]).setNode(second?.toId ?? "", "down", "active");
+  await shop.pass(60).call("move.cancel", { name: second?.names[0] ?? "" });
+  for (const name of Object.keys(version(1)))
+    await shop.call("service.remove", { ref: `shop_${name}` });
+  t.match(shop.pass(20).progress, { phase: "torn" });
+  await shop.call("stack.consent", { name: "shop", mixedData: true, interruptJobs: false });
+  t.match(shop.progress, { phase: "accepted" });
+  t.match(shop.store.view.table("moves").unordered(), [{ acceptedBy: "admin" }]);
+});
+
+t.test("a restore of the newest backup asks if a volume has been emptied", async t => {
+  const shop = await Shop.deployed();
+  const goodMs = shop.backUp();
+  const emptyMs = shop.pass(5).backUp();
+  const all = shop.snapshots.get("shop_db") ?? [];
+  shop.snapshots.set(
+    "shop_db",
+    all.map(one => ({ ...one, bytes: one.atMs === goodMs ? 5e9 : 4e7 })),
+  );
+  const question = await refused(shop.undo({ to: null }));
+  for (const atMs of [goodMs, emptyMs])
+    t.match(question, `restore --at ${new Date(atMs).toISOString()}`);
+  t.match(await shop.undo({ to: null, atMs: emptyMs }), { atMs: emptyMs });
+});
+
+t.test(
+  "an undo takes the copy that its host holds, and no backup replaces that meanwhile",
+  async t => {
+    const shop = await Shop.deployed();
+    const { view } = shop.store;
+    const atMs = shop.backUp();
+    await shop.release(2, atMs);
+    const unsent = { atMs, nodeId: homesOf(view, "shop_db")[0]?.nodeId ?? "" };
+    shop.store.put({ op: "patch", table: "backups", id: "shop_db", fields: { unsent } });
+    shop.snapshots.delete("shop_db");
+    await shop.undo();
+    t.ok(shop.parts.some(({ backups }) => backups?.some(one => one.heldAtMs === atMs)));
+    for (const part of shop.parts) shop.report(part, { waitsFor: "turn" });
+    t.notOk(isAtRest(view, "shop_db"));
+  },
+);
+
+t.test("the history keeps a week of releases, whatever fails or is scaled", async t => {
+  const shop = await Shop.deployed();
+  for (const n of [2, "bad", "bad"]) await shop.release(n);
+  const [plain, good, attempt, retry] = releasesOf(shop.store.view, "shop");
+  const times = (length: number, one = plain) => (one ? Array.from({ length }, () => one) : []);
+  const lastGood = UNDOABLE_MAX + 2;
+  const all = [
+    ...times(1),
+    ...times(lastGood - 1, good),
+    ...times(1, attempt),
+    ...times(60, retry),
+    ...times(60),
+  ].map((one, i) => ({
+    ...one,
+    number: i + 1,
+    ...(one.dataBefore && { dataBefore: { ...one.dataBefore, release: Math.min(i, lastGood) } }),
+  }));
+  const keptAfter = (days: number): readonly number[] => {
+    const kept = [...keptReleases(all, shop.clock.nowMs() + days * MS_PER_DAY)].map(
+      one => one.number,
+    );
+    return [1, 2, 3, lastGood - 1, lastGood, lastGood + 1, lastGood + 2].filter(n =>
+      kept.includes(n),
+    );
+  };
+  t.same(keptAfter(6), [2, 3, lastGood - 1, lastGood, lastGood + 1]);
+  t.same(keptAfter(8), [lastGood - 1, lastGood]);
+});
+
+t.test("a rollback to code whose migration was undone says so", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  t.match(await shop.fill().install().pass(20).rollBack(2), {
+    warnings: [/may lack the work of migrate/],
+  });
+});
+
+t.test("after the restore of one volume, the next deployment runs the jobs again", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.call("volume.restore", {
+    id: "r",
+    name: "shop_db",
+    to: "",
+    atMs: null,
+    force: true,
+    isPlan: false,
+  });
+  t.match(shop.warnings.join(), /may lack the work of migrate/);
+  t.same((await shop.up(version(2), { isPlan: true })).changes, ["migrate: restart"]);
 });

@@ -219,7 +219,7 @@ t.test("a restore passes the routine moves, and those that wait say so", async t
       ["move3", "move4"],
     ],
   );
-  const fields = { message: "waits for the end of job dump" };
+  const fields = { waitsFor: "job", message: "waits for the end of job dump" } as const;
   store.put({ op: "patch", table: "moves", id: "move1", fields });
   await settle();
   t.same([started.at(-1), queued()], ["move3", ["move4"]], "a move that waits gives up its place");

@@ -1,5 +1,7 @@
+import { dataHistory } from "../../../bucket/core/project-record.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
+import { projectCode, releaseCode } from "../../../model/service/code.ts";
 import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
@@ -11,6 +13,7 @@ import {
 } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
+import type { DataHistory } from "../../../model/state/data-history.ts";
 import type { DataBefore, Release, ReleaseFields } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
@@ -19,11 +22,13 @@ import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
 import type { Moment } from "../services/service-rows.ts";
 import { isStoppedServer } from "../services/verdict.ts";
+import { keptReleases } from "./kept-releases.ts";
 import { releaseProgressOf } from "./progress.ts";
 
 /** The releases of a stack, and how its services differ from them. */
 
-export const KEPT_RELEASES = 5;
+/** The releases of a whole week can expire at once, and a transaction has room for few. */
+const FORGOTTEN_AT_ONCE = 10;
 /** Ids sort as strings. */
 const NUMBER_DIGITS = 10;
 
@@ -35,7 +40,7 @@ export function servicesOfStack(view: StateView, stack: string): readonly Servic
 }
 
 /** Whether the service does its work once: it is a job, or its tasks have exited for good with 0. */
-export function isStep(view: StateView, { id, spec }: Service): boolean {
+export function isStep(view: StateView, { id, spec }: Pick<Service, "id" | "spec">): boolean {
   const { isJob, isCompose, schedule, startsFirst } = readService(spec);
   if (schedule !== null || lifetimeOf(spec) !== "once") return false;
   if (isJob) return true;
@@ -181,11 +186,21 @@ export function appendRelease(
   // A change from outside that does not work is not part of a release that leaves its service alone.
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);
   const services = added.services.map(spec => unadopted.get(spec.Name) ?? asReleased(spec));
-  const before = found ? (last?.number ?? 0) + 1 : currentOf(earlier)?.number;
+  const { history, outside } = withHistory(moment, stack, found?.release);
   const data = dataBefore &&
-    before !== undefined && { dataBefore: { ...dataBefore, release: before } };
-  const release: NewRelease = { ...added, ...data, services, watched, state: "deploying" };
-  const rows = (found ? [found.release, release] : [release]).map((fields, i): ReleaseFields => {
+    history && { dataBefore: { ...dataBefore, release: history.release, history } };
+  const began = added.restored ? added.began : history;
+  const code = releaseCode(earlier, { ...added, services });
+  const release: NewRelease = {
+    ...added,
+    ...data,
+    ...(began && { began }),
+    code,
+    services,
+    watched,
+    state: "deploying",
+  };
+  const rows = (outside ? [outside, release] : [release]).map((fields, i): ReleaseFields => {
     const number = (last?.number ?? 0) + i + 1;
     const id = `${stack}/${String(number).padStart(NUMBER_DIGITS, "0")}`;
     return { id, stack, number, ...fields };
@@ -195,15 +210,23 @@ export function appendRelease(
     const fields = { state: unproven.length === 0 ? "deployed" : "replaced" } as const;
     changes.push(patchOf("releases", last, fields));
   }
-  const kept = keptOf([...earlier, ...rows]);
-  for (const release of earlier) {
-    if (!kept.has(release)) changes.push({ op: "delete", table: "releases", id: release.id });
-  }
+  const kept = keptReleases([...earlier, ...rows], moment.nowMs);
+  for (const { id } of earlier.filter(one => !kept.has(one)).slice(0, FORGOTTEN_AT_ONCE))
+    changes.push({ op: "delete", table: "releases", id });
   return { number: rows.at(-1)?.number ?? 0, changes };
 }
 
-/** Attempts that fail must not push out the releases that have worked. */
-function keptOf(all: readonly ReleaseFields[]): ReadonlySet<ReleaseFields> {
-  const deployed = all.filter(({ state }) => state === "deployed");
-  return new Set([...all.slice(-KEPT_RELEASES), ...deployed.slice(1 - KEPT_RELEASES)]);
+/** The history of the present data, once the changes from outside have become a release. */
+function withHistory(
+  { view, nowMs }: Moment,
+  stack: string,
+  found: NewRelease | undefined,
+): { readonly history: DataHistory | undefined; readonly outside?: NewRelease } {
+  const present = dataHistory(view, stack, nowMs);
+  if (found === undefined) return { history: present };
+  const release = (releasesOf(view, stack).at(-1)?.number ?? 0) + 1;
+  const { beganAtMs = Math.floor(nowMs), jobs = [], gaps = [], others: all = [] } = present ?? {};
+  const others = all.filter(({ kind }) => kind !== "outside");
+  const code = present && others.length === all.length ? present.code : projectCode(found.services);
+  return { history: { beganAtMs, release, code, jobs, others, gaps }, outside: { ...found, code } };
 }

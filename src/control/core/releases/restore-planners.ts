@@ -10,6 +10,7 @@ import { isUnderWay } from "../../../model/volumes/moves.ts";
 import { restoreMovesOf } from "../../../model/volumes/project-restores.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "../../../volumes/core/move-end.ts";
+import { endRuns } from "./restore-jobs.ts";
 import { planStarts } from "./restore-start.ts";
 import { planSwitch } from "./restore-switch.ts";
 
@@ -19,10 +20,8 @@ import { planSwitch } from "./restore-switch.ts";
  * plan, and no change of the leader, lets code meet the wrong data. Keys are names of stacks.
  */
 export const RESTORE_PLANNERS: readonly Planner[] = [
-  plannerOf("restore-switch", (view, stack, ctx) => ({
-    ...EMPTY_PLAN,
-    changes: planSwitch(view, stack, ctx),
-  })),
+  plannerOf("restore-switch", planSwitch),
+  plannerOf("restore-runs", (view, stack) => ({ ...EMPTY_PLAN, changes: endRuns(view, stack) })),
   plannerOf("restore-commit", (view, stack) => ({
     ...EMPTY_PLAN,
     changes: planCommit(view, stack),

@@ -1,29 +1,43 @@
-import { groupBy } from "../../../base/group-by.ts";
 import type { RestoreProgress } from "../../../model/answers/project-data.ts";
 import { formatBytes } from "../../../model/service/resources.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import type { VolumeMove } from "../../../model/state/volume-rows.ts";
-import { isUnderWay } from "../../../model/volumes/moves.ts";
-import { restoreMovesOf, WAITS_FOR_PARTS } from "../../../model/volumes/project-restores.ts";
+import type { RestorePhase, VolumeMove } from "../../../model/state/volume-rows.ts";
+import { type Restore, readRestores } from "../../../model/volumes/project-restores.ts";
 import { hostOf } from "../../../model/volumes/standbys.ts";
 import { lossOf } from "../../../orchestrator/core/move-planner.ts";
 
+const STATES: Readonly<Record<RestorePhase, RestoreProgress["state"]>> = {
+  fetching: "running",
+  waiting: "running",
+  stopping: "running",
+  replacing: "running",
+  starting: "running",
+  done: "done",
+  failed: "failed",
+  torn: "torn",
+  accepted: "failed",
+};
+
 /** The restores of a stack as users see them, the oldest first. */
 export function restoresOf(view: StateView, stack: string): readonly RestoreProgress[] {
-  const moves = restoreMovesOf(view, stack).toSorted((a, b) => a.createdAtMs - b.createdAtMs);
-  return [...groupBy(moves, ({ project }) => project?.id ?? "")].map(([id, parts]) => {
+  return readRestores(view, stack).map(restore => {
+    const { id, parts, phase, returnsTo } = restore;
     const release = releasesOf(view, stack).find(({ restored }) => restored?.id === id);
-    const returnsTo = parts[0]?.project?.returnsTo;
+    const aside = release?.dataBefore;
     const keptAs = parts.flatMap(({ toId, asideNames = [] }) =>
       asideNames.filter(Boolean).map(name => `${hostOf(view, toId)}/${name}`),
     );
     return {
       id,
       ...(returnsTo && { returnsTo }),
-      ...progressOf(view, parts),
+      atMs: restore.atMs,
+      state: STATES[phase],
+      phase,
+      text: restoreText(view, restore),
+      ...(aside && { undo: { release: aside.release, atMs: aside.atMs } }),
       release: release?.number ?? 0,
-      isUndoable: release?.dataBefore !== undefined,
+      isUndoable: aside !== undefined,
       keptAs: keptAs.sort(),
     };
   });
@@ -39,27 +53,22 @@ export function obstacleOf(view: StateView, parts: readonly VolumeMove[]): strin
   return "";
 }
 
-function progressOf(
-  view: StateView,
-  parts: readonly VolumeMove[],
-): Pick<RestoreProgress, "state" | "text"> {
-  const failed = parts.find(({ phase }) => phase === "failed");
-  if (failed !== undefined)
-    return { state: failed.isTorn ? "torn" : "failed", text: failed.message };
-  const isOpen = parts.some(move => isUnderWay(move) || move.stopped?.length);
-  return isOpen ? { state: "running", text: workOf(view, parts) } : { state: "done", text: "" };
-}
-
-function workOf(view: StateView, parts: readonly VolumeMove[]): string {
-  if (!parts.some(isUnderWay)) return "starting the services";
-  const unfilled = parts.filter(({ step }) => step === undefined);
-  const bytes = unfilled.reduce((sum, move) => sum + move.bytes, 0);
-  if (unfilled.length > 0) return `fetching ${formatBytes(bytes)}, while the services run`;
-  const waiting = parts.find(
-    ({ phase, message }) => phase === "copying" && message !== WAITS_FOR_PARTS,
-  );
-  if (waiting !== undefined) return waiting.message;
-  if (parts.some(({ phase }) => phase === "copying" || phase === "stopping"))
-    return "stopping the services";
-  return obstacleOf(view, parts) || "replacing the data";
+/** What the restore does or waits for, or why it has failed. */
+export function restoreText(view: StateView, { phase, parts }: Restore): string {
+  const [first] = parts;
+  switch (phase) {
+    case "fetching": {
+      const bytes = parts.reduce((sum, move) => sum + (move.step ? 0 : move.bytes), 0);
+      return `fetching ${formatBytes(bytes)}, while the services run`;
+    }
+    case "waiting":
+    case "stopping":
+      return first.waitsFor ? first.message : "stopping the services";
+    case "replacing":
+      return obstacleOf(view, parts) || "replacing the data";
+    case "starting":
+      return "starting the services";
+    default:
+      return parts.find(move => move.phase === "failed")?.message ?? "";
+  }
 }

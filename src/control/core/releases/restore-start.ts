@@ -4,13 +4,21 @@ import { findDependency, startsAfter } from "../../../model/service/start-order.
 import { isStopped, started } from "../../../model/service/stopping.ts";
 import { EMPTY_PLAN, type Plan, type PlanContext } from "../../../model/state/planner.ts";
 import type { Service } from "../../../model/state/rows.ts";
+import { authorOf } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import type { VolumeMove } from "../../../model/state/volume-rows.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
-import { leftStopped, restoreMovesOf } from "../../../model/volumes/project-restores.ts";
+import {
+  acceptTorn,
+  leftStopped,
+  restoreMovesOf,
+} from "../../../model/volumes/project-restores.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { waitText } from "../../../orchestrator/core/start-conditions.ts";
 import { updateServiceChanges } from "../services/service-rows.ts";
+import { servicesOfStack } from "./history.ts";
 
 /** After this time all services start, and the release shows which one is at fault. */
 const ORDER_MS = 2 * MS_PER_MINUTE;
@@ -23,11 +31,10 @@ export function planStarts(view: StateView, stack: string, { nowMs }: PlanContex
   const ended = restoreMovesOf(view, stack).filter(move => !isUnderWay(move));
   const torn = ended.filter(({ isTorn }) => isTorn);
   if (torn.length > 0) {
-    if (stillStopped(view, leftStopped(view, stack)).length > 0) return EMPTY_PLAN;
-    return {
-      ...EMPTY_PLAN,
-      changes: torn.map(move => patchMove(move, { isTorn: false, stopped: [] })),
-    };
+    const by = starterOf(view, stack, torn);
+    return by === null
+      ? EMPTY_PLAN
+      : { ...EMPTY_PLAN, changes: torn.map(move => acceptTorn(move, by)) };
   }
   const move = ended.find(({ stopped = [] }) => stopped.length > 0);
   if (move === undefined) return EMPTY_PLAN;
@@ -39,6 +46,22 @@ export function planStarts(view: StateView, stack: string, { nowMs }: PlanContex
   );
   if (next.length < waiting.length) return { ...EMPTY_PLAN, changes, wakeAtMs: nowMs + leftMs };
   return { ...EMPTY_PLAN, changes: [...changes, patchMove(move, { stopped: [] })] };
+}
+
+/**
+ * `compose start` records the consent to mixed data itself. With another client, a user gives it by starting
+ * all services, or by removing them with their volumes. Null if nobody has.
+ */
+function starterOf(view: StateView, stack: string, torn: readonly VolumeMove[]): string | null {
+  const [all, left] = [servicesOfStack(view, stack), leftStopped(view, stack)];
+  const hasData = torn.some(({ names }) => names.some(name => homesOf(view, name).length > 0));
+  if (all.length === 0) return hasData ? null : "";
+  const awaited = all.filter(({ spec }) =>
+    left.length > 0 ? left.includes(spec.Name) : !readService(spec).isJob,
+  );
+  const [first] = awaited;
+  if (first === undefined || awaited.some(({ spec }) => isStopped(spec))) return null;
+  return authorOf(first)?.by ?? "";
 }
 
 function stillStopped(view: StateView, names: readonly string[]): readonly Service[] {

@@ -1,64 +1,62 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { isUndone } from "../../../model/service/code.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { isStopped, started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
-import type { PlanContext } from "../../../model/state/planner.ts";
+import { patchOf } from "../../../model/state/change.ts";
+import type { Plan, PlanContext } from "../../../model/state/planner.ts";
+import { EMPTY_PLAN } from "../../../model/state/planner.ts";
 import type { AsideVolume, DataBefore, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
-import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import type { ProjectRestore, VolumeMove } from "../../../model/state/volume-rows.ts";
+import type { VolumeMove } from "../../../model/state/volume-rows.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
+import type { Restore } from "../../../model/volumes/project-restores.ts";
 import {
   failParts,
   isPastReturn,
   leftStopped,
-  restoreMovesOf,
+  readRestores,
+  tornRestoreOf,
 } from "../../../model/volumes/project-restores.ts";
-import {
-  heldTasks,
-  lossOf,
-  type MoveStep,
-  patchMove,
-} from "../../../orchestrator/core/move-planner.ts";
+import { lossOf, type MoveStep, patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { updateServiceChanges } from "../services/service-rows.ts";
 import { appendRelease, isStep, servicesOfStack } from "./history.ts";
-import { runningJobs, runsOfJob } from "./running-jobs.ts";
+import { endRuns, planJobWait } from "./restore-jobs.ts";
 import { changeLines, type Step, stepChanges } from "./steps.ts";
-import { stepsWithData } from "./undo-steps.ts";
+import { markUndone, stepsWithData, unseenJobs } from "./undo-steps.ts";
 
-interface Restore extends ProjectRestore, PlanContext {
+interface OpenRestore extends Restore, PlanContext {
   readonly view: StateView;
-  /** The first one records the services that are stopped. */
-  readonly parts: readonly [VolumeMove, ...VolumeMove[]];
 }
 
 /** Stops the services when all stages are filled, and gives them their specs when all are installed. */
-export function planSwitch(view: StateView, stack: string, ctx: PlanContext): readonly Change[] {
-  const [first, ...others] = restoreMovesOf(view, stack).filter(isUnderWay);
-  if (first?.project === undefined || first.step === "switched") return [];
-  const parts = [first, ...others] as const;
-  const restore = { ...first.project, ...ctx, view, parts };
+export function planSwitch(view: StateView, stack: string, ctx: PlanContext): Plan {
+  const open = readRestores(view, stack).find(({ parts }) => parts.some(isUnderWay));
+  if (open === undefined || open.parts[0].step === "switched") return EMPTY_PLAN;
+  const restore = { ...open, ...ctx, view };
   const failure = failureOf(restore);
-  if (failure !== "") return failParts(view, parts, failure);
-  if (parts.some(({ step }) => step === undefined)) return [];
-  const job = first.phase === "copying" ? awaitedJob(restore) : undefined;
-  if (job !== undefined) {
-    const message = `waits for the end of job ${job}`;
-    return first.message === message ? [] : [patchMove(first, { message })];
-  }
+  if (failure !== "") return { ...EMPTY_PLAN, changes: failParts(view, open.parts, failure) };
+  if (open.phase === "fetching") return EMPTY_PLAN;
+  const wait = open.phase === "waiting" ? planJobWait(view, open, ctx.nowMs) : null;
+  return wait ?? { ...EMPTY_PLAN, changes: stopAndSwitch(restore) };
+}
+
+function stopAndSwitch(restore: OpenRestore): readonly Change[] {
+  const { view, stack, parts } = restore;
   const stops = stopServices(restore);
-  const isReady = parts.every(({ step }) => step === "installed") && !isAnyRunning(view, first);
+  const isReady = parts.every(({ step }) => step === "installed") && !isAnyRunning(view, stack);
   return stops.length === 0 && isReady ? switchServices(restore) : stops;
 }
 
 /** Why the restore cannot go on. After the first order to install, it waits for a node that is down. */
-function failureOf(restore: Restore): string {
+function failureOf(restore: OpenRestore): string {
   const { view, parts, stack, returnsTo } = restore;
   const mayWait = ({ toId }: VolumeMove): boolean =>
     isPastReturn(parts) && nodeOf(view, toId) !== undefined;
@@ -75,35 +73,15 @@ function failureOf(restore: Restore): string {
 }
 
 /** Its own release has the same specs, and may have pushed out the one to which it returns. */
-function targetOf({ view, stack, id, returnsTo }: Restore): Release | undefined {
+function targetOf({ view, stack, id, returnsTo }: OpenRestore): Release | undefined {
   return releasesOf(view, stack).findLast(
     one => one.number === returnsTo || one.restored?.id === id,
   );
 }
 
-function stepsOf(restore: Restore): readonly Step[] {
+function stepsOf(restore: OpenRestore): readonly Step[] {
   const target = restore.returnsTo === undefined ? undefined : targetOf(restore);
   return target === undefined ? [] : stepsWithData(restore.view, target, restore.nowMs);
-}
-
-/** A job that is stopped runs again from its start, which it may not bear. */
-function awaitedJob({ view, parts, stack, interruptsJobs }: Restore): string | undefined {
-  if (interruptsJobs) return undefined;
-  const held = parts.flatMap(move => heldTasks(view, move));
-  return (
-    runningJobs(view, stack)[0] ??
-    runningOneOff(view, stack) ??
-    held.find(task => task.desiredState === "complete")?.serviceName
-  );
-}
-
-/** `compose run` has the present code, and reaches the database also without a volume. */
-function runningOneOff(view: StateView, stack: string): string | undefined {
-  return view
-    .table("services")
-    .unordered()
-    .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff !== null)
-    .find(service => runsOfJob(view, service).length > 0)?.spec.Name;
 }
 
 /** A job ends by itself, and a companion with its main service. */
@@ -117,14 +95,14 @@ function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string
 }
 
 /** Also those that were started meanwhile. Not steps and suspended schedules: a start would run them. */
-function stopServices({ view, stack, parts, nowMs }: Restore): readonly Change[] {
+function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Change[] {
   const running = servicesOfStack(view, stack).filter(
     one => isStoppable(one.spec) && !isStep(view, one) && one.schedule?.suspended !== true,
   );
   const [first, ...others] = parts;
   // It takes over the services that a failed restore has left stopped.
   const names = [...running.map(({ spec }) => spec.Name), ...leftStopped(view, stack)];
-  const hold = { phase: "stopping", message: "" } as const;
+  const hold = { phase: "stopping", waitsFor: null, message: "" } as const;
   const isFirst = first.phase === "copying";
   return [
     ...(isFirst || running.length > 0
@@ -137,14 +115,16 @@ function stopServices({ view, stack, parts, nowMs }: Restore): readonly Change[]
   ];
 }
 
-function isAnyRunning(view: StateView, { stopped: names = [] }: VolumeMove): boolean {
-  return names
-    .flatMap(name => view.tasksOfService(view.serviceByName(name)?.id ?? ""))
+function isAnyRunning(view: StateView, stack: string): boolean {
+  if (endRuns(view, stack).length > 0) return true;
+  return servicesOfStack(view, stack)
+    .filter(one => isStopped(one.spec) || isScheduled(one))
+    .flatMap(({ id }) => view.tasksOfService(id))
     .some(task => occupiesNode(task) && !isGone(nodeOf(view, task.nodeId)));
 }
 
 /** Records the release, and gives the services its specs. They stay stopped. */
-function switchServices(restore: Restore): readonly Change[] {
+function switchServices(restore: OpenRestore): readonly Change[] {
   const { view, parts, returnsTo, nowMs, ids } = restore;
   const steps = stepsOf(restore);
   const unstopped = steps.flatMap(({ after }) => (after && isStoppable(after) ? after.Name : []));
@@ -157,13 +137,25 @@ function switchServices(restore: Restore): readonly Change[] {
   return [
     patchMove(parts[0], record),
     ...releaseChanges(restore, all, record.stopped ?? []),
+    ...jobMarks(restore, steps),
     ...all.flatMap(step => stepChanges(step, { view, nowMs }, { ids, all, rollback })),
     { op: "patch", table: "moves", id: parts[0].id, fields: { step: "switched" } },
   ];
 }
 
+/** Tells the next deployment which completed jobs to run again. The undo of a restore takes that back. */
+function jobMarks(restore: OpenRestore, steps: readonly Step[]): readonly Change[] {
+  const { view, stack, history } = restore;
+  const unseen = unseenJobs(restore, stack, history);
+  return servicesOfStack(view, stack)
+    .filter(
+      one => steps.every(({ before }) => before !== one) && isUndone(one) !== unseen.includes(one),
+    )
+    .map(one => (isUndone(one) ? patchOf("services", one, { undoneRun: "" }) : markUndone(one)));
+}
+
 function releaseChanges(
-  restore: Restore,
+  restore: OpenRestore,
   steps: readonly Step[],
   watched: readonly string[],
 ): readonly Change[] {
@@ -183,6 +175,7 @@ function releaseChanges(
     changes: [...changeLines(stack, steps), `data: ${names.join(", ")}`],
     returnsTo: repeated.number,
     restored: { id, atMs },
+    ...(restore.history && { began: restore.history }),
     dataBefore: dataSetAside(restore),
   }).changes;
 }
@@ -193,11 +186,11 @@ function dataSetAside({
   parts,
   stack,
   nowMs,
-}: Restore): Omit<DataBefore, "release"> | undefined {
+}: OpenRestore): Omit<DataBefore, "release"> | undefined {
   const volumes = parts.flatMap(({ names, toId: nodeId, asideNames }) =>
     names.map((name, i): AsideVolume => ({ name, nodeId, keptAs: asideNames?.[i] ?? "" })),
   );
   const isWhole = volumes.every(({ name, nodeId }) => homesOf(view, name)[0]?.nodeId === nodeId);
-  if (!isWhole || restoreMovesOf(view, stack).some(({ isTorn }) => isTorn)) return undefined;
+  if (!isWhole || tornRestoreOf(view, stack)) return undefined;
   return { atMs: nowMs, isOneMoment: true, volumes };
 }

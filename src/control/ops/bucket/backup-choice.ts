@@ -3,13 +3,13 @@ import {
   type Chosen,
   commonMoments,
   copiedTogether,
+  doubtsAbout,
   type History,
   preferred,
-} from "../../../bucket/core/moments.ts";
+} from "../../../bucket/core/choice.ts";
 import { backupPolicyOf } from "../../../bucket/core/policy.ts";
-import { hasShrunk } from "../../../bucket/core/snapshots.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
-import { formatBytes } from "../../../model/service/resources.ts";
+import type { Snapshot } from "../../../model/node/backup-work.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import { namesInCluster } from "../../../volumes/core/listing.ts";
 import type { OperationContext } from "../../context.ts";
@@ -31,6 +31,11 @@ export async function backupsOf(
   });
 }
 
+/** Its fingerprints depend on the values of variables, which not every user may know. */
+export function withoutRecord<T extends Snapshot>({ record: _, ...backup }: T): Omit<T, "record"> {
+  return backup;
+}
+
 /** A name that neither the cluster nor the bucket knows is probably mistyped. */
 export async function listBackups(
   ctx: OperationContext,
@@ -38,7 +43,7 @@ export async function listBackups(
 ): Promise<readonly ListedBackup[]> {
   const all = await backupsOf(ctx, name);
   const isKnown = backupOf(ctx.view, name) !== undefined || namesInCluster(ctx.view).includes(name);
-  if (all.length > 0 || isKnown) return all;
+  if (all.length > 0 || isKnown) return all.map(withoutRecord);
   return refuse(`no service has volume ${name}, and the bucket has no backup of it`);
 }
 
@@ -101,19 +106,6 @@ async function chooseMoment(
   );
 }
 
-/** Says why the user may want another backup than the newest. */
-function warnOfNewest(ctx: OperationContext, { name, all }: History, chosen: Chosen): void {
-  const see = `see swarmd volume backup --list ${name}`;
-  const larger = all.find(one => one.atMs < chosen.atMs && hasShrunk(one, chosen));
-  if (larger !== undefined) {
-    ctx.warn(
-      `this backup of ${name} has ${formatBytes(chosen.bytes)}, and an earlier one has ` +
-        `${formatBytes(larger.bytes)}: ${see}`,
-    );
-  }
-  if (all[0]?.isForeign) ctx.warn(`another cluster has made a later backup of ${name}: ${see}`);
-}
-
 /**
  * Volumes that were copied together come from one moment. An `optional` one without a backup is left
  * out. `atMs`: the last backups until then; null: the newest.
@@ -134,7 +126,8 @@ export async function chooseBackups(
   for (const history of all) {
     const one = chosen.find(({ name }) => name === history.name);
     if (one?.isForeign) ctx.warn(`another cluster has made this backup of ${one.name}`);
-    if (one !== undefined && atMs === null) warnOfNewest(ctx, history, one);
+    for (const { text } of one && atMs === null ? doubtsAbout(one, history.all) : [])
+      ctx.warn(`${text}: see swarmd volume backup --list ${history.name}`);
   }
   return chosen;
 }

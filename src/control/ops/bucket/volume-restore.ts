@@ -1,5 +1,7 @@
-import type { Chosen } from "../../../bucket/core/moments.ts";
+import type { Chosen } from "../../../bucket/core/choice.ts";
 import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
+import { recordOf } from "../../../bucket/core/project-backups.ts";
+import { projectOf } from "../../../bucket/core/projects.ts";
 import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-work.ts";
 import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../../model/node/volume-work.ts";
@@ -23,13 +25,14 @@ import type { OperationContext } from "../../context.ts";
 import { submitInParts } from "../../context.ts";
 import { refuse } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
+import { markUndone, unseenJobs, unseenText } from "../../core/releases/undo-steps.ts";
 import { operation } from "../../operation.ts";
 import { nodeRemoval } from "../nodes/nodes.ts";
 import { permitOf, withVolumesLocked } from "../volumes/permits.ts";
 import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "../volumes/volume-data.ts";
 import { offerOf } from "../volumes/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
-import { chooseBackups, listBackups } from "./backup-choice.ts";
+import { chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
 
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
@@ -162,8 +165,22 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       message: "",
     };
     const volumes = chosen.map(one => {
-      return { ...one, keptAs: foundOf(one.name)?.isEmpty === false ? asideOf(one.name) : "" };
+      return {
+        ...withoutRecord(one),
+        keptAs: foundOf(one.name)?.isEmpty === false ? asideOf(one.name) : "",
+      };
     });
+    const stack = projectOf(view, args.name);
+    const unseen = stack === "" ? [] : unseenJobs(ctx, stack, recordOf(chosen)?.history);
+    if (unseen.length > 0)
+      ctx.warn(
+        unseenText(
+          stack,
+          unseen.map(({ spec }) => spec.Name),
+        ),
+      );
+    // If the restore fails, a job runs once more than it had to.
+    if (!args.isPlan) await submitInParts(ctx, unseen.map(markUndone));
     if (!args.isPlan) await startSwitch(ctx, node, row, askGuard);
     const { to, services } = offerOf(view, row);
     return {

@@ -38,3 +38,7 @@ export const prepareSources: typeof sources.prepareSources = async (context, { i
 export const replyList: typeof lists.replyList = async (response, items, toJson) => {
   response.end(JSON.stringify(items.map(one => toJson(one))));
 };
+
+/** No user of this simulation chains an undo to a failed `up`. */
+export const noteUp = async (): Promise<void> => undefined;
+export const failedUp = async (): Promise<null> => null;

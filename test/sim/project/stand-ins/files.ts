@@ -60,3 +60,8 @@ export async function exchangeFolders(a: string, b: string): Promise<void> {
   const [first, second] = [volumes.at(a), volumes.at(b)];
   [first.folder, second.folder] = [second.folder, first.folder];
 }
+
+/** No volume has files of the project. */
+export async function noManifest(): Promise<false> {
+  return false;
+}

@@ -18,6 +18,11 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
   },
   "src/files/durable.ts": { by: "files", names: "flush, syncDir, writeFile as replaceFile" },
   "src/volumes/host/folders.ts": { by: "files", names: "exchangeFolders" },
+  "src/worker/project-files/manifest-place.ts": {
+    by: "files",
+    names:
+      "noManifest as copyManifest, noManifest as hasHiddenManifest, noManifest as packManifest",
+  },
   "node:child_process": { by: "programs", names: "spawn", users: /^src\/bucket\/host\/pause/ },
   "src/volumes/host/programs.ts": { by: "programs", names: "outputOf, runProgram" },
   "src/volumes/host/rsync.ts": {
@@ -30,6 +35,7 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
   "node:crypto": { by: "client", names: "randomBytes", users: /^cli\// },
   "src/system/real.ts": { by: "client", names: "realClock" },
   "src/api/http/json-list.ts": { by: "client", names: "replyList" },
+  "cli/compose/last-up.ts": { by: "client", names: "failedUp, noteUp" },
   "cli/compose-file/read-bytes.ts": { by: "client", names: "readBytes" },
   "cli/stack/requests/registry-auth.ts": { by: "client", names: "registryAuth" },
   "cli/compose/prepare-sources.ts": { by: "client", names: "prepareSources" },

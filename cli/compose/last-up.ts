@@ -1,0 +1,40 @@
+import { createHash } from "node:crypto";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { errorMessage, orMissing } from "../../src/base/errors.ts";
+import type { CliContext } from "../context.ts";
+import type { ProjectFlags } from "./open.ts";
+
+/**
+ * Remembers an `up` that has not succeeded, for `up || rollback --data --yes`. The cluster cannot: the
+ * command may fail or be killed before it has reached a manager, or has read the project's name.
+ */
+
+function notePath({ projectName }: Pick<ProjectFlags, "projectName">): string {
+  const key = JSON.stringify([process.getuid?.(), process.cwd(), projectName]);
+  return join(tmpdir(), `swarmd-up-${createHash("sha256").update(key).digest("hex")}`);
+}
+
+/** `release` is the one that the command has made so far, or 0. Null: it has succeeded. */
+export async function noteUp(
+  context: Pick<CliContext, "warn">,
+  project: Pick<ProjectFlags, "projectName">,
+  release: number | null,
+): Promise<void> {
+  try {
+    await rm(notePath(project), { force: true });
+    // Other users can create links in that directory, and this flag follows none.
+    if (release !== null) await writeFile(notePath(project), String(release), { flag: "wx" });
+  } catch (error) {
+    context.warn(
+      `warning: a later rollback --data cannot know how this command ended: ${errorMessage(error)}`,
+    );
+  }
+}
+
+/** The release that the last `up` in this directory has made, or 0. Null unless that command has failed. */
+export async function failedUp(project: Pick<ProjectFlags, "projectName">): Promise<number | null> {
+  const text = await orMissing(readFile(notePath(project), "utf8"));
+  return text === null ? null : Number(text) || 0;
+}

@@ -1,0 +1,112 @@
+import { readFile, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { orMissing } from "../../base/errors.ts";
+import { dataFolderOf } from "../../engine/pool-links.ts";
+import { inspectVolume } from "../../engine/volumes.ts";
+import { flush, replaceFile, syncDir } from "../../files/durable.ts";
+import { jsonOf } from "../../model/api/untrusted.ts";
+import type { Snapshot } from "../../model/node/backup-work.ts";
+import type { Engine } from "../../volumes/host/folders.ts";
+import type { VolumeSnapshot } from "./shadow-copies.ts";
+import { removeShadowCopy, shadowCopyName } from "./shadow-copies.ts";
+
+/**
+ * The copy before a release cannot be made again, so its node holds it until the bucket has it. A note
+ * beside the copy proves that it is whole, also after a restart (docs/design/undo.md).
+ */
+
+export interface CopyNote {
+  readonly name: string;
+  readonly jobId: string;
+  readonly pauseMs: number;
+  readonly facts: Omit<Snapshot, "id" | "bytes" | "length" | "writer">;
+  /** The next backup builds on a shadow copy. A clone or a snapshot only takes room. */
+  readonly isReused: boolean;
+}
+
+export interface NotedCopy extends CopyNote {
+  readonly dir: string;
+}
+
+interface HeldCopy extends NotedCopy {
+  remove(): Promise<void>;
+}
+
+const notePath = (dir: string): string => join(dirname(dir), "held");
+
+export async function readCopyNote(dir: string): Promise<CopyNote | null> {
+  const text = await orMissing(readFile(notePath(dir), "utf8"));
+  return text === null ? null : ((jsonOf(text) as CopyNote | undefined) ?? null);
+}
+
+export class HeldCopies {
+  readonly #engine: Engine;
+  readonly #snapshots: (signal: AbortSignal) => Promise<readonly VolumeSnapshot[]>;
+
+  /** @param snapshots - lists those that backups have left in the pool. */
+  constructor(
+    engine: Engine,
+    snapshots: (signal: AbortSignal) => Promise<readonly VolumeSnapshot[]>,
+  ) {
+    this.#engine = engine;
+    this.#snapshots = snapshots;
+  }
+
+  async hold(copies: readonly NotedCopy[], signal: AbortSignal): Promise<void> {
+    for (const { dir, ...note } of copies) {
+      await flush(dir, signal);
+      await replaceFile(notePath(dir), JSON.stringify(note));
+    }
+  }
+
+  /** In the order of the names, without those that have none. */
+  async find(names: readonly string[], signal: AbortSignal): Promise<readonly HeldCopy[]> {
+    const places: VolumeSnapshot[] = [];
+    for (const name of names) {
+      const volume = await inspectVolume(this.#engine, shadowCopyName(name), signal);
+      if (volume === null) continue;
+      places.push({
+        folders: [await dataFolderOf(volume)],
+        remove: () => removeShadowCopy(this.#engine, name),
+      });
+    }
+    // A snapshot replaces the shadow copy. So the backups of other volumes do not depend on the pool.
+    if (places.length < names.length) places.push(...(await this.#snapshots(signal)));
+    const all = (await Promise.all(places.map(copiesIn))).flat();
+    return names.flatMap(name => all.find(one => one.name === name) ?? []);
+  }
+
+  /** The same for the copies of one moment. */
+  async findAt(
+    names: readonly string[],
+    atMs: number,
+    signal: AbortSignal,
+  ): Promise<readonly HeldCopy[]> {
+    return (await this.find(names, signal)).filter(({ facts }) => facts.atMs === atMs);
+  }
+
+  /** The notes go first, so that no copy that is changing or half removed counts. */
+  async release(copies: readonly HeldCopy[]): Promise<void> {
+    for (const { dir } of copies) {
+      await rm(notePath(dir), { force: true });
+      await syncDir(dirname(dir));
+    }
+    for (const copy of copies) if (!copy.isReused) await copy.remove();
+  }
+
+  /** Removes the pool's snapshots of all other volumes. No backup may be running. */
+  async keepSnapshots(names: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const snapshot of await this.#snapshots(signal)) {
+      if (!(await copiesIn(snapshot)).some(({ name }) => names.includes(name)))
+        await snapshot.remove();
+    }
+  }
+}
+
+async function copiesIn({ folders, remove }: VolumeSnapshot): Promise<readonly HeldCopy[]> {
+  const copies = folders.map(async dir => {
+    const note = await readCopyNote(dir);
+    return note === null ? [] : [{ ...note, dir, remove }];
+  });
+  return (await Promise.all(copies)).flat();
+}

@@ -1,0 +1,42 @@
+import { MS_PER_DAY } from "../../../base/units.ts";
+import { releaseCode } from "../../../model/service/code.ts";
+import type { ReleaseFields } from "../../../model/state/release-rows.ts";
+import { savedData } from "../../../model/state/releases.ts";
+
+/** Which releases the history keeps. Their images and backups stay with them. */
+
+const KEPT_RELEASES = 5;
+const UNDO_MS = 7 * MS_PER_DAY;
+export const UNDOABLE_MAX = 50;
+const FAILED_MAX = 10;
+
+type Dated = ReleaseFields & { readonly createdAtMs?: number };
+
+/** `all` has the oldest first. Failed attempts and scaling push out no release that can be undone. */
+export function keptReleases(all: readonly Dated[], nowMs: number): ReadonlySet<Dated> {
+  const deployed = all.filter(({ state }) => state === "deployed");
+  const codes = deployed.map(one => releaseCode(all, one));
+  const lastOfCode = deployed.filter((_, i) => codes[i] !== codes[i + 1]);
+  const saving = all.filter(one => savedData(one).length > 0);
+  const isRecent = (one: Dated): boolean =>
+    nowMs - Math.max(one.createdAtMs ?? nowMs, ...savedData(one).map(({ atMs }) => atMs)) < UNDO_MS;
+  const hasFailed = ({ state }: Dated): boolean => state === "rolled back" || state === "failed";
+  const good = saving.filter(one => !hasFailed(one));
+  const failed = saving.filter(one => hasFailed(one) && isRecent(one));
+  // Only the first attempt of a series has saved data that none of them has touched.
+  const firstAttempts = failed.filter(one => !one.dataBefore?.history?.others.length);
+  const undoable = [
+    ...good.slice(-1),
+    ...good.filter(isRecent).slice(-UNDOABLE_MAX),
+    ...failed.slice(-FAILED_MAX),
+    ...firstAttempts.slice(-FAILED_MAX),
+  ];
+  const targets = new Set(undoable.flatMap(savedData).map(({ release }) => release));
+  return new Set([
+    ...all.slice(-KEPT_RELEASES),
+    ...deployed.slice(1 - KEPT_RELEASES),
+    ...lastOfCode.slice(-2),
+    ...undoable,
+    ...all.filter(({ number }) => targets.has(number)),
+  ]);
+}

@@ -1,0 +1,87 @@
+import { MS_PER_MINUTE } from "../../../base/units.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { currentRun } from "../../../model/service/schedule-state.ts";
+import type { Change } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
+import type { Plan } from "../../../model/state/planner.ts";
+import { EMPTY_PLAN } from "../../../model/state/planner.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { duration } from "../../../model/text/durations.ts";
+import { isHolding } from "../../../model/volumes/moves.ts";
+import type { Restore } from "../../../model/volumes/project-restores.ts";
+import { commandToRepeat, restoreMovesOf } from "../../../model/volumes/project-restores.ts";
+import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
+import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
+import { patchMove } from "../../../orchestrator/core/move-planner.ts";
+import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { visibleServices } from "../lookup.ts";
+import { servicesOfStack } from "./history.ts";
+import { runningJobs, runsOfJob } from "./running-jobs.ts";
+
+/** A restore waits for the project's jobs while the services still run, and then ends those that are left. */
+
+/** Runs may follow each other without a gap, and what they write is discarded anyway. */
+const SCHEDULE_PATIENCE_MS = 2 * MS_PER_MINUTE;
+
+/** Null if the services can stop now. */
+export function planJobWait(view: StateView, restore: Restore, nowMs: number): Plan | null {
+  const {
+    parts: [first],
+    stack,
+    interruptsJobs,
+  } = restore;
+  if (interruptsJobs) return null;
+  const wait = (waitsFor: "job" | "schedule", what: string): Plan => {
+    const message = `${what}. To continue at once: ${commandToRepeat(restore)} --interrupt-jobs`;
+    const isKnown = first.waitsFor === waitsFor && first.message === message;
+    return { ...EMPTY_PLAN, changes: isKnown ? [] : [patchMove(first, { waitsFor, message })] };
+  };
+  // A job that is stopped half-way may leave the data that is set aside unusable.
+  const job = runningJobs(view, stack)[0] ?? runningOneOffs(view, stack)[0]?.spec.Name;
+  if (job !== undefined) return wait("job", `waits for the end of job ${job}`);
+  const leftMs =
+    SCHEDULE_PATIENCE_MS -
+    (first.waitsFor === "schedule" ? elapsedMs(nowMs, first.updatedAtMs) : 0);
+  if (leftMs <= 0 || !servicesOfStack(view, stack).some(one => hasSoundRun(view, one))) return null;
+  const what = `waits up to ${duration(SCHEDULE_PATIENCE_MS)} for the end of scheduled jobs`;
+  return { ...wait("schedule", what), wakeAtMs: nowMs + leftMs };
+}
+
+/** A run that is being retried probably fails because of the release that is undone. */
+function hasSoundRun(view: StateView, service: Service): boolean {
+  if (currentRun(service) === null) return false;
+  const tasks = view
+    .tasksOfService(service.id)
+    .filter(task => task.jobIteration === service.jobIteration);
+  return (
+    tasks.every(({ status }) => status.state !== "failed") &&
+    tasks.some(task => mayHaveStarted(task) && !isGone(nodeOf(view, task.nodeId)))
+  );
+}
+
+/** `compose run` has the present code, and reaches the database also without a volume. */
+function runningOneOffs(view: StateView, stack: string): readonly Service[] {
+  return [...visibleServices(view)]
+    .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff !== null)
+    .filter(service => runsOfJob(view, service).length > 0);
+}
+
+/** Without its database, a run would be retried for ever, and would then meet the restored data. */
+export function endRuns(view: StateView, stack: string): readonly Change[] {
+  if (!restoreMovesOf(view, stack).some(isHolding)) return [];
+  const scheduled = servicesOfStack(view, stack).flatMap(service => {
+    const { schedule, jobIteration } = service;
+    if (!schedule || currentRun(service) === null) return [];
+    const runs = schedule.runs.slice(1);
+    return patchOf("services", service, {
+      schedule: { ...schedule, runs },
+      jobIteration: jobIteration + 1,
+    });
+  });
+  const oneOffs = runningOneOffs(view, stack).map(one =>
+    patchOf("services", one, { pendingDelete: true }),
+  );
+  return [...scheduled, ...oneOffs];
+}

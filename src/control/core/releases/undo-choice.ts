@@ -1,0 +1,109 @@
+import { releaseCode } from "../../../model/service/code.ts";
+import type { DataHistory, OtherCode } from "../../../model/state/data-history.ts";
+import type { DataBefore, Release } from "../../../model/state/release-rows.ts";
+import { currentOf } from "../../../model/state/releases.ts";
+
+/** Which saved data `rollback --data` means, if only one choice is reasonable (docs/design/undo.md). */
+
+/** Data that was saved before other code ran. */
+export interface SavePoint {
+  readonly data: DataBefore;
+  /** The release that had the data. */
+  readonly target: Release;
+  /** The release that records it. */
+  readonly holder: Release;
+  readonly precedes: OtherCode;
+  readonly others: readonly OtherCode[];
+}
+
+/** The oldest first. */
+export function savePoints(releases: readonly Release[]): readonly SavePoint[] {
+  return releases.flatMap(holder => {
+    const point = (data: DataBefore | undefined, precedes: OtherCode): readonly SavePoint[] => {
+      const target = releases.find(({ number }) => number === data?.release);
+      if (data === undefined || target === undefined) return [];
+      const others = data.history?.others ?? attemptsBetween(target, holder);
+      return [{ data, target, holder, precedes, others }];
+    };
+    return [
+      ...point(holder.dataBefore, { kind: "release", number: holder.number }),
+      ...(holder.runs ?? []).flatMap(({ dataBefore, service }) =>
+        point(dataBefore, { kind: "run", service }),
+      ),
+    ];
+  });
+}
+
+/** COMPAT(0.5): it recorded no history, but a gap in the numbers is a release that has failed. */
+function attemptsBetween(target: Release, holder: Release): readonly OtherCode[] {
+  return holder.number > target.number + 1 ? [{ kind: "release", number: target.number + 1 }] : [];
+}
+
+/** The release with this number, or with 0 the one that the last release has replaced. */
+export function undoTarget(releases: readonly Release[], to: number): Release | undefined {
+  const wanted = to || releases.at(-1)?.dataBefore?.release;
+  return wanted
+    ? releases.find(({ number }) => number === wanted)
+    : currentOf(releases.slice(0, -1));
+}
+
+/** The save points of all releases with the target's code. */
+export function pointsWithCode(
+  releases: readonly Release[],
+  target: Release,
+): readonly SavePoint[] {
+  const code = releaseCode(releases, target);
+  return savePoints(releases).filter(one => releaseCode(releases, one.target) === code);
+}
+
+/** Undefined if there is none, or if the user may as well mean another one. */
+export function obviousPoint(releases: readonly Release[], to: number): SavePoint | undefined {
+  const [last, target] = [releases.at(-1), undoTarget(releases, to)];
+  if (last === undefined || target === undefined) return undefined;
+  const points = pointsWithCode(releases, target).filter(one => one.target.number >= target.number);
+  if (to === 0) {
+    const point = last.runs?.length ? undefined : points.find(({ holder }) => holder === last);
+    // What a restore has set aside is exactly what its undo asks for.
+    return last.restored || point?.others.length === 0 ? point : undefined;
+  }
+  const [only, second] = points;
+  if (only === undefined || second !== undefined || only.others.length > 0) return undefined;
+  return hasServedAfter(releases, only) ? undefined : only;
+}
+
+/** Whether the point's code had later data too, which was not saved. */
+function hasServedAfter(
+  releases: readonly Release[],
+  { holder, target, precedes }: SavePoint,
+): boolean {
+  const later = releases.filter(({ number }) => number > holder.number);
+  if (later.length === 0) return false;
+  if (holder.state === "rolled back" || precedes.kind === "run") return true;
+  return later.some(one => releaseCode(releases, one) === releaseCode(releases, target));
+}
+
+/** The last undo, unless other code has run since. To repeat it would only discard the writes after it. */
+export function standingUndo(
+  releases: readonly Release[],
+  present: DataHistory | undefined,
+): Release | undefined {
+  const undo = releases.findLast(({ restored }) => restored !== undefined);
+  if (undo?.origin !== "rollback" || present === undefined) return undefined;
+  const since = releases.filter(({ number }) => number >= undo.number);
+  const isSame = since.every(one => releaseCode(releases, one) === present.code);
+  return isSame && present.others.length <= (undo.began?.others.length ?? 0) ? undo : undefined;
+}
+
+const OFFERED_MAX = 5;
+
+/** The newest points that the user may mean, and the last one that no other code has touched. */
+export function offeredPoints(releases: readonly Release[], to: number): readonly SavePoint[] {
+  const [all, target] = [savePoints(releases), undoTarget(releases, to)];
+  const own = new Set((target ? pointsWithCode(releases, target) : []).map(({ data }) => data));
+  const meant = all.filter(
+    one => own.has(one.data) || (to === 0 && one.holder === releases.at(-1)),
+  );
+  if (meant.length === 0) return all.slice(-1);
+  const untouched = meant.findLast(({ others }) => others.length === 0);
+  return meant.toReversed().filter((one, i) => i < OFFERED_MAX || one === untouched);
+}

@@ -1,0 +1,60 @@
+import { fnvHash } from "../../base/hash.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { ReleaseFields } from "../state/release-rows.ts";
+import type { Service } from "../state/rows.ts";
+import { imagesOf } from "./images.ts";
+import { readService } from "./read-service.ts";
+
+/** Fingerprints of what services do to data. Backups store them, so their input never changes. */
+
+/** Replicas, restarts, ports and limits are not code. */
+export function serviceCode(spec: ServiceSpec): string {
+  const settings = readService(spec);
+  const { Command, Args, Env, Configs } = settings.container;
+  const mounts = settings.mounts.map(({ Source = "", Target }) => `${Source}:${Target}`);
+  const sets = [imagesOf(settings), mounts, Env ?? [], (Configs ?? []).map(one => one.ConfigID)];
+  return fingerprint([settings.name, Command ?? [], Args ?? [], sets.map(one => one.toSorted())]);
+}
+
+export function projectCode(specs: readonly ServiceSpec[]): string {
+  return fingerprint(specs.map(serviceCode).sort());
+}
+
+function fingerprint(value: unknown): string {
+  return fnvHash(JSON.stringify(value)).toString(16);
+}
+
+/** A rollback or restore has the code of the release that it repeats, although it may leave jobs alone. */
+export function releaseCode(
+  releases: readonly ReleaseFields[],
+  {
+    code,
+    origin,
+    returnsTo,
+    services,
+  }: Pick<ReleaseFields, "code" | "origin" | "returnsTo" | "services">,
+): string {
+  if (code !== undefined) return code;
+  const repeated = origin !== "compose up" && releases.find(({ number }) => number === returnsTo);
+  return repeated ? releaseCode(releases, repeated) : projectCode(services);
+}
+
+/** Whether `code` was first released after `other`. Code that the history has forgotten is old. */
+export function isLaterCode(
+  releases: readonly ReleaseFields[],
+  code: string,
+  other: string,
+): boolean {
+  const codes = releases.map(one => releaseCode(releases, one));
+  return codes.indexOf(code) > codes.indexOf(other);
+}
+
+/** Changes whenever the job runs again. */
+export function runKey({ spec, jobIteration }: Service): string {
+  return `${jobIteration}/${spec.TaskTemplate?.ForceUpdate ?? 0}/${serviceCode(spec)}`;
+}
+
+/** Whether the job has completed on other data than the project has now. */
+export function isUndone(service: Service): boolean {
+  return service.undoneRun !== undefined && service.undoneRun === runKey(service);
+}

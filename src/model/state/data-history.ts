@@ -1,0 +1,105 @@
+import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+
+/** Which code has run on the data of a project. Releases and backups record it (docs/design/undo.md). */
+
+export interface DataHistory {
+  /** When the project got its first release. After `compose down`, their numbers begin again. */
+  readonly beganAtMs: number;
+  /** The release whose services ran, and the fingerprint of its code. */
+  readonly release: number;
+  readonly code: string;
+  /** The fingerprints of the jobs whose work the data has. */
+  readonly jobs: readonly string[];
+  /** Code that has run too, and whose changes the release may not understand. */
+  readonly others: readonly OtherCode[];
+  /** The times whose writes the last restores have discarded, the oldest restore first. */
+  readonly gaps: readonly Gap[];
+}
+
+interface Gap {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+const GAPS_MAX = 20;
+
+export function withGap(history: DataHistory, fromMs: number, toMs: number): DataHistory {
+  const gap = { fromMs: Math.floor(fromMs), toMs: Math.floor(toMs) };
+  return { ...history, gaps: [...history.gaps, gap].slice(-GAPS_MAX) };
+}
+
+/**
+ * From when on the present data may have writes that the saved data lacks. That is before its own time if
+ * it was saved after a restore which has been taken back since.
+ */
+export function lossBeginsAt(
+  saved: { readonly atMs: number; readonly history?: DataHistory | undefined },
+  present: DataHistory | undefined,
+): number {
+  const known = present?.gaps ?? [];
+  const forgottenMs = known.length === GAPS_MAX ? (known[0]?.toMs ?? 0) : 0;
+  const own = (saved.history?.gaps ?? []).filter(
+    ({ toMs }) => toMs > forgottenMs && known.every(one => one.toMs !== toMs),
+  );
+  return Math.min(saved.atMs, ...own.map(({ fromMs }) => fromMs));
+}
+
+/** A release that failed or was rolled back, a `compose run` of new code, or a change by another client. */
+export type OtherCode =
+  | { readonly kind: "release"; readonly number: number }
+  | { readonly kind: "run"; readonly service: string }
+  | { readonly kind: "outside" };
+
+/** What each snapshot of a project's backup says about the whole project. */
+export interface ProjectRecord {
+  /** All its volumes that get backups, also those that were not due. */
+  readonly volumes: readonly string[];
+  /** The services that made no new dump, because they did not run. */
+  readonly oldDumps: readonly string[];
+  /** Absent without a release, and if containers changed during the copy. */
+  readonly history?: DataHistory | undefined;
+}
+
+const ITEMS_MAX = 200;
+
+/** Undefined if the value is not a record. */
+export function decodeProjectRecord(value: unknown): ProjectRecord | undefined {
+  const { volumes, oldDumps, history } = fieldsOf(value);
+  if (!Array.isArray(volumes)) return undefined;
+  const record = { volumes: decodeNames(volumes), oldDumps: decodeNames(oldDumps) };
+  return history ? { ...record, history: decodeHistory(history) } : record;
+}
+
+function decodeNames(value: unknown): readonly string[] {
+  return itemsOf(value, ITEMS_MAX, one => boundedText(one));
+}
+
+function decodeHistory(value: unknown): DataHistory {
+  const { beganAtMs, release, code, jobs, others, gaps } = fieldsOf(value);
+  return {
+    beganAtMs: timeOf(beganAtMs),
+    release: countOf(release),
+    code: boundedText(code),
+    jobs: decodeNames(jobs),
+    others: itemsOf(others, ITEMS_MAX, decodeOtherCode),
+    gaps: itemsOf(gaps, GAPS_MAX, one => {
+      const { fromMs, toMs } = fieldsOf(one);
+      return { fromMs: timeOf(fromMs), toMs: timeOf(toMs) };
+    }),
+  };
+}
+
+function decodeOtherCode(value: unknown): OtherCode {
+  const { kind, number, service } = fieldsOf(value);
+  if (kind === "release") return { kind, number: countOf(number) };
+  return kind === "run" ? { kind, service: boundedText(service) } : { kind: "outside" };
+}
+
+/** Such as `release 2, compose run web`. */
+export function otherCodeText(others: readonly OtherCode[]): string {
+  const texts = others.map(one => {
+    if (one.kind === "release") return `release ${one.number}`;
+    return one.kind === "run" ? `compose run ${one.service}` : "code that another client deployed";
+  });
+  return [...new Set(texts)].join(", ");
+}

@@ -1,0 +1,20 @@
+import { MS_PER_S } from "../../base/units.ts";
+
+/** The commands that messages about a project advise. The command line adds the user's other flags. */
+
+export function composeCommand(stack: string, words: string): string {
+  return `swarmd compose -p ${stack} ${words}`;
+}
+
+/** Names exactly this data, so it means the same whenever it is run. Without a release, the code stays. */
+export function undoCommand(stack: string, release: number | undefined, atMs: number): string {
+  // Swedish dates are those of ISO 8601.
+  const format = new Intl.DateTimeFormat("sv", {
+    timeZone: "UTC",
+    dateStyle: "short",
+    timeStyle: "medium",
+  });
+  const fraction = String(Math.floor(atMs) % MS_PER_S).padStart(3, "0");
+  const at = `${format.format(atMs).replace(" ", "T")}.${fraction}Z`;
+  return composeCommand(stack, `${release ? `rollback --data ${release}` : "restore"} --at ${at}`);
+}
