@@ -27,7 +27,10 @@ export interface Line {
  * caller keeps the `lines`.
  */
 export async function watchQuorum(
-  deps: NotifyDeps & { readonly control: Pick<ControlClient, "call"> },
+  deps: NotifyDeps & {
+    readonly control: Pick<ControlClient, "call">;
+    readonly isClone?: () => boolean;
+  },
   signal: AbortSignal,
   lines = new Map<string, Line>(),
 ): Promise<void> {
@@ -72,7 +75,9 @@ export async function watchQuorum(
     const managers = deps.managers();
     const problems = [quorumProblem(store.view, managers)].filter(problem => problem !== null);
     damper.observe(problems, [], clock.monoMs());
-    const isSpeaker = managers.every(one => !one.reachable || one.nodeId >= nodeId);
+    // The leader does not talk to the clone of a manager, but it exists.
+    const isSpeaker =
+      !deps.isClone?.() && managers.every(one => !one.reachable || one.nodeId >= nodeId);
     const lasting = problems.filter(problem => isSpeaker && damper.hasBegun(problem));
     if (problems.length === 0) await Promise.all(receivers.map(record));
     await Promise.all(receivers.map(receiver => tell(receiver, lasting)));

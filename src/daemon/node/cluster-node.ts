@@ -135,6 +135,7 @@ export class ClusterNode {
       record: this.#record,
       clients: this.#clients,
       raftClients: this.#raftClients,
+      isClone: () => this.#worker?.isClone === true,
       renewAt: (addr, signal) => this.#renewer.renewNow(signal, [addr]),
     });
   }

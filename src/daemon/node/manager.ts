@@ -100,6 +100,8 @@ export interface ManagerDeps {
   readonly raftClients: RpcClients;
   /** What earlier managers of this process have sent to receivers. */
   readonly told?: Map<string, Line>;
+  /** Whether the cluster refuses this server as the clone of another. */
+  readonly isClone?: () => boolean;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly ids: IdSource;
@@ -340,7 +342,11 @@ export class Manager {
       { raftDir },
       { ...this.#deps, store: this.store, sealer: this.#sealer },
     );
-    const quorum = { ...this.#notify, control: this.control };
+    const quorum = {
+      ...this.#notify,
+      control: this.control,
+      isClone: () => this.#deps.isClone?.() === true,
+    };
     group.start("quorum", inner => watchQuorum(quorum, inner, this.#deps.told));
     if (this.raft.readOnly === null) {
       group.start("keys", inner => guard.run(inner));
