@@ -44,14 +44,17 @@ export function waitForRelease(
       throw new CliError(`another deployment has replaced release ${number}: ${history}`);
     for (const { name, state, text: what } of services)
       progress.tell(`${unscoped(stack, name)}: ${what}${state === "ready" ? ", ready" : ""}`, name);
+    const { siteNotes = [] } = release ?? {};
+    if (release?.state === "deploying") for (const note of siteNotes) progress.tell(note, "sites");
     const open = services.filter(({ state }) => state === "waiting");
     const failed = services.filter(({ state }) => state === "failed");
     if (release?.state !== "deploying" && (open.length === 0 || failed.length > 0)) {
-      if (failed.length === 0 && !isTold) return;
-      throw new CliError(endText(stack, release, failed));
+      if (failed.length > 0 || isTold) throw new CliError(endText(stack, release, failed));
+      for (const note of siteNotes) context.warn(`warning: ${note}`);
+      return;
     }
     const late = open.map(({ name, text: why }) => `${name} is not ready after ${timeout}: ${why}`);
-    return new Pending(`${stack} must be ready`, late.join("\n") || undefined);
+    return new Pending(`${stack} must be ready`, [...late, ...siteNotes].join("\n") || undefined);
   });
 }
 
@@ -109,7 +112,11 @@ export function taskToBlame<T extends Pick<ApiTask, "CreatedAt" | "Status">>(
   const own = all.filter(({ CreatedAt }) => Date.parse(CreatedAt) >= releasedAtMs);
   const isFaulty = ({ Status }: T): boolean =>
     Status.State === "failed" || Status.Health !== undefined;
-  return (own.length > 0 ? own : all).findLast(isFaulty) ?? own[0];
+  return (
+    (own.length > 0 ? own : all).findLast(isFaulty) ??
+    own[0] ??
+    all.findLast(({ Status }) => Status.State === "running")
+  );
 }
 
 /** The errors and the end of that task's log. None if the rollback has removed its service. */
@@ -129,7 +136,10 @@ async function lastLines(
     let log = task.Spec.ContainerSpec?.TTY === true ? await text(answer) : "";
     if (log === "")
       for await (const { data } of frames(answer)) log += Buffer.from(data).toString();
-    return logExcerpt(log.split(/\r?\n/).filter(line => line !== ""));
+    // Each check of a site logs the same error again.
+    return logExcerpt(
+      log.split(/\r?\n/).filter((line, i, all) => line !== "" && line !== all[i - 1]),
+    );
   } catch (error) {
     // The failure of the release matters more, and the command for the logs follows.
     if (error instanceof ApiError || signal.aborted) return [];

@@ -3,6 +3,7 @@ import {
   type ReleaseView,
   type RollbackOutcome,
 } from "../../src/model/answers/stack-views.ts";
+import { errorShare } from "../../src/model/node/edge-traffic.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ago } from "../format/human.ts";
@@ -19,7 +20,12 @@ function stateText({ state, isCurrent, returnsTo }: Row): string {
   return state === "deployed" && isCurrent ? "current" : state;
 }
 
-function columns(nowMs: number): readonly Column<Row>[] {
+const TRAFFIC_COLUMNS: readonly Column<Row>[] = [
+  { name: "Requests", title: "REQUESTS", of: ({ traffic }) => String(traffic?.requests ?? "") },
+  { name: "Errors", title: "5XX", of: ({ traffic }) => (traffic ? errorShare(traffic) : "") },
+];
+
+function columns(nowMs: number, hasTraffic: boolean): readonly Column<Row>[] {
   return [
     { name: "Release", title: "RELEASE", of: ({ number }) => String(number || "-") },
     {
@@ -31,6 +37,7 @@ function columns(nowMs: number): readonly Column<Row>[] {
     { name: "Commit", title: "COMMIT", of: row => row.commit ?? "" },
     { name: "Origin", title: "ORIGIN", of: originText },
     { name: "State", title: "STATE", of: stateText },
+    ...(hasTraffic ? TRAFFIC_COLUMNS : []),
     { name: "Changes", title: "CHANGES", of: row => row.changes.join("; ") },
     { name: "Error", title: "ERROR", of: row => row.failure?.reason ?? "" },
   ];
@@ -56,7 +63,10 @@ export async function printHistory(
   }));
   if (outside)
     rows.push({ ...outside, number: 0, origin: "outside", state: "deployed", isCurrent: true });
-  printList(context, rows, columns(context.nowMs()), flags, ({ number }) => String(number));
+  const hasTraffic = flags.format !== undefined || rows.some(({ traffic }) => traffic);
+  printList(context, rows, columns(context.nowMs(), hasTraffic), flags, ({ number }) =>
+    String(number),
+  );
 }
 
 export interface RollbackFlags extends JobWaitFlags {

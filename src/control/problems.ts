@@ -1,12 +1,11 @@
 import { ifValid } from "../base/errors.ts";
 import { bucketView } from "../bucket/core/bucket-view.ts";
 import type { Problem } from "../model/answers/problem.ts";
-import type { Traffic } from "../model/node/edge-traffic.ts";
 import { heldCertificate } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import { parseCertificate, type Validity, validityOf } from "../pki/certificate.ts";
-import { withTraffic } from "./core/edge/site-traffic.ts";
+import type { TrafficBySite } from "./core/edge/site-traffic.ts";
 import { Sites } from "./core/edge/sites.ts";
 import type { CertificateSpan } from "./core/problems/expiry.ts";
 import { type ProblemFacts, problemsOf } from "./core/problems/problems.ts";
@@ -18,14 +17,15 @@ const VALIDITIES = new WeakMap<object, Validity | null>();
 export function findProblems(
   view: StateView,
   { nowMs, managers }: Pick<ProblemFacts, "nowMs" | "managers">,
-  traffic: ReadonlyMap<string, Traffic>,
+  traffic: TrafficBySite,
 ): readonly Problem[] {
-  const sites = new Sites(view, nowMs).all().map(site => withTraffic(site, traffic));
+  const sites = new Sites(view, nowMs).all();
   const { backups } = bucketView(view, nowMs, newDueTimesReader());
   return problemsOf(view, {
     nowMs,
     managers,
     sites,
+    traffic,
     backups,
     certificates: certificateSpans(view),
   });

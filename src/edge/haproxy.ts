@@ -2,14 +2,14 @@ import { basename, join } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import type { Commands } from "../base/commands.ts";
 import { deepEqual } from "../base/deep-equal.ts";
-import { errorMessage } from "../base/errors.ts";
+import { errnoOf, errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Destination, EdgeSettings, Site } from "../model/state/edge.ts";
 import { AdminSocket } from "./admin-socket.ts";
 import { ADMIN_SOCKET, CONFIG_FILE, configText, type ProxyHost } from "./core/haproxy.ts";
 import { refusedCertificate } from "./core/haproxy-errors.ts";
 import { HEALTH_MAP, healthLines, VOUCHED_UNTIL } from "./core/health-path.ts";
-import { LOG_NAME } from "./core/request-log.ts";
+import { LOG_NAME, SAMPLE_NAME } from "./core/request-log.ts";
 import {
   planSites,
   replaceMap,
@@ -38,7 +38,7 @@ interface Loaded {
   readonly plan: SitePlan;
 }
 
-/** The HAProxy of this host. Its methods must not run at the same time, except for `log` and `traffic`. */
+/** The HAProxy of this host. Its methods must not run at the same time, except for those that read. */
 export class Haproxy {
   readonly #host: ProxyHost;
   readonly #logger: Logger;
@@ -47,6 +47,7 @@ export class Haproxy {
   readonly #files: ProxyFiles;
   /** Null if it is not known. */
   #loaded: Loaded | null = null;
+  #workerPid = 0;
   /** The destinations that the health path of a worker has. */
   #ring: { readonly pid: number; readonly destinations: readonly Destination[] } | null = null;
   /** The certificates that HAProxy refuses, by host name. */
@@ -126,13 +127,26 @@ export class Haproxy {
     return this.#show(`events ${LOG_NAME}`);
   }
 
+  /** The end of that log. */
+  sample(): Promise<string> {
+    return this.#show(`events ${SAMPLE_NAME}`);
+  }
+
+  /** The process that counts the requests; 0 until this daemon has loaded one. */
+  get workerPid(): number {
+    return this.#workerPid;
+  }
+
   /** The table with the counts of requests; empty if the proxy does not run. */
   traffic(): Promise<string> {
     return this.#show(`table ${TRAFFIC_TABLE}`);
   }
 
   async #show(what: string): Promise<string> {
-    return (await this.#socket.workerPid()) === 0 ? "" : this.#socket.ask(`show ${what}`);
+    return this.#socket.ask(`show ${what}`).catch((error: unknown) => {
+      if (["ENOENT", "ECONNREFUSED"].includes(errnoOf(error))) return "";
+      throw error;
+    });
   }
 
   async #change(before: SitePlan, after: SitePlan): Promise<boolean> {
@@ -166,7 +180,8 @@ export class Haproxy {
         this.#refused.set(host, pem);
         continue;
       }
-      this.#loaded = { pid: await this.#process.load(), installedMs, config, plan };
+      this.#workerPid = await this.#process.load();
+      this.#loaded = { pid: this.#workerPid, installedMs, config, plan };
       this.#logger.info("the edge serves host names", { names: sites.length });
       return;
     }

@@ -4,7 +4,8 @@ import { deepEqual } from "../base/deep-equal.ts";
 import { errnoOf, errorMessage, isSwarmError } from "../base/errors.ts";
 import { MS_PER_S } from "../base/units.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../model/node/edge-requests.ts";
-import type { SiteTraffic } from "../model/node/edge-traffic.ts";
+import type { SiteReport, SiteTraffic } from "../model/node/edge-traffic.ts";
+import { mostSpecific } from "../model/service/host-routes.ts";
 import {
   type Destination,
   destinationOf,
@@ -12,13 +13,15 @@ import {
   type EdgeChange,
   type EdgeSettings,
   type Site,
+  wildcardOf,
 } from "../model/state/edge.ts";
 import type { SiteFault } from "../model/state/rows.ts";
 import { startProblem } from "./core/haproxy-errors.ts";
 import { readRequests } from "./core/request-log.ts";
-import { readTraffic, recentTraffic } from "./core/traffic.ts";
+import { readTraffic } from "./core/traffic.ts";
 import { Haproxy, type HaproxyDeps } from "./haproxy.ts";
 import { PortCheck, reachesAny, requestOwnProxy } from "./port-check.ts";
+import { TrafficMeter } from "./traffic-meter.ts";
 
 /**
  * How often this host is examined: whether the proxy runs, whether its program was updated, and whether
@@ -61,6 +64,7 @@ export class EdgeProxy {
   #isHung = false;
   #vouchTimer: Timer | null = null;
   readonly #ports: PortCheck;
+  readonly #meter: TrafficMeter;
   #siteFaults: Readonly<Record<string, SiteFault>> = {};
 
   constructor(
@@ -70,6 +74,12 @@ export class EdgeProxy {
     this.#haproxy = new Haproxy({ ...options, hasIpv6: existsSync("/proc/net/if_inet6") }, deps);
     this.#deps = deps;
     this.#ports = new PortCheck(deps.clock);
+    const siteAt = (host: string, path: string): string => {
+      const site = this.#sites.get(host) ?? this.#sites.get(wildcardOf(host));
+      const route = mostSpecific(site?.routes ?? [], path);
+      return site && route ? site.id + route.path : "";
+    };
+    this.#meter = new TrafficMeter({ proxy: this.#haproxy, siteAt, clock: deps.clock });
   }
 
   /** Why this host cannot serve names. Empty if it can, as far as is known. */
@@ -132,15 +142,15 @@ export class EdgeProxy {
     return { requests: readRequests(await this.#haproxy.log(), question) };
   }
 
-  async recentTraffic(): Promise<{ readonly sites: readonly SiteTraffic[] }> {
-    return { sites: recentTraffic(await this.#haproxy.traffic()) };
+  async recentTraffic(): Promise<{ readonly sites: readonly SiteReport[] }> {
+    return { sites: await this.#meter.recent() };
   }
 
   /** The counts of the present sites since HAProxy's last reload. None if it does not answer. */
   async totalTraffic(): Promise<readonly SiteTraffic[]> {
     if (this.#settings === null) return [];
     try {
-      const all = readTraffic(await this.#haproxy.traffic(), "cnt");
+      const all = readTraffic(await this.#haproxy.traffic());
       return all.filter(({ site }) => this.#sites.has(site.split("/", 1)[0] ?? ""));
     } catch (error) {
       this.#deps.logger.warn("cannot count requests", { error: errorMessage(error) });

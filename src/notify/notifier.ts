@@ -1,14 +1,13 @@
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
-import { askTraffic } from "../control/core/edge/site-traffic.ts";
+import { askTraffic, type TrafficBySite } from "../control/core/edge/site-traffic.ts";
 import { nodeHostname } from "../control/core/lookup.ts";
 import type { ManagerHealth } from "../control/core/problems/hosts.ts";
 import { isUnexamined } from "../control/core/problems/kinds.ts";
 import { findProblems } from "../control/problems.ts";
 import { needsAttention, type Problem } from "../model/answers/problem.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";
-import type { Traffic } from "../model/node/edge-traffic.ts";
 import { patchOf } from "../model/state/change.ts";
 import {
   type DeliveryFailure,
@@ -25,7 +24,7 @@ import { type CallWebhook, deliver, type Refusal, Retries } from "./webhook.ts";
 export const ROUND_MS = 10_000;
 const HEARTBEAT_MS = MS_PER_MINUTE;
 /** Each node of the edge is asked, and the counts cover several minutes. */
-const TRAFFIC_MS = MS_PER_MINUTE;
+const TRAFFIC_MS = 20_000;
 
 export interface NotifyDeps extends DutyDeps {
   readonly nodeId: string;
@@ -58,7 +57,7 @@ export class Notifier {
   /** What the receivers knew in the last round. */
   #told: readonly ToldProblem[] = [];
   #roundDueMs = Number.NEGATIVE_INFINITY;
-  #traffic: ReadonlyMap<string, Traffic> = new Map();
+  #traffic: TrafficBySite = new Map();
   #trafficDueMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: NotifierDeps) {

@@ -11,6 +11,7 @@ import type {
   LogMessage,
   LogSubscription,
 } from "../model/node/assignment.ts";
+import type { Question } from "../model/node/questions.ts";
 import { taskName } from "../model/service/task-context.ts";
 import { OWN_ABILITIES } from "../model/state/abilities.ts";
 import { isOverlayChange } from "../model/state/overlay.ts";
@@ -29,6 +30,7 @@ import { FormerWriters } from "./former-writers.ts";
 import type { TaskRecord } from "./local-store.ts";
 import { readTaskLogs } from "./logs/task-logs.ts";
 import { TaskPairs } from "./pairs.ts";
+import { ANSWER_MS, siteStatuses } from "./site-gate.ts";
 import { newStepSlots, START_SLOTS, type StepSlots, slotsOfCompanions } from "./step-slots.ts";
 import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
@@ -152,6 +154,19 @@ export class Agent implements AgentPort {
     const description = { ...known, ...OWN_ABILITIES, missing, ...outage };
     const overlay = await this.#deps.networks.capability();
     return overlay === undefined ? description : { ...description, overlay };
+  }
+
+  async siteAnswers(
+    { taskId, checks }: Question<"site-answers">,
+    signal: AbortSignal,
+  ): Promise<{ readonly statuses: readonly number[] }> {
+    const pid = this.#runners.get(taskId)?.pid ?? 0;
+    return {
+      statuses:
+        pid === 0
+          ? []
+          : await siteStatuses({ pid, checks, limitMs: ANSWER_MS }, this.#deps, signal),
+    };
   }
 
   /** The networks that the host used when it was last described. */

@@ -13,6 +13,7 @@ import { taskName } from "../model/service/task-context.ts";
 import { byFamily } from "../model/state/overlay.ts";
 import { isTerminal } from "../model/state/task-state.ts";
 import { ContainerDamage } from "./container-damage.ts";
+import type { CheckStatus } from "./core/check-tally.ts";
 import { decideCompanion } from "./core/companion-machine.ts";
 import {
   ABSENT_CONTAINER,
@@ -37,6 +38,7 @@ import type { LocalStore, TaskRecord } from "./local-store.ts";
 import type { TaskNetworks } from "./networks.ts";
 import type { Partner, TaskPairs } from "./pairs.ts";
 import { PortWatch } from "./port-watch.ts";
+import { SiteGate } from "./site-gate.ts";
 import type { StepSlots } from "./step-slots.ts";
 import { TaskChecks } from "./task-checks.ts";
 
@@ -81,6 +83,7 @@ export class TaskRunner implements Partner {
   readonly #backoff: Backoff;
   readonly #checks: TaskChecks;
   readonly #listening: PortWatch;
+  readonly #sites: SiteGate;
   readonly #damages: ContainerDamage;
   /** The Engine's error while the container is damaged. */
   #damage: string | undefined;
@@ -123,6 +126,7 @@ export class TaskRunner implements Partner {
       onChange: () => this.poke(),
       ask: (pid, target, signal) => executor.ask(pid, target, signal),
     });
+    this.#sites = new SiteGate({ executor, clock, logger, onChange: () => this.poke() });
     this.#listening = new PortWatch(record.assigned.spec, {
       executor,
       clock,
@@ -287,6 +291,7 @@ export class TaskRunner implements Partner {
     } finally {
       this.#checks.follow(0);
       this.#listening.follow(0);
+      this.#sites.follow(0, []);
       signal.removeEventListener("abort", onAbort);
     }
   }
@@ -360,6 +365,14 @@ export class TaskRunner implements Partner {
       // Its checks keep what was known before the pause.
       if (container.isPaused) this.#checks.follow(0);
     } else if (container !== null) this.#checks.follow(0);
+    // A program gets no request before it says that it is ready.
+    const isDue = !isStopping && container?.health !== "starting" && this.#ownChecks().isReady;
+    const { awaitedAnswers = [] } = this.#record.assigned.task;
+    this.#sites.follow(isDue ? this.#pid : 0, status.state === "running" ? [] : awaitedAnswers);
+  }
+
+  #ownChecks(): CheckStatus {
+    return withAwaitedPorts(this.#checks.status, this.#awaitedPorts(), this.#listening.ports);
   }
 
   /** The container stays for its log, and needs no secrets any more. */
@@ -382,7 +395,7 @@ export class TaskRunner implements Partner {
       status,
       container,
       addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
-      checks: withAwaitedPorts(this.#checks.status, this.#awaitedPorts(), this.#listening.ports),
+      checks: this.#sites.after(this.#ownChecks()),
       keepsUnhealthy: readService(assigned.spec).isCompose,
       stopReason,
       failure: this.#failure,

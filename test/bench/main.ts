@@ -123,6 +123,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchReach(process.argv.slice(3));
     },
   },
+  releases: {
+    what: "what visitors see of broken releases and hung replicas, beside swarm mode with Traefik",
+    load: async () => {
+      const { benchReleases } = await import("./releases.ts");
+      process.exitCode = await benchReleases(process.argv.slice(3));
+    },
+  },
   sick: {
     what: "three managers: how soon a sick host is named and avoided ([--peer]: Docker's too)",
     load: async () => {

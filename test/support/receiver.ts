@@ -1,5 +1,4 @@
 import { spawn } from "node:child_process";
-import type { Test } from "tap";
 import type { AuthorityPlace } from "./acme-authority.ts";
 import { until } from "./e2e.ts";
 
@@ -19,7 +18,7 @@ export interface Receiver {
 
 /** Starts a webhook on the machine of a lab that is outside the cluster. */
 export async function startReceiver(
-  t: Test,
+  t: { readonly teardown: (end: () => void) => void },
   place: Omit<AuthorityPlace, "dir">,
 ): Promise<Receiver> {
   const [program = "", ...args] = place.command([process.execPath, "-e", PROGRAM, place.addr]);

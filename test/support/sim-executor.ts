@@ -6,6 +6,7 @@ import { isClusterImage } from "../../src/model/service/options/cluster-image.ts
 import { taskName } from "../../src/model/service/task-context.ts";
 import { byFamily } from "../../src/model/state/overlay.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
+import type { SiteCheck } from "../../src/model/state/site-check.ts";
 import {
   ABSENT_CONTAINER,
   type ContainerHealth,
@@ -46,6 +47,8 @@ export interface SimBehaviour {
   readonly answersAfterMs: number | null;
   /** By TCP port: how long after its start it listens there. */
   readonly listensAfterMs: Readonly<Record<number, number>>;
+  /** The HTTP status of its site. */
+  readonly siteStatus: () => number;
   /** Lines it writes when it starts. */
   readonly output: readonly string[];
 }
@@ -65,6 +68,7 @@ const SIM_BEHAVIOUR: SimBehaviour = {
   health: null,
   answersAfterMs: 0,
   listensAfterMs: {},
+  siteStatus: () => 200,
   output: [],
 };
 
@@ -283,6 +287,12 @@ export class SimExecutor implements Executor {
     const sinceMs = this.#clock.monoMs() - (asked?.startedMs ?? 0);
     if (this.#answers && answersAfterMs !== null && sinceMs >= answersAfterMs) return;
     throw new SwarmError("failed_precondition", "nothing listens there");
+  }
+
+  async requestSite(pid: number, _check: SiteCheck, signal: AbortSignal): Promise<number> {
+    await this.#call("requestSite", CALL_MS, signal);
+    const asked = [...this.#containers.values()].find(({ view }) => view.pid === pid);
+    return (asked?.behaviour ?? SIM_BEHAVIOUR).siteStatus();
   }
 
   async hasEnded(pid: number, containerId: string): Promise<boolean> {

@@ -72,6 +72,8 @@ function viewOf(release: Release): ReleaseView {
     ...(release.commit && { commit: release.commit }),
     ...(returnsTo && { returnsTo }),
     ...(failure && { failure }),
+    ...(release.traffic && { traffic: release.traffic }),
+    ...(release.sites?.notes?.length && { siteNotes: release.sites.notes }),
     ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
     ...(release.dataBefore?.history?.others.length === 0 && { savedAtMs: release.dataBefore.atMs }),
     ...(release.restored && { dataAtMs: release.restored.atMs }),

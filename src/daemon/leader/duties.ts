@@ -17,6 +17,7 @@ import { runAutoscaler } from "../../orchestrator/autoscaler.ts";
 import { PlannerLoop } from "../../orchestrator/loop.ts";
 import type { Stalls } from "../../orchestrator/stalls.ts";
 import type { RaftNode } from "../../raft/ports.ts";
+import { watchSites } from "../../sites/site-watch.ts";
 import { Standbys } from "../../standby/duty.ts";
 import type { StandbyDeps } from "../../standby/lease.ts";
 import { untilState } from "../../state/on-changes.ts";
@@ -133,6 +134,7 @@ export class LeaderDuties {
       const watch = { store, clock, logger, carrier: dispatcher, doctor: probeNetwork };
       group.start("network probes", inner => watchNetwork(watch, inner));
     }
+    group.start("sites", inner => watchSites({ store, clock, logger, carrier: dispatcher }, inner));
     group.start("notifications", inner => notifier.run(inner));
     group.start("roles", inner => roles.run(inner));
   }

@@ -11,6 +11,7 @@ import type { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
 import { inspectHostPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
+import type { Agent } from "../../worker/agent.ts";
 import { containerNames } from "../../worker/docker/container-names.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
 import type { PulledImages } from "../../worker/docker/pulled-images.ts";
@@ -36,6 +37,7 @@ export interface NodeAnswersDeps {
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
+  readonly agent: Pick<Agent, "siteAnswers">;
   readonly usage: Pick<UsageMeter, "read">;
   readonly taskMetrics: Answerers["task-metrics"];
   readonly requests: Pick<AuditLog, "read">;
@@ -60,6 +62,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),
     "edge-traffic": () => deps.edge.recentTraffic(),
+    "site-answers": (question, signal) => deps.agent.siteAnswers(question, signal),
     usage: (_, signal) => deps.usage.read(signal),
     "task-metrics": deps.taskMetrics,
     requests: (question, signal) => deps.requests.read(question, signal),

@@ -236,6 +236,7 @@ export class WorkerSide {
           keptLogs,
           projectFiles: this.#projectFiles,
           dataPath,
+          agent: this.#agent,
           usage,
           taskMetrics: (question, signal) => readTaskMetrics(question, running, signal),
           images: deps.images.store,

@@ -19,6 +19,7 @@ function taskFingerprint(task: Task): string {
     task.networks,
     task.assignedGeneric,
     task.startAfterMs,
+    task.awaitedAnswers?.length,
   ]);
 }
 
@@ -32,6 +33,7 @@ export function concernsNodes(before: Task | null, after: Task | null): boolean 
     before.networks === after.networks &&
     before.assignedGeneric === after.assignedGeneric &&
     before.startAfterMs === after.startAfterMs &&
+    before.awaitedAnswers === after.awaitedAnswers &&
     concernsNode(before) === concernsNode(after) &&
     isTerminal(before.status.state) === isTerminal(after.status.state)
   );

@@ -408,6 +408,11 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
     if (addressesOf(own).length === 0) return [];
+    // Visitors come through the ingress network. The task may still serve other services well.
+    const isEjected =
+      Boolean(task.ejection) &&
+      isServing(view, task) &&
+      view.table("networks").get(networkId)?.spec.Ingress;
     return {
       id: overlayItemId(networkId, task.id),
       networkId,
@@ -419,9 +424,9 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
       nodeId: task.nodeId,
       ...own,
       ...(mac !== undefined && { mac }),
-      serving: isServing(view, task),
+      serving: isServing(view, task) && !isEjected,
       ...(isShuttingDown(view, task) && { ending: true }),
-      ...(isLastResort(view, task) && { lastResort: true }),
+      ...((isEjected || isLastResort(view, task)) && { lastResort: true }),
     };
   });
 }

@@ -3,6 +3,7 @@ import {
   type EdgeRequestsQuestion,
   lastPage,
 } from "../../model/node/edge-requests.ts";
+import { isErrorStatus } from "../../model/state/site-check.ts";
 
 /**
  * The log of requests. HAProxy keeps the newest ones in memory, so they fill no disk, and they are there
@@ -11,18 +12,24 @@ import {
 
 export const LOG_NAME = "requests";
 const LOG_BYTES = 4 * 1024 * 1024;
+/** A short copy of the log, which is cheap to read often. Under load it is a sample. */
+export const SAMPLE_NAME = "sample";
+const SAMPLE_BYTES = 128 * 1024;
+/** A visitor who leaves without an answer after this time has met an error. */
+const LONG_WAIT_MS = 5_000;
 const LINE_BYTES_MAX = 1_200;
 
 /** Requests are logged at their end, without queries and headers, which may contain secrets. */
-export const LOG_SECTION = [
-  `ring ${LOG_NAME}`,
-  "  format raw",
-  `  maxlen ${LINE_BYTES_MAX}`,
-  `  size ${LOG_BYTES}`,
-] as const;
+export const LOG_SECTION = [...ring(LOG_NAME, LOG_BYTES), ...ring(SAMPLE_NAME, SAMPLE_BYTES)];
+
+function ring(name: string, bytes: number): readonly string[] {
+  return [`ring ${name}`, "  format raw", `  maxlen ${LINE_BYTES_MAX}`, `  size ${bytes}`];
+}
+
 /** A request that HAProxy cannot read has no host name, but its connection has one. */
 export const LOG_LINES = [
   `  log ring@${LOG_NAME} format raw local0`,
+  `  log ring@${SAMPLE_NAME} format raw local0`,
   "  option dontlognull",
   '  log-format "%[var(txn.own)] %[ssl_fc_sni,lower] > %[date(0,ms)] %ci/%[var(txn.client)] ' +
     '%ST %B %Ta %ts %HM %[var(txn.host),url_enc] %[var(txn.path)]"',
@@ -86,6 +93,35 @@ export function readRequests(
     .sort((a, b) => a.atMs - b.atMs);
   const end = Math.max(0, found.length - skip);
   return lastPage(found.slice(Math.max(0, end - count), end));
+}
+
+export interface SampledRequest extends EdgeRequest {
+  readonly host: string;
+  /** `abandoned`: the visitor has given up after a long wait. `proxy`: no task has answered. */
+  readonly failure: "program" | "abandoned" | "proxy" | null;
+}
+
+/** The requests after a time, the oldest first. Only the end of the log is parsed. */
+export function readSample(log: string, afterMs: number): readonly SampledRequest[] {
+  const requests: SampledRequest[] = [];
+  for (const line of log.split("\n").reverse()) {
+    const [, own = "", , , , , , , end = "", , host = ""] = LINE.exec(line) ?? [];
+    const request = readLine(line, host);
+    if (request === null || own === "maintenance") continue;
+    if (request.atMs <= afterMs) break;
+    requests.push({ ...request, host, failure: failureOf(request, own, end) });
+  }
+  return requests.reverse();
+}
+
+function failureOf(
+  { status, durationMs }: EdgeRequest,
+  own: string,
+  end: string,
+): SampledRequest["failure"] {
+  if (/^C[CH]/.test(end)) return durationMs >= LONG_WAIT_MS ? "abandoned" : null;
+  if (!isErrorStatus(status)) return null;
+  return own === NONE && end === "--" ? "program" : "proxy";
 }
 
 function readLine(line: string, wanted: string): EdgeRequest | null {

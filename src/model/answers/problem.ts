@@ -40,6 +40,8 @@ export type ProblemKind =
   | "port"
   | "socket"
   | "site"
+  | "errors"
+  | "replica"
   | "expiry"
   | "backup"
   | "receiver"

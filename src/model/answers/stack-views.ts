@@ -6,9 +6,19 @@ import type { Release } from "../state/release-rows.ts";
 export interface ReleaseView
   extends Pick<
     Release,
-    "number" | "origin" | "by" | "commit" | "changes" | "state" | "returnsTo" | "failure"
+    | "number"
+    | "origin"
+    | "by"
+    | "commit"
+    | "changes"
+    | "state"
+    | "returnsTo"
+    | "failure"
+    | "traffic"
   > {
   readonly atMs: number;
+  /** Its sites that do not work. It waits for them while it is deploying. */
+  readonly siteNotes?: readonly string[];
   /** The release whose data was saved just before this one, for `rollback --data`. */
   readonly hasDataOf?: number;
   /** The time of that data, unless other code had run on it. COMPAT(0.5): absent. */

@@ -5,7 +5,7 @@ import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 /** "Recent" means this time. */
 export const TRAFFIC_MINUTES = 5;
 /** Limit of sites in one answer of a node. */
-export const TRAFFIC_SITES_MAX = 1_200;
+export const TRAFFIC_SITES_MAX = 600;
 /** A site's name and path are cut off after this many characters. */
 export const TRAFFIC_KEY_MAX = 320;
 /** A few failures of a quiet site say little. */
@@ -13,13 +13,51 @@ const REQUESTS_MIN = 10;
 
 export interface Traffic {
   readonly requests: number;
-  /** Responses with a status of 5xx, except 501 and 505, which clients cause. */
+  /** Responses with a status of 5xx, except 501 and 505, which clients cause, and long waits in vain. */
   readonly errors: number;
 }
 
 export interface SiteTraffic extends Traffic {
   /** Host name and path. */
   readonly site: string;
+}
+
+/** One failed request. */
+export interface Failure {
+  readonly agoMs: number;
+  /** A hash of the visitor's address. */
+  readonly client: number;
+  readonly path: string;
+  /** The proxy reached no task, or lost it. That says nothing about the program. */
+  readonly isOfProxy: boolean;
+}
+
+/** What a host knows about a site besides its recent counts. COMPAT(0.5): such hosts send none of it. */
+export interface TrafficDetails {
+  /** Since the daemon's start. */
+  readonly total: Traffic;
+  /** The newest recent ones, a few of each client. */
+  readonly failures: readonly Failure[];
+  /** Whether several clients have asked recently. Behind a proxy that is not trusted, all look like one. */
+  readonly hasClients: boolean;
+  /** More requests are open than a moment ago. */
+  readonly isPilingUp: boolean;
+}
+
+export type SiteReport = SiteTraffic & Partial<TrafficDetails>;
+
+export const NO_TRAFFIC: Traffic = { requests: 0, errors: 0 };
+export const FAILURES_OF_SITE_MAX = 60;
+export const FAILED_PATH_CHARS_MAX = 80;
+
+export function addTraffic(a: Traffic, b: Traffic): Traffic {
+  return { requests: a.requests + b.requests, errors: a.errors + b.errors };
+}
+
+/** What counters have counted since `before`. Counters that are lower have started again. */
+export function trafficSince(before: Traffic, { requests, errors }: Traffic): Traffic {
+  if (requests < before.requests || errors < before.errors) return { requests, errors };
+  return { requests: requests - before.requests, errors: errors - before.errors };
 }
 
 export function isFailing({ requests, errors }: Traffic): boolean {
@@ -33,9 +71,32 @@ export function errorShare({ requests, errors }: Traffic): string {
   return percent === 0 ? "<1%" : `${percent}%`;
 }
 
-export function decodeTraffic(value: unknown): readonly SiteTraffic[] {
+export function decodeTraffic(value: unknown): readonly SiteReport[] {
   return itemsOf(fieldsOf(value)["sites"], TRAFFIC_SITES_MAX, item => {
-    const { site, requests, errors } = fieldsOf(item);
-    return { site: boundedText(site), requests: countOf(requests), errors: countOf(errors) };
+    const { site, total, failures, hasClients, isPilingUp } = fieldsOf(item);
+    const counts = { site: boundedText(site), ...decodeCounts(item) };
+    if (total === undefined) return counts;
+    return {
+      ...counts,
+      total: decodeCounts(total),
+      failures: itemsOf(failures, FAILURES_OF_SITE_MAX, decodeFailure),
+      hasClients: hasClients === true,
+      isPilingUp: isPilingUp === true,
+    };
   });
+}
+
+function decodeCounts(value: unknown): Traffic {
+  const { requests, errors } = fieldsOf(value);
+  return { requests: countOf(requests), errors: countOf(errors) };
+}
+
+function decodeFailure(value: unknown): Failure {
+  const { agoMs, client, path, isOfProxy } = fieldsOf(value);
+  return {
+    agoMs: countOf(agoMs),
+    client: countOf(client),
+    path: boundedText(path, FAILED_PATH_CHARS_MAX),
+    isOfProxy: isOfProxy === true,
+  };
 }

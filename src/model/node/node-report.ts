@@ -63,6 +63,7 @@ export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
     ports: itemsOf(fields["ports"], MAX_ITEMS, portOf),
     ...(fields["health"] === "unhealthy" && { health: "unhealthy" }),
     ...(fields["health"] === "notReady" && { health: "notReady" }),
+    ...(fields["isAwaitingSites"] === true && { isAwaitingSites: true }),
     ...(listening.length > 0 && { listening }),
   };
 }

@@ -1,5 +1,7 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
-import { boundedText, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import { SITE_CHECKS_MAX } from "../service/site-checks.ts";
+import type { SiteCheck } from "../state/site-check.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import { type Cue, decodeJointReport, type JointReport, type JointStage } from "./backup-work.ts";
 import {
@@ -23,7 +25,7 @@ import {
   type EdgeRequestsQuestion,
   olderRequests,
 } from "./edge-requests.ts";
-import { decodeTraffic, type SiteTraffic } from "./edge-traffic.ts";
+import { decodeTraffic, type SiteReport } from "./edge-traffic.ts";
 import { decodeKeptLogs, KEPT_PAGE_BYTES, type KeptLog } from "./kept-logs.ts";
 import {
   decodePathVolume,
@@ -298,8 +300,18 @@ const KINDS = {
       join: (all, page) => ({ requests: [...page.requests, ...all.requests] }),
     },
   }),
+  /** The HTTP status that a task gives for each check. None if the task has no process. */
+  "site-answers": kind<
+    { readonly taskId: string; readonly checks: readonly SiteCheck[] },
+    { readonly statuses: readonly number[] }
+  >({
+    timeoutMs: 8_000,
+    decode: value => ({
+      statuses: itemsOf(fieldsOf(value)["statuses"], SITE_CHECKS_MAX, status => countOf(status)),
+    }),
+  }),
   /** The recent requests to each site. */
-  "edge-traffic": kind<Nothing, { readonly sites: readonly SiteTraffic[] }>({
+  "edge-traffic": kind<Nothing, { readonly sites: readonly SiteReport[] }>({
     timeoutMs: 1_000,
     decode: value => ({ sites: decodeTraffic(value) }),
   }),

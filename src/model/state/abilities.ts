@@ -33,6 +33,8 @@ const ABILITY_FLAGS = [
   "joinsBackups",
   // Takes part in the leader's regular probes between hosts.
   "probesLinks",
+  // Makes requests to the tasks of sites.
+  "checksSites",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

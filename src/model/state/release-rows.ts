@@ -1,6 +1,7 @@
 import type { NamedSpec } from "../api/service-spec.ts";
 import type { DataHistory } from "./data-history.ts";
 import type { RowMeta } from "./row-meta.ts";
+import type { ReleaseSites } from "./site-check.ts";
 
 /** An earlier release would neither finish a deployment nor keep the images of a stack's history. */
 export const RELEASES_FEATURE = "releases of stacks";
@@ -36,6 +37,9 @@ export interface Release extends RowMeta {
   /** The release that it repeats, or to which the stack has returned after its failure. */
   readonly returnsTo?: number;
   readonly failure?: ReleaseFailure;
+  readonly sites?: ReleaseSites;
+  /** The requests to its sites while it was the current one, and the errors among them. */
+  readonly traffic?: { readonly requests: number; readonly errors: number };
   /** The restore that has made it, and the time of the data with which it began. */
   readonly restored?: { readonly id: string; readonly atMs: number };
   readonly dataBefore?: DataBefore;

@@ -21,6 +21,7 @@ import type { PoolUse } from "./pool-use.ts";
 import type { Receiver } from "./receiver-rows.ts";
 import type { Release } from "./release-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
+import type { SiteCheck } from "./site-check.ts";
 import type { Standby } from "./standby-rows.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
@@ -367,6 +368,8 @@ export interface TaskStatus {
    * none, or its node does not tell.
    */
   readonly listening?: readonly number[];
+  /** The task has passed its own checks, and has failed one of its `awaitedAnswers`. */
+  readonly isAwaitingSites?: true;
 }
 
 /** The address that a plain container requests on a network. */
@@ -450,6 +453,12 @@ export interface Task extends RowMeta {
   readonly awaitsFirstRun?: true;
   /** The task runs only when it listens on these TCP ports, as the one that it replaces does. */
   readonly awaitedPorts?: readonly number[];
+  /** The task runs only when it answers these requests. The leader drops those that the old version failed. */
+  readonly awaitedAnswers?: readonly SiteCheck[];
+  /** Why the task's answers fail its update. */
+  readonly siteFailure?: string;
+  /** Why the task gets no visitors for now. Empty or absent: it gets some. */
+  readonly ejection?: string;
   /** Whether the task has the identity of its slot (stateful.ts). */
   readonly stateful?: true;
   /** Names of the volumes that the slot already had on this node. Absent: none. */

@@ -8,6 +8,7 @@ import { isUnder } from "../../model/state/conditions.ts";
 import { newTask } from "../../model/state/new-task.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
 import { type Service, specRowId, type Task } from "../../model/state/rows.ts";
+import type { SiteCheck } from "../../model/state/site-check.ts";
 import {
   compareTaskStates,
   type DesiredState,
@@ -53,6 +54,7 @@ export interface NewTask {
   readonly seeksVolumes?: true;
   readonly awaitsFirstRun?: true;
   readonly awaitedPorts?: readonly number[];
+  readonly awaitedAnswers?: readonly SiteCheck[];
 }
 
 /**

@@ -6,6 +6,7 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
+import { answersToAwait } from "./awaited-answers.ts";
 import { portsToAwait } from "./awaited-ports.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
@@ -127,6 +128,7 @@ export function createInSlot(
   const { fastFailures = 0, hostLosses: losses = 0, mainTaskId } = slot;
   const nodeId = slot.nodeId || homeOf(draft, slot.slot);
   const awaitedPorts = portsToAwait(draft, key, specVersion);
+  const awaitedAnswers = answersToAwait(draft, key, specVersion);
   const task = draft.create({
     specVersion,
     slot: slot.slot,
@@ -137,6 +139,7 @@ export function createInSlot(
     ...(slot.awaitsFirstRun && { awaitsFirstRun: true }),
     ...(losses > 0 ? { hostLosses: losses } : {}),
     ...(awaitedPorts.length > 0 && { awaitedPorts }),
+    ...(awaitedAnswers.length > 0 && { awaitedAnswers }),
     desiredState: waits ? "ready" : run,
     startAfterMs: startAfterMs > draft.nowMs ? startAfterMs : 0,
   });

@@ -138,6 +138,7 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
   const same =
     before.desiredState === after.desiredState &&
     before.nodeId === after.nodeId &&
+    before.siteFailure === after.siteFailure &&
     before.relocation === after.relocation &&
     (isAsBefore || !isMilestone(after, view));
   return same ? [] : servicesOfTask(task, view);

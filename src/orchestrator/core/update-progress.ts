@@ -27,7 +27,7 @@ export interface SlotResult {
    */
   readonly stuckAtMs: number;
   /** Null if the task has not failed. */
-  readonly failure: "ended" | "stuck" | null;
+  readonly failure: "ended" | "stuck" | "site" | null;
 }
 
 export interface Progress {
@@ -201,6 +201,7 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
     const watchedFromMs = draft.watchedFromMs(settledAtMs, nodeId);
     return { task, settledAtMs, watchedFromMs, stuckAtMs, failure };
   };
+  if (task.siteFailure !== undefined) return settled(runningSinceMs || task.createdAtMs, "site");
   if (endedByItself(task)) {
     const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
     // Swarm mode counts every early end. Compose projects have steps among their services.

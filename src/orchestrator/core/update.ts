@@ -221,6 +221,8 @@ function actOnFailures(draft: ServiceDraft, policy: UpdatePolicy, progress: Prog
 
 /** Begins with swarm mode's words. */
 function reasonOf(view: StateView, { task, failure }: SlotResult, policy: UpdatePolicy): string {
+  if (failure === "site")
+    return `failure or early termination of task ${task.id}: ${task.siteFailure}`;
   const seconds = Math.round(policy.deadlineMs / MS_PER_S);
   const what =
     failure === "ended"

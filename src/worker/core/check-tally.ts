@@ -46,6 +46,8 @@ export interface CheckStatus {
   readonly isLive: boolean;
   /** Why the task is not ready or not live. Empty if it is both. */
   readonly why: string;
+  /** As in the status of a task. */
+  readonly isAwaitingSites?: true;
 }
 
 /** The checks that are due in this phase. `ready` and `live` begin after the start-up. */

@@ -163,7 +163,7 @@ const SHUT_DOWN = { state: "shutdown", message: "shutdown", err: "", pid: 0 } as
 const WAIT: Decision = { ...NOTHING, step: { kind: "wait" } };
 
 export function report(input: MachineInput, change: Partial<StatusChange>): Decision {
-  const { timestampMs: _stamped, health, ...now } = input.status;
+  const { timestampMs: _stamped, isAwaitingSites: _awaiting, health, ...now } = input.status;
   // A health belongs to one state of one process.
   const kept = change.state === undefined && health !== undefined ? { health } : {};
   const next = { ...now, ...kept, ...change };
@@ -296,7 +296,10 @@ function awaitReady(input: MachineInput): Decision {
   const err = notReadyText(input);
   // Unlike a check by label, a health check has used up its retries by now.
   const health = input.container?.health === "unhealthy" && { health: "notReady" as const };
-  return input.engineLost || input.status.err === err ? WAIT : report(input, { err, ...health });
+  const sites = input.checks.isAwaitingSites && err !== "" && { isAwaitingSites: true as const };
+  return input.engineLost || input.status.err === err
+    ? WAIT
+    : report(input, { err, ...health, ...sites });
 }
 
 function notReadyText({ checks: { why } }: MachineInput): string {

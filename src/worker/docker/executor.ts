@@ -15,6 +15,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { taskName } from "../../model/service/task-context.ts";
 import { DEFAULT_LOG_LIMIT_BYTES } from "../../model/state/disk.ts";
 import type { NodeDescription, Task } from "../../model/state/rows.ts";
+import type { SiteCheck } from "../../model/state/site-check.ts";
 import { isEngineFault } from "../container-damage.ts";
 import {
   CLUSTER_LABEL,
@@ -66,6 +67,7 @@ import { HostRequirements } from "./host-requirements.ts";
 import { ImagePuller, type ImagePullerDeps } from "./image-puller.ts";
 import { LogLimits } from "./log-limits.ts";
 import { hasEnded, listeningPorts, sharesNetwork } from "./processes.ts";
+import { requestSite } from "./site-request.ts";
 import type { TaskFileStore } from "./task-files.ts";
 import { VolumeDrivers } from "./volume-drivers.ts";
 
@@ -428,6 +430,10 @@ export class DockerExecutor implements Executor {
 
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void> {
     return askContainer(pid, target, this.#clock, signal);
+  }
+
+  requestSite(pid: number, check: SiteCheck, signal: AbortSignal): Promise<number> {
+    return requestSite(pid, check, signal);
   }
 
   hasEnded(pid: number, containerId: string): Promise<boolean> {

@@ -10,7 +10,7 @@ import { LOCKED, NAME, PASSWORD, REPLICAS, type SiteHosts, USER, untilServed } f
  */
 
 /** Debian has no Traefik. This program needs the dynamic loader, which HAProxy's image has. */
-const TRAEFIK = `${CACHE}/traefik/bin/traefik`;
+export const TRAEFIK = `${CACHE}/traefik/bin/traefik`;
 /** Traefik takes the format from the name. */
 const CONFIG = "/config.yaml";
 /** Of `PASSWORD`. Caddy caches the result of the comparison. */
@@ -88,12 +88,16 @@ https://${LOCKED} {
   },
 } as const;
 
-export async function startPeers({ entry, visitors }: SiteHosts): Promise<void> {
+export function requireTraefik(): void {
   if (!existsSync(TRAEFIK)) {
     throw new Error(
       `Traefik is missing: micromamba create -p ${CACHE}/traefik -c conda-forge traefik`,
     );
   }
+}
+
+export async function startPeers({ entry, visitors }: SiteHosts): Promise<void> {
+  requireTraefik();
   await importProgram("caddy", [entry], ["caddy:1"]);
   for (const [name, { port, config, run }] of Object.entries(PEERS)) {
     await entry.exec(["swarmd", "config", "create", name, "-"], { input: config });

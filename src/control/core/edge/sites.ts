@@ -54,7 +54,7 @@ function hasTraefikLabels(view: StateView): boolean {
   return [...visibleServices(view)].some(({ spec }) => readService(spec).traefikRoutes.length > 0);
 }
 
-function nodesOnEdge(view: StateView): readonly Node[] {
+export function nodesOnEdge(view: StateView): readonly Node[] {
   const edge = view.table("edge").get(EDGE_ID);
   if (edge === undefined) return [];
   return [...view.table("nodes").all()].filter(testOf(readConstraints(edge.constraints)));

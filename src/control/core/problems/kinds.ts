@@ -93,6 +93,9 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
       listed.some(one => one.key === key.join("/")) ||
       view.table("maintenance").get(key[1] ?? "")?.isOn === true,
   },
+  // By then it is known whether a release has brought them.
+  errors: { sendAfterMs: 40 * MS_PER_S, mayLast: (now, key) => isListed(now, key.join("/")) },
+  replica: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   expiry: {
     sendAfterMs: USUAL_DELAY_MS,
     mayLast: (now, [, subject]) => {

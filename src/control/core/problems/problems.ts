@@ -3,6 +3,7 @@ import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
+import type { TrafficBySite } from "../edge/site-traffic.ts";
 import { backupProblems, unrestoredProblems, withRestore } from "./backups.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
@@ -13,7 +14,8 @@ import { oldSwarmProblems } from "./old-swarm.ts";
 import { poolProblems } from "./pools.ts";
 import { receiverProblems } from "./receivers.ts";
 import { releaseProblems, restoreProblems } from "./releases.ts";
-import { serviceProblems, siteProblems } from "./services.ts";
+import { serviceProblems } from "./services.ts";
+import { siteProblems } from "./sites.ts";
 import { standbyProblems, withLiveStandby } from "./standbys.ts";
 import { oldCopyProblems, sharedDataProblems } from "./volumes.ts";
 
@@ -21,8 +23,9 @@ import { oldCopyProblems, sharedDataProblems } from "./volumes.ts";
 export interface ProblemFacts {
   readonly nowMs: number;
   readonly managers: readonly ManagerHealth[];
-  /** With their traffic, if it is known. */
   readonly sites: readonly SiteView[];
+  /** Absent if it is not known. */
+  readonly traffic?: TrafficBySite;
   readonly backups: readonly BackupView[];
   readonly certificates: readonly CertificateSpan[];
 }
@@ -31,7 +34,7 @@ const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 
 /** All that needs attention in the cluster, the most urgent first (docs/notifications.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
-  const { nowMs, sites, backups, certificates } = facts;
+  const { nowMs, backups, certificates } = facts;
   const spared = withLiveStandby(view);
   const restorable = backups.filter(({ name }) => !spared.has(name));
   const hasLeader = facts.managers.some(({ leader }) => leader);
@@ -55,7 +58,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...restoreProblems(view),
     ...ofServices,
     ...releaseProblems(view, nowMs),
-    ...siteProblems(sites, ofServices),
+    ...siteProblems(view, facts, ofServices),
     ...backupProblems(
       view,
       backups.filter(({ name, isLost }) => !(isLost && spared.has(name))),

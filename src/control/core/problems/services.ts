@@ -1,4 +1,3 @@
-import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { publicDatabasePorts } from "../../../model/service/database-ports.ts";
 import { socketAdvice, socketText } from "../../../model/service/docker-socket.ts";
@@ -96,27 +95,4 @@ function dockerSocket({ spec }: Service): Finding | null {
   if (isCompose || detail === null) return null;
   const command = `swarmd service inspect --pretty ${spec.Name}`;
   return { kind: "socket", level: "note", text: socketText(spec.Name), detail, command };
-}
-
-/** A site without a ready task adds nothing to the problem of its service. */
-export function siteProblems(
-  sites: readonly SiteView[],
-  ofServices: readonly Problem[],
-): readonly Problem[] {
-  const explained = new Set(
-    ofServices.filter(({ level }) => level !== "note").map(({ key }) => key),
-  );
-  return sites
-    .filter(({ problem }) => problem !== "")
-    .map(({ host, path, problem, service, serviceId, running, isInMaintenance }) => ({
-      key: `site/${host}${path}`,
-      kind: "site",
-      level:
-        running === 0 || isInMaintenance || explained.has(`tasks/${serviceId}`) ? "note" : "urgent",
-      text: `${host}${path} has a problem`,
-      detail: problem,
-      command: "swarmd edge ls",
-      link: `#/services/${serviceId}`,
-      owner: service,
-    }));
 }

@@ -82,6 +82,10 @@ export class ReleasePlanner implements Planner, PlannerCache {
       return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
     }
     if (results.every(({ state }) => state === "ready")) {
+      const { failure, isOpen } = last.sites ?? {};
+      if (failure)
+        return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
+      if (isOpen) return EMPTY_PLAN;
       // Nobody has seen a service work that another client has changed meanwhile.
       const watched = last.services.filter(spec => last.watched.includes(spec.Name));
       const state = results.length < watched.length ? "replaced" : "deployed";

@@ -12,6 +12,7 @@ import { CONTAINER_OPTIONS } from "./container-options.ts";
 import { DATA } from "./data.ts";
 import { EXPOSED_PORTS } from "./exposed-ports.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
+import { HOST_CHECK } from "./host-check.ts";
 import { HOST_GUARD } from "./host-guard.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
 import { ONE_OFF } from "./one-off.ts";
@@ -37,6 +38,7 @@ const OPTIONS = {
   publishAddresses: PUBLISH_ADDRESSES,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
+  hostCheck: HOST_CHECK,
   hostGuard: HOST_GUARD,
   traefikRoutes: TRAEFIK_LABELS,
   fixedAddresses: FIXED_ADDRESSES,

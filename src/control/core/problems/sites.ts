@@ -1,0 +1,153 @@
+import { groupBy } from "../../../base/group-by.ts";
+import { listed } from "../../../base/text.ts";
+import { MS_PER_MINUTE } from "../../../base/units.ts";
+import type { SiteView } from "../../../model/answers/edge-view.ts";
+import { needsAttention, type Problem } from "../../../model/answers/problem.ts";
+import {
+  errorShare,
+  isFailing,
+  NO_TRAFFIC,
+  TRAFFIC_MINUTES,
+} from "../../../model/node/edge-traffic.ts";
+import { routeKey } from "../../../model/service/options/host-names.ts";
+import type { Release } from "../../../model/state/release-rows.ts";
+import { releasesOf } from "../../../model/state/releases.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import { isServing } from "../../../model/state/serving.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { plural } from "../../../model/text/amounts.ts";
+import { isDisturbed, lastStartMs } from "../edge/disturbance.ts";
+import { failingPaths, hasRise, newFailures, shareOf } from "../edge/error-rise.ts";
+import {
+  joinTraffic,
+  type SeenTraffic,
+  type TrafficBySite,
+  trafficAt,
+} from "../edge/site-traffic.ts";
+import { nodeHostname } from "../lookup.ts";
+
+/** A release is suspected of errors for this long, and afterwards only if it has had many all along. */
+const SUSPECTED_MS = 60 * MS_PER_MINUTE;
+/** A proxy dates failures by its next reading, and a database needs a moment after its start. */
+export const SETTLING_MS = 15_000;
+
+/** One problem for each service and cause, however many host names it has. */
+export function siteProblems(
+  view: StateView,
+  {
+    sites,
+    traffic = new Map(),
+    nowMs,
+  }: {
+    readonly sites: readonly SiteView[];
+    readonly traffic?: TrafficBySite;
+    readonly nowMs: number;
+  },
+  ofServices: readonly Problem[],
+): readonly Problem[] {
+  const explained = new Set(ofServices.filter(needsAttention).map(({ key }) => key));
+  return [...groupBy(sites, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
+    const service = view.table("services").get(id);
+    // A site without a ready task adds nothing to the problem of its service.
+    const isExplained = explained.has(`tasks/${id}`);
+    const faulty = own.filter(({ problem }) => problem !== "");
+    const faults = [...groupBy(faulty, one => `${one.isInMaintenance} ${one.problem}`).values()];
+    const open = own.filter(({ problem, isInMaintenance }) => problem === "" && !isInMaintenance);
+    const seen = joinTraffic(open.map(site => trafficAt(site, traffic)));
+    const ejected = service === undefined ? [] : ejectionProblems(view, service);
+    const hasErrors =
+      service !== undefined && ejected.length === 0 && (isFailing(seen) || hasRise(seen));
+    const errors = hasErrors ? [errorProblem(view, service, seen, nowMs)] : [];
+    const all = [...faults.flatMap(faultProblem), ...ejected, ...errors];
+    return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
+  });
+}
+
+function faultProblem([site, ...others]: readonly SiteView[]): readonly Problem[] {
+  if (site === undefined) return [];
+  const name = routeKey(site);
+  const more = others.length === 0 ? "has" : `and ${plural(others.length, "other name")} have`;
+  return [
+    {
+      key: `site/${name}`,
+      kind: "site",
+      level: site.running === 0 || site.isInMaintenance ? "note" : "urgent",
+      text: `${name} ${more} a problem`,
+      detail: site.problem,
+      command: "swarmd edge ls",
+      link: `#/services/${site.serviceId}`,
+      owner: site.service,
+    },
+  ];
+}
+
+function ejectionProblems(view: StateView, { id, spec }: Service): readonly Problem[] {
+  const tasks = view.tasksOfService(id).filter(task => task.ejection && isServing(view, task));
+  if (tasks.length === 0) return [];
+  const names = tasks.map(
+    ({ slot, nodeId }) => `${spec.Name}${slot ? `.${slot}` : ""} on ${nodeHostname(view, nodeId)}`,
+  );
+  return [
+    {
+      key: `replica/${id}`,
+      kind: "replica",
+      level: "warning",
+      text: `${listed(names)} ${tasks.length === 1 ? "gets" : "get"} no visitors`,
+      detail: `${tasks[0]?.ejection} there, while other replicas answer. The next command replaces the tasks`,
+      command: `swarmd service update --force ${spec.Name}`,
+      link: `#/services/${id}`,
+      owner: spec.Name,
+    },
+  ];
+}
+
+function errorProblem(
+  view: StateView,
+  service: Service,
+  seen: SeenTraffic,
+  nowMs: number,
+): Problem {
+  const { id, spec } = service;
+  const blamed = releaseToBlame(view, service, seen, nowMs);
+  const paths = failingPaths(seen.failures);
+  const logs = `swarmd logs --since ${TRAFFIC_MINUTES}m ${spec.Name}`;
+  const facts = [
+    `${errorShare(seen)} of its ${plural(seen.requests, "request")} in the last ${TRAFFIC_MINUTES} minutes ` +
+      `got 5xx or no answer${paths && `, most at ${paths}`}`,
+    ...(blamed ? [`See ${logs}, or go back to release ${blamed.before.number}`] : []),
+  ];
+  return {
+    key: `errors/${id}`,
+    kind: isFailing(seen) ? "site" : "errors",
+    level: isFailing(seen) ? "urgent" : "warning",
+    text: `Visitors of ${spec.Name} get errors${blamed ? ` since release ${blamed.release.number}` : ""}`,
+    detail: facts.join(". "),
+    command: blamed
+      ? `swarmd stack rollback ${blamed.release.stack} ${blamed.before.number}`
+      : logs,
+    link: `#/services/${id}`,
+    owner: spec.Name,
+  };
+}
+
+/** The present release and the good one before it, if the errors have come with it. */
+function releaseToBlame(
+  view: StateView,
+  service: Service,
+  seen: SeenTraffic,
+  nowMs: number,
+): { readonly release: Release; readonly before: Release } | null {
+  const releases = releasesOf(view, stackOf(service.spec.Labels));
+  const release = releases.at(-1);
+  const before = releases.slice(0, -1).findLast(({ state }) => state === "deployed");
+  if (release?.state !== "deployed" || release.sites === undefined || before === undefined)
+    return null;
+  const isSuspect =
+    nowMs - release.createdAtMs < SUSPECTED_MS ||
+    2 * shareOf(release.traffic ?? NO_TRAFFIC) >= shareOf(seen);
+  if (!isSuspect || isDisturbed(view, service)) return null;
+  const ageMs = nowMs - Math.max(release.createdAtMs, lastStartMs(view, service)) - SETTLING_MS;
+  const shareBefore = release.sites.errorShares[service.spec.Name] ?? 0;
+  return newFailures(seen, ageMs, shareBefore).length > 0 ? { release, before } : null;
+}

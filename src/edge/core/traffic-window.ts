@@ -1,0 +1,99 @@
+import { groupBy } from "../../base/group-by.ts";
+import { fnvHash } from "../../base/hash.ts";
+import { MS_PER_MINUTE } from "../../base/units.ts";
+import {
+  addTraffic,
+  FAILED_PATH_CHARS_MAX,
+  FAILURES_OF_SITE_MAX,
+  type Failure,
+  NO_TRAFFIC,
+  TRAFFIC_MINUTES,
+  type Traffic,
+  type TrafficDetails,
+} from "../../model/node/edge-traffic.ts";
+import type { SampledRequest } from "./request-log.ts";
+
+const WINDOW_MS = TRAFFIC_MINUTES * MS_PER_MINUTE;
+/** One client must not push the failures of the others out. */
+const FAILURES_OF_CLIENT_MAX = 12;
+/** Nor may one burst push out the others, because only errors that last are a problem. */
+const OF_CLIENT_IN_SLICE_MAX = 4;
+const OF_SLICE_MAX = FAILURES_OF_SITE_MAX / 4;
+/** A client that gets so many answers of 404 in one reading, and little else, is a scanner. */
+const SCANNER_MISSES = 5;
+const CLIENTS_NOTED = 2;
+const SCANNERS_MAX = 50;
+
+/** The requests to a site between two readings of the proxy. */
+export interface TrafficSlice extends Traffic {
+  /** Those that have ended. On a busy host, only the last ones. */
+  readonly sample: readonly SampledRequest[];
+  /** The requests that are open at its end. */
+  readonly open: number;
+}
+
+interface PastFailure extends Omit<Failure, "agoMs"> {
+  readonly atMs: number;
+}
+
+/** The last minutes of one site on one host. Times are monotonic. */
+export class TrafficWindow {
+  #total = NO_TRAFFIC;
+  #slices: (Traffic & { readonly atMs: number })[] = [];
+  #failures: PastFailure[] = [];
+  /** When the last few clients were seen. */
+  readonly #clients = new Map<string, number>();
+  #scanners: readonly number[] = [];
+  #open = 0;
+  #isPilingUp = false;
+
+  add({ requests, errors, sample, open }: TrafficSlice, atMs: number): void {
+    const isRecent = (one: { readonly atMs: number }): boolean => atMs - one.atMs < WINDOW_MS;
+    this.#total = addTraffic(this.#total, { requests, errors });
+    this.#slices = this.#slices.filter(isRecent);
+    if (requests + errors > 0) this.#slices.push({ requests, errors, atMs });
+    this.#isPilingUp = open > this.#open;
+    this.#open = open;
+    const earlier = this.#failures.length;
+    for (const [address, own] of groupBy(sample, ({ client }) => client))
+      this.#addClient(address, own, atMs);
+    this.#failures.splice(earlier + OF_SLICE_MAX);
+    const counted = this.#failures.filter(
+      one => isRecent(one) && !this.#scanners.includes(one.client),
+    );
+    this.#failures = [...groupBy(counted, ({ client }) => client).values()]
+      .flatMap(own => own.slice(-FAILURES_OF_CLIENT_MAX))
+      .sort((a, b) => a.atMs - b.atMs)
+      .slice(-FAILURES_OF_SITE_MAX);
+  }
+
+  #addClient(address: string, requests: readonly SampledRequest[], atMs: number): void {
+    const client = fnvHash(address) >>> 0;
+    const misses = requests.filter(({ status }) => status === 404).length;
+    if (misses >= SCANNER_MISSES && 2 * misses > requests.length)
+      this.#scanners = [...new Set([...this.#scanners, client])].slice(-SCANNERS_MAX);
+    this.#clients.delete(address);
+    this.#clients.set(address, atMs);
+    const [oldest = ""] = this.#clients.keys();
+    if (this.#clients.size > CLIENTS_NOTED) this.#clients.delete(oldest);
+    const failed = requests.filter(({ failure }) => failure !== null);
+    for (const { failure, path } of failed.slice(-OF_CLIENT_IN_SLICE_MAX)) {
+      const isOfProxy = failure === "proxy";
+      this.#failures.push({ atMs, client, path: path.slice(0, FAILED_PATH_CHARS_MAX), isOfProxy });
+    }
+  }
+
+  report(nowMs: number): Traffic & TrafficDetails {
+    const slices = this.#slices.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    return {
+      ...slices.reduce<Traffic>(addTraffic, NO_TRAFFIC),
+      total: this.#total,
+      failures: this.#failures.map(({ atMs, ...rest }) => ({
+        ...rest,
+        agoMs: Math.round(nowMs - atMs),
+      })),
+      hasClients: [...this.#clients.values()].filter(atMs => nowMs - atMs < WINDOW_MS).length > 1,
+      isPilingUp: this.#isPilingUp,
+    };
+  }
+}

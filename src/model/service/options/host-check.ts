@@ -1,0 +1,26 @@
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+
+export const HOST_CHECK_LABEL = "swarmd.host.check";
+/** Visible ASCII, as in the first line of a request. */
+const PATH = /^\/[!-~]{0,1000}$/;
+
+/** The path by which the sites of a service are judged. Empty: each site's own path. Null: none. */
+export const HOST_CHECK: ServiceOption<string | null> = {
+  ...NOTHING_ELSE,
+  claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
+  labels: [
+    {
+      key: HOST_CHECK_LABEL,
+      allowed: "a path such as /up, or off",
+      effect:
+        "What swarmd requests to see whether a new version or a replica of a site works. The default is " +
+        "the site's own path.",
+      accepts: value => value === "off" || PATH.test(value),
+    },
+  ],
+  read: ({ [HOST_CHECK_LABEL]: text = "" }) => {
+    if (text === "off") return null;
+    return PATH.test(text) ? text : "";
+  },
+};

@@ -1,0 +1,39 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { EDGE_ID } from "../state/edge.ts";
+import type { SiteCheck } from "../state/site-check.ts";
+import type { StateView } from "../state/view.ts";
+import { HostRoutes } from "./host-routes.ts";
+import { routeKey } from "./options/host-names.ts";
+import { readService } from "./read-service.ts";
+
+/** A service can have many paths, and each check is a request to each of its tasks. */
+export const SITE_CHECKS_MAX = 4;
+const WILDCARD_PART = "swarmd-check";
+
+/**
+ * The requests that show whether tasks of this spec serve their sites: one for each port and path. With
+ * `among`, only those for these routes.
+ */
+export function siteChecks(
+  view: StateView,
+  spec: ServiceSpec,
+  among?: readonly string[],
+): readonly SiteCheck[] {
+  const { hostCheck } = readService(spec);
+  if (hostCheck === null || view.table("edge").get(EDGE_ID) === undefined) return [];
+  const checks = new Map<string, SiteCheck>();
+  for (const route of new HostRoutes(view).served(spec)) {
+    const { host, target: port, protocol, redirect } = route;
+    const [site, path] = [routeKey(route), hostCheck || `${route.path}/`];
+    const isClosed = view.table("maintenance").get(host)?.isOn === true;
+    if (redirect !== undefined || isClosed || among?.includes(site) === false) continue;
+    const check = { site, host: host.replace("*", WILDCARD_PART), path, port, protocol };
+    if (!checks.has(`${port}${path}`)) checks.set(`${port}${path}`, check);
+  }
+  return [...checks.values()].slice(0, SITE_CHECKS_MAX);
+}
+
+/** The routes of the spec, as in `SiteCheck.site`. */
+export function siteKeys(view: StateView, spec: ServiceSpec): readonly string[] {
+  return new HostRoutes(view).served(spec).map(routeKey);
+}

@@ -1,0 +1,34 @@
+import { siteChecks, siteKeys } from "../../model/service/site-checks.ts";
+import { sameTasks } from "../../model/service/spec-equality.ts";
+import { releasesOf } from "../../model/state/releases.ts";
+import type { Service } from "../../model/state/rows.ts";
+import type { SiteCheck } from "../../model/state/site-check.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
+import type { StateView } from "../../model/state/view.ts";
+import type { ServiceDraft } from "./draft.ts";
+
+/** The requests that a task of a new version must answer: those for the sites that the old version had. */
+export function answersToAwait(
+  draft: ServiceDraft,
+  key: string,
+  version: number,
+): readonly SiteCheck[] {
+  const { view, service } = draft;
+  const { spec, specVersion } = service;
+  if (version !== specVersion || siteChecks(view, spec).length === 0 || isReturning(view, service))
+    return [];
+  // A replica that the update adds has no past of its own.
+  const { tasks = [] } = draft.slot(key) ?? draft.slot("1") ?? {};
+  const last = tasks.findLast(({ runningSinceMs }) => runningSinceMs > 0);
+  const old = last && draft.specOf(last.specVersion);
+  return old === undefined || sameTasks(old, spec)
+    ? []
+    : siteChecks(view, spec, siteKeys(view, old));
+}
+
+/** Whether the service goes back to an earlier version. That is never judged: nothing better is known. */
+export function isReturning(view: StateView, { spec, updateStatus }: Service): boolean {
+  if (updateStatus?.state.startsWith("rollback")) return true;
+  const release = releasesOf(view, stackOf(spec.Labels)).at(-1);
+  return release?.state === "deploying" && ["rollback", "restore"].includes(release.origin);
+}

@@ -1,0 +1,83 @@
+import { groupBy } from "../base/group-by.ts";
+import type { ServiceSpec } from "../model/api/service-spec.ts";
+import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import { siteChecks, siteKeys } from "../model/service/site-checks.ts";
+import { sameTasks } from "../model/service/spec-equality.ts";
+import type { Service, Task } from "../model/state/rows.ts";
+import { isAnswer, NO_ANSWER, type SiteCheck } from "../model/state/site-check.ts";
+import { type StateView, specOfTask } from "../model/state/view.ts";
+import type { DutyDeps } from "../state/on-changes.ts";
+
+/** Of a large service, this many tasks speak for a version. */
+const TASKS_ASKED = 3;
+
+export interface SitesDeps extends DutyDeps {
+  readonly carrier: QuestionCarrier;
+}
+
+export interface Answer {
+  readonly check: SiteCheck;
+  readonly status: number;
+}
+
+/** COMPAT(0.5): such a node makes no requests. */
+export function canBeAsked(view: StateView, { nodeId }: Task): boolean {
+  const node = view.table("nodes").get(nodeId);
+  return node?.status.state === "ready" && node.description?.checksSites === true;
+}
+
+/** What the task answers. Null if that is not known, which says nothing about the task. */
+export async function askTask(
+  { store, carrier }: SitesDeps,
+  task: Task,
+  checks: readonly SiteCheck[],
+  signal: AbortSignal,
+): Promise<readonly Answer[] | null> {
+  if (!canBeAsked(store.view, task) || checks.length === 0) return null;
+  const question = { kind: "site-answers", taskId: task.id, checks } as const;
+  const { answers } = await askAll(carrier, [task.nodeId], question, signal);
+  const { statuses = [] } = answers.get(task.nodeId) ?? {};
+  if (statuses.length !== checks.length) return null;
+  return checks.map((check, i) => ({ check, status: statuses[i] ?? NO_ANSWER }));
+}
+
+/**
+ * The best answer that some running tasks of the service give for each of its sites, with the ports of their
+ * own version. Null if there are such tasks, and their nodes have not told.
+ */
+export async function askService(
+  deps: SitesDeps,
+  service: Service,
+  isMeant: (spec: ServiceSpec) => boolean,
+  signal: AbortSignal,
+): Promise<readonly Answer[] | null> {
+  const { view } = deps.store;
+  const asked = view
+    .tasksOfService(service.id)
+    .filter(task => task.status.state === "running" && canBeAsked(view, task))
+    .map(task => ({ task, spec: specOfTask(view, task)?.spec ?? service.spec }))
+    .filter(({ spec }) => isMeant(spec))
+    .slice(0, TASKS_ASKED)
+    .map(({ task, spec }) => {
+      // Host names change without new tasks.
+      const own = sameTasks(spec, service.spec) ? service.spec : spec;
+      const wanted = siteChecks(view, service.spec, siteKeys(view, own)).map(({ site }) => site);
+      return { task, checks: siteChecks(view, own, wanted) };
+    })
+    .filter(({ checks }) => checks.length > 0);
+  const all = await Promise.all(
+    asked.map(({ task, checks }) => askTask(deps, task, checks, signal)),
+  );
+  if (all.length > 0 && all.every(answers => answers === null)) return null;
+  const bySite = groupBy(
+    all.flatMap(answers => answers ?? []),
+    ({ check }) => check.site,
+  );
+  return [...bySite.values()].flatMap(
+    own => own.find(({ status }) => isAnswer(status)) ?? own.slice(0, 1),
+  );
+}
+
+export function answeredSites(answers: readonly Answer[]): readonly string[] {
+  return answers.filter(({ status }) => isAnswer(status)).map(({ check }) => check.site);
+}

@@ -1,0 +1,153 @@
+import { sleep } from "../base/clock.ts";
+import { deepEqual } from "../base/deep-equal.ts";
+import { remembered } from "../base/lookups.ts";
+import { isDisturbed } from "../control/core/edge/disturbance.ts";
+import { knownShare } from "../control/core/edge/error-rise.ts";
+import { servicesOfStack } from "../control/core/releases/history.ts";
+import { isWorking } from "../control/core/releases/release-planner.ts";
+import { readService } from "../model/service/read-service.ts";
+import { siteKeys } from "../model/service/site-checks.ts";
+import type { Release } from "../model/state/release-rows.ts";
+import type { Service } from "../model/state/rows.ts";
+import { answerText, isAnswer, NO_ANSWER, type ReleaseSites } from "../model/state/site-check.ts";
+import type { StateView } from "../model/state/view.ts";
+import { type Answer, answeredSites, askService } from "./answers.ts";
+import { Patience } from "./core/patience.ts";
+import type { JudgeDeps } from "./update-judge.ts";
+
+/** The command waits for the result, so the end of a release is noticed quickly. */
+const POLL_MS = 200;
+const RETRY_MS = 2_000;
+/** A host that does not answer for this long is down, or too sick to be waited for. */
+const UNTOLD_MS = 30_000;
+
+/** Whether the release still needs `judgeRelease`. A rollback is never judged. */
+export function awaitsJudgement(
+  view: StateView,
+  { stack, state, origin, sites }: Release,
+): boolean {
+  if (state !== "deploying" || origin === "rollback" || origin === "restore") return false;
+  return sites?.isOpen ?? sitesOfStack(view, stack).length > 0;
+}
+
+function sitesOfStack(view: StateView, stack: string): readonly Service[] {
+  if (view.table("edge").size === 0) return [];
+  return servicesOfStack(view, stack).filter(({ spec }) => siteKeys(view, spec).length > 0);
+}
+
+/**
+ * Asks the sites of a project at the start of a release, and again at its end. A new backend or a migration
+ * can break a site whose own service has not changed.
+ */
+export async function judgeRelease(
+  deps: JudgeDeps,
+  id: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, clock } = deps;
+  const ending = new Ending(deps);
+  for (;;) {
+    const release = store.view.table("releases").get(id);
+    if (release === undefined || !awaitsJudgement(store.view, release)) return;
+    if (release.sites !== undefined && !isWorking(store.view, release, clock.nowMs())) {
+      await sleep(clock, POLL_MS, signal);
+      continue;
+    }
+    const { stack, sites: before } = release;
+    const sites = await (before
+      ? ending.judge(stack, before, signal)
+      : atStart(deps, stack, signal));
+    if (sites !== null && store.view.table("releases").get(id)?.state === "deploying")
+      await store.submit([{ op: "patch", table: "releases", id, fields: { sites } }], signal);
+    if (sites === null || (before && sites.isOpen)) await sleep(clock, RETRY_MS, signal);
+  }
+}
+
+interface ServiceAnswers {
+  readonly service: Service;
+  readonly answers: readonly Answer[];
+}
+
+/** Null while a node does not tell. Its tasks no longer count when it is down. */
+async function askStack(
+  deps: JudgeDeps,
+  stack: string,
+  signal: AbortSignal,
+): Promise<readonly ServiceAnswers[] | null> {
+  const services = sitesOfStack(deps.store.view, stack);
+  const all = await Promise.all(
+    services.map(service => askService(deps, service, () => true, signal)),
+  );
+  return all.includes(null)
+    ? null
+    : services.map((service, i) => ({ service, answers: all[i] ?? [] }));
+}
+
+async function atStart(
+  deps: JudgeDeps,
+  stack: string,
+  signal: AbortSignal,
+): Promise<ReleaseSites | null> {
+  const all = await askStack(deps, stack, signal);
+  if (all === null) return null;
+  const shares = all.map(({ service: { id, spec } }) => {
+    const seen = deps.traffic.of(id);
+    // With a share of 1, the release is blamed for no errors.
+    return [spec.Name, seen === null ? 1 : knownShare(seen)];
+  });
+  const answered = all.flatMap(({ answers }) => answeredSites(answers));
+  return { answered, errorShares: Object.fromEntries(shares), isOpen: true };
+}
+
+/** The questions at the end of one release. */
+class Ending {
+  readonly #deps: JudgeDeps;
+  readonly #patience = new Map<string, Patience>();
+  #sinceMs: number | null = null;
+
+  constructor(deps: JudgeDeps) {
+    this.#deps = deps;
+  }
+
+  /** Null while a site may still recover. */
+  async judge(
+    stack: string,
+    before: ReleaseSites,
+    signal: AbortSignal,
+  ): Promise<ReleaseSites | null> {
+    const { store, clock } = this.#deps;
+    this.#sinceMs ??= clock.monoMs();
+    const all = await askStack(this.#deps, stack, signal);
+    const waitedMs = clock.monoMs() - this.#sinceMs;
+    if (all === null && waitedMs < UNTOLD_MS) return null;
+    const warnings = all === null ? ["a host has not told whether the sites answer"] : [];
+    let waitsFor = "";
+    for (const { service, answers } of all ?? []) {
+      const isExcused = isDisturbed(store.view, service);
+      const isLate = waitedMs >= readService(service.spec).updateDeadlineMs;
+      for (const { check, status } of answers) {
+        const patience = remembered(this.#patience, check.site, () => new Patience());
+        const hasLasted = patience.hasEnded(status, isExcused, clock.monoMs());
+        const isNew = !before.answered.includes(check.site);
+        // The command itself waits until a new site listens.
+        if (isAnswer(status) || (isNew && status === NO_ANSWER)) continue;
+        const text = answerText(check, status);
+        if (isNew || (isLate && isExcused)) warnings.push(text);
+        else if (!hasLasted && !isLate) waitsFor = text;
+        else {
+          const failure = {
+            service: service.spec.Name,
+            reason: `${text}, unlike before the release`,
+          };
+          return { ...before, isOpen: false, notes: [], failure };
+        }
+      }
+    }
+    const next = {
+      ...before,
+      isOpen: waitsFor !== "",
+      notes: waitsFor === "" ? warnings : [waitsFor],
+    };
+    return deepEqual(next, before) ? null : next;
+  }
+}

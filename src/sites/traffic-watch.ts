@@ -1,0 +1,81 @@
+import { groupBy } from "../base/group-by.ts";
+import { askReports, joinTraffic, type SeenTraffic } from "../control/core/edge/site-traffic.ts";
+import { HostRoutes } from "../model/service/host-routes.ts";
+import type { Service } from "../model/state/rows.ts";
+import { onChanges } from "../state/on-changes.ts";
+import type { SitesDeps } from "./answers.ts";
+import { ReleaseCounts } from "./core/release-counts.ts";
+
+const ROUND_MS = 10_000;
+/** Open requests are often just long ones, such as WebSockets. So they cause fewer checks than errors do. */
+const PILE_CHECK_MS = 20_000;
+
+/** Asks the hosts for their traffic, counts it for releases, and has the replicas of failing sites checked. */
+export class TrafficWatch {
+  readonly #deps: SitesDeps & { readonly onSuspicion: (service: Service) => void };
+  readonly #counts = new ReleaseCounts();
+  /** By service id. Null until a host has reported. */
+  #seen: ReadonlyMap<string, SeenTraffic> | null = null;
+  #seenAtMs = 0;
+  readonly #checkedAtMs = new Map<string, number>();
+  /** By site. Null after services have changed. */
+  #owners: ReadonlyMap<string, Service> | null = null;
+
+  constructor(deps: SitesDeps & { readonly onSuspicion: (service: Service) => void }) {
+    this.#deps = deps;
+  }
+
+  /** Null while it is not known. */
+  of(serviceId: string): SeenTraffic | null {
+    if (this.#seen === null) return null;
+    const seen = this.#seen.get(serviceId) ?? joinTraffic([]);
+    const ageMs = this.#deps.clock.monoMs() - this.#seenAtMs;
+    return { ...seen, failures: seen.failures.map(one => ({ ...one, agoMs: one.agoMs + ageMs })) };
+  }
+
+  forgetOwners(): void {
+    this.#owners = null;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    const step = async (): Promise<number | null> => {
+      if (store.view.table("edge").size === 0) return null;
+      await this.#round(signal);
+      return ROUND_MS;
+    };
+    await onChanges(
+      { tables: ["edge"], failure: "cannot watch the traffic of sites", step },
+      this.#deps,
+      signal,
+    );
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const { store, carrier, clock } = this.#deps;
+    const { view } = store;
+    const reports = await askReports(view, carrier, signal);
+    if (reports.size === 0) return;
+    const ownerOf = (site: string): Service | undefined => {
+      this.#owners ??= new HostRoutes(view).owners();
+      return this.#owners.get(site);
+    };
+    const before = this.#seen;
+    const byService = groupBy([...reports.values()].flat(), ({ site }) => ownerOf(site)?.id ?? "");
+    this.#seen = new Map([...byService].map(([id, own]) => [id, joinTraffic(own)]));
+    this.#seenAtMs = clock.monoMs();
+    for (const [id, atMs] of this.#checkedAtMs)
+      if (this.#seenAtMs - atMs >= PILE_CHECK_MS) this.#checkedAtMs.delete(id);
+    for (const [id, { total, isPilingUp }] of this.#seen) {
+      const service = view.table("services").get(id);
+      const hasErrors = total.errors !== (before?.get(id)?.total.errors ?? 0);
+      if (service === undefined || !(hasErrors || (isPilingUp && !this.#checkedAtMs.has(id))))
+        continue;
+      this.#checkedAtMs.set(id, this.#seenAtMs);
+      this.#deps.onSuspicion(service);
+    }
+    this.#counts.add(view, reports, ownerOf);
+    const changes = this.#counts.take(view, clock.nowMs());
+    if (changes.length > 0) await store.submit(changes, signal);
+  }
+}

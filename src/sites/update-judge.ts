@@ -1,0 +1,151 @@
+import { sleep } from "../base/clock.ts";
+import { remembered } from "../base/lookups.ts";
+import { isDisturbed, lastStartMs } from "../control/core/edge/disturbance.ts";
+import {
+  failingPaths,
+  isFromSeveralClients,
+  knownShare,
+  newFailures,
+} from "../control/core/edge/error-rise.ts";
+import { SETTLING_MS } from "../control/core/problems/sites.ts";
+import { siteChecks, siteKeys } from "../model/service/site-checks.ts";
+import { sameTasks } from "../model/service/spec-equality.ts";
+import { releasesOf } from "../model/state/releases.ts";
+import { firstVersionOfUpdate, type Service, type Task } from "../model/state/rows.ts";
+import { isServing } from "../model/state/serving.ts";
+import { answerText } from "../model/state/site-check.ts";
+import { stackOf } from "../model/state/stack-names.ts";
+import { isTerminal, isWanted } from "../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../model/state/view.ts";
+import { answeredSites, askService, askTask, type SitesDeps } from "./answers.ts";
+import { Patience } from "./core/patience.ts";
+import type { TrafficWatch } from "./traffic-watch.ts";
+
+const ROUND_MS = 2_000;
+
+export interface JudgeDeps extends SitesDeps {
+  readonly traffic: Pick<TrafficWatch, "of">;
+}
+
+/** Whether the service has, or is about to get, tasks of a version that is not proven. */
+export function hasNewVersion(view: StateView, service: Service): boolean {
+  const { id, spec, updateStatus, pendingDelete } = service;
+  if (pendingDelete || siteKeys(view, spec).length === 0) return false;
+  const tasks = view.tasksOfService(id).filter(({ status }) => !isTerminal(status.state));
+  if (tasks.some(isGated) || updateStatus?.state === "updating") return true;
+  return (
+    updateStatus === null &&
+    tasks.some(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec))
+  );
+}
+
+function isGated({
+  awaitedAnswers = [],
+  runningSinceMs,
+  desiredState,
+  siteFailure,
+}: Task): boolean {
+  return (
+    awaitedAnswers.length > 0 && runningSinceMs === 0 && isWanted(desiredState) && !siteFailure
+  );
+}
+
+/**
+ * Follows one update of a site's service. Nodes hold new tasks back until they answer. This decides whether
+ * that may be asked of them, and when they have failed.
+ */
+export class UpdateJudge {
+  readonly #deps: JudgeDeps;
+  readonly #first: Service;
+  readonly #patience = new Map<string, Patience>();
+  /** The sites that the old version has answered. Null until that is known. */
+  #answered: readonly string[] | null;
+  #shareBefore: number | undefined;
+
+  constructor(service: Service, deps: JudgeDeps) {
+    this.#first = service;
+    this.#deps = deps;
+    // An earlier leader may have asked, before a migration.
+    const release = releasesOf(deps.store.view, stackOf(service.spec.Labels)).at(-1);
+    const sites = release?.state === "deploying" ? release.sites : undefined;
+    this.#answered = sites?.answered ?? null;
+    this.#shareBefore = sites?.errorShares[service.spec.Name];
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps;
+    for (;;) {
+      const service = store.view.table("services").get(this.#first.id);
+      if (service?.specVersion !== this.#first.specVersion || !hasNewVersion(store.view, service))
+        return;
+      await this.#learnPast(service, signal);
+      const gated = store.view.tasksOfService(service.id).filter(isGated);
+      await Promise.all(gated.map(task => this.#judgeStart(service, task, signal)));
+      await this.#judgeCanary(service, signal);
+      await sleep(clock, ROUND_MS, signal);
+    }
+  }
+
+  async #learnPast(service: Service, signal: AbortSignal): Promise<void> {
+    const seen = this.#deps.traffic.of(service.id);
+    if (seen !== null) this.#shareBefore ??= knownShare(seen);
+    if (this.#answered !== null) return;
+    const answers = await askService(
+      this.#deps,
+      service,
+      spec => !sameTasks(spec, service.spec),
+      signal,
+    );
+    this.#answered = answers && answeredSites(answers);
+  }
+
+  async #judgeStart(service: Service, task: Task, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps;
+    const [answered, { awaitedAnswers = [] }] = [this.#answered, task];
+    if (answered === null) return;
+    // The user may have turned the check off since, or closed the site.
+    const due = siteChecks(store.view, service.spec, answered).map(({ site }) => site);
+    const checks = awaitedAnswers.filter(({ site }) => due.includes(site));
+    if (checks.length < awaitedAnswers.length)
+      return this.#patch(task, { awaitedAnswers: checks }, signal);
+    if (!task.status.isAwaitingSites) return;
+    for (const { check, status } of (await askTask(this.#deps, task, checks, signal)) ?? []) {
+      const patience = remembered(this.#patience, `${task.id} ${check.site}`, () => new Patience());
+      if (!patience.hasEnded(status, isDisturbed(store.view, service), clock.monoMs())) continue;
+      return this.#patch(
+        task,
+        { siteFailure: `${answerText(check, status)}, unlike the previous version` },
+        signal,
+      );
+    }
+  }
+
+  /** Only in a canary period do visitors decide, because the user has asked for that. */
+  async #judgeCanary(service: Service, signal: AbortSignal): Promise<void> {
+    const { store, clock, traffic } = this.#deps;
+    const seen = traffic.of(service.id);
+    if (!service.updateStatus?.isOnTrial || seen === null || this.#shareBefore === undefined)
+      return;
+    const { view } = store;
+    const canary = view
+      .tasksOfService(service.id)
+      .find(task => task.specVersion >= firstVersionOfUpdate(service) && isServing(view, task));
+    if (canary === undefined || canary.siteFailure || isDisturbed(view, service)) return;
+    const ageMs = clock.nowMs() - lastStartMs(view, service) - SETTLING_MS;
+    const failures = newFailures(seen, ageMs, this.#shareBefore);
+    const siteFailure = isFromSeveralClients(failures)
+      ? `several visitors have got errors since it started, most at ${failingPaths(failures)}`
+      : canary.ejection;
+    if (siteFailure) await this.#patch(canary, { siteFailure }, signal);
+  }
+
+  async #patch(
+    { id }: Task,
+    fields: Pick<Task, "awaitedAnswers" | "siteFailure">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store } = this.#deps;
+    if (store.view.table("tasks").get(id) === undefined) return;
+    await store.submit([{ op: "patch", table: "tasks", id, fields }], signal);
+  }
+}

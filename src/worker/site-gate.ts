@@ -1,0 +1,89 @@
+import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
+import type { Clock, Timer } from "../base/clock.ts";
+import { withDeadline } from "../base/deadline.ts";
+import { deepEqual } from "../base/deep-equal.ts";
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { answerText, isAnswer, NO_ANSWER, type SiteCheck } from "../model/state/site-check.ts";
+import type { CheckStatus } from "./core/check-tally.ts";
+import type { Executor } from "./executor.ts";
+
+/** The first request may fill caches or compile the program, and would start again if it were cut short. */
+const FIRST_ANSWER_MS = 30_000;
+/** For the leader's questions. */
+export const ANSWER_MS = 5_000;
+const RETRY: BackoffOptions = { baseMs: 100, maxMs: 1_000 };
+
+export interface SiteDeps {
+  readonly executor: Pick<Executor, "requestSite">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The status for each check. */
+export function siteStatuses(
+  {
+    pid,
+    checks,
+    limitMs,
+  }: { readonly pid: number; readonly checks: readonly SiteCheck[]; readonly limitMs: number },
+  { executor, clock, logger }: SiteDeps,
+  signal: AbortSignal,
+): Promise<readonly number[]> {
+  const statusOf = (check: SiteCheck): Promise<number> =>
+    withDeadline(clock, "a request", limitMs, signal, inner =>
+      executor.requestSite(pid, check, inner),
+    ).catch((error: unknown) => {
+      logger.debug("a site gives no answer", { site: check.site, error: errorMessage(error) });
+      return NO_ANSWER;
+    });
+  return Promise.all(checks.map(statusOf));
+}
+
+/** Keeps a new task from being ready until it has answered its sites once. */
+export class SiteGate {
+  readonly #deps: SiteDeps & { readonly onChange: () => void };
+  #asked: { readonly pid: number; readonly checks: readonly SiteCheck[] } = { pid: 0, checks: [] };
+  #asking: AbortController | null = null;
+  #timer: Timer | undefined;
+  /** Empty once the task has answered; null before the first result. */
+  #why: string | null = null;
+
+  constructor(deps: SiteDeps & { readonly onChange: () => void }) {
+    this.#deps = deps;
+  }
+
+  /** Asks this process from now on. With 0, or without checks, it stops. */
+  follow(pid: number, checks: readonly SiteCheck[]): void {
+    if (deepEqual({ pid, checks }, this.#asked)) return;
+    this.#asked = { pid, checks };
+    this.#why = null;
+    this.#asking?.abort();
+    this.#timer?.cancel();
+    this.#asking = pid !== 0 && checks.length > 0 ? new AbortController() : null;
+    if (this.#asking !== null) void this.#ask(0, this.#asking.signal);
+  }
+
+  /** Adds the gate to the result of the task's other checks. */
+  after(status: CheckStatus): CheckStatus {
+    const isOpen = this.#asked.checks.length === 0 || this.#why === "";
+    if (isOpen || !status.isReady || !status.isLive) return status;
+    return { ...status, isReady: false, why: this.#why ?? "", isAwaitingSites: true };
+  }
+
+  async #ask(attempt: number, signal: AbortSignal): Promise<void> {
+    const statuses = await siteStatuses(
+      { ...this.#asked, limitMs: FIRST_ANSWER_MS },
+      this.#deps,
+      signal,
+    );
+    if (signal.aborted) return;
+    const at = statuses.findIndex(status => !isAnswer(status));
+    const failed = this.#asked.checks[at];
+    this.#why = failed === undefined ? "" : answerText(failed, statuses[at] ?? NO_ANSWER);
+    this.#deps.onChange();
+    if (failed === undefined) return;
+    const again = (): void => void this.#ask(attempt + 1, signal);
+    this.#timer = this.#deps.clock.setTimer("site check", backoffMs(RETRY, attempt), again);
+  }
+}

@@ -1,0 +1,253 @@
+import { setImmediate } from "node:timers/promises";
+import { SwarmError } from "../../../src/base/errors.ts";
+import { fnvHash } from "../../../src/base/hash.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { remembered } from "../../../src/base/lookups.ts";
+import { randomInt } from "../../../src/base/rng.ts";
+import { askTraffic } from "../../../src/control/core/edge/site-traffic.ts";
+import { findProblems } from "../../../src/control/problems.ts";
+import type { SampledRequest } from "../../../src/edge/core/request-log.ts";
+import { TrafficWindow } from "../../../src/edge/core/traffic-window.ts";
+import type { Problem } from "../../../src/model/answers/problem.ts";
+import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
+import type { NodeQuestion } from "../../../src/model/node/questions.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { EDGE_ID, NO_FRONT } from "../../../src/model/state/edge.ts";
+import type { Release } from "../../../src/model/state/release-rows.ts";
+import { releasesOf } from "../../../src/model/state/releases.ts";
+import type { Task, TaskStatus } from "../../../src/model/state/rows.ts";
+import { isServing } from "../../../src/model/state/serving.ts";
+import { isAnswer, NO_ANSWER } from "../../../src/model/state/site-check.ts";
+import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
+import { specOfTask } from "../../../src/model/state/view.ts";
+import { watchSites } from "../../../src/sites/site-watch.ts";
+import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
+import { aStatus } from "../../support/rows.ts";
+
+export const HOSTS = ["n1", "n2", "n3"] as const;
+export const SITE = "shop.example.com";
+/** The leader notices a lost host after this time. */
+const DOWN_AFTER_MS = 15_000;
+const DATABASE_START_MS = 8_000;
+
+/** The status with which a version of the site answers. */
+export type Program = (request: {
+  readonly path: string;
+  readonly ageMs: number;
+  readonly slot: number;
+}) => number;
+
+/**
+ * A project with a site and its database, in virtual time. The leader's planners and judges are the real ones,
+ * and so are the hosts' windows of traffic. Agents, programs and proxies are imitated.
+ */
+export class SiteWorld extends ProjectCluster {
+  /** By image. Any other one always answers. */
+  readonly programs = new Map<string, Program>();
+  /** Runs in each second. */
+  visitors: () => void = () => undefined;
+  readonly statuses: number[] = [];
+  readonly #startedAtMs = new Map<string, number>();
+  readonly #lostAtMs = new Map<string, number>();
+  readonly #proxies = new Map<string, { window: TrafficWindow; log: SampledRequest[] }>();
+  readonly #carrier: QuestionCarrier = {
+    ask: async (nodeId, question) => this.#reply(nodeId, question),
+  };
+  #leadership = new AbortController();
+
+  static async start(seed = 1): Promise<SiteWorld> {
+    const world = new SiteWorld(seed);
+    const authority = { authority: "", authorityRootPem: "", accountKeyPem: "", accountUrl: "" };
+    const front = { ...NO_FRONT, noCertificates: true };
+    const row = { id: EDGE_ID, ...authority, email: "", constraints: [], thumbprint: "", front };
+    world.store.put({ op: "create", table: "edge", row });
+    for (const { id, description } of world.store.view.table("nodes").unordered()) {
+      const fields = { description: description && { ...description, edge: "" } };
+      world.store.put({ op: "patch", table: "nodes", id, fields });
+    }
+    const spec = { Name: "ingress", Driver: "overlay", Ingress: true };
+    await world.call("network.create", { id: world.newId(), spec });
+    world.elect();
+    return world;
+  }
+
+  /** Another manager leads, and knows only the state. */
+  elect(): void {
+    this.#leadership.abort();
+    this.#leadership = new AbortController();
+    this.changeLeader();
+    const { signal } = this.#leadership;
+    const deps = {
+      store: this.store,
+      clock: this.clock,
+      logger: silentLogger,
+      carrier: this.#carrier,
+    };
+    watchSites(deps, signal).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+  }
+
+  lose(nodeId: string): void {
+    this.#lostAtMs.set(nodeId, this.clock.nowMs());
+    this.#proxies.delete(nodeId);
+  }
+
+  regain(nodeId: string): void {
+    this.#lostAtMs.delete(nodeId);
+  }
+
+  async deploy(web: ServiceForm, database = "db:1"): Promise<void> {
+    const labels = { "swarmd.host": `${SITE}:80`, ...web.labels };
+    const site = {
+      ...projectSpec("web", { ...web, labels }),
+      Mode: { Replicated: { Replicas: 3 } },
+    };
+    await this.up({}, { Services: [site, projectSpec("db", { image: database })] });
+  }
+
+  get release(): Release | undefined {
+    return releasesOf(this.store.view, "shop").at(-1);
+  }
+
+  async run(seconds: number): Promise<void> {
+    for (let i = 0; i < seconds; i += 1) {
+      // The leader's first questions are faster than any container.
+      await setImmediate();
+      this.#noticeHosts();
+      this.settle();
+      for (const task of this.store.view.table("tasks").unordered()) this.#advance(task);
+      this.visitors();
+      this.clock.advance(1_000);
+    }
+  }
+
+  /** Returns the seconds until the release has its result. */
+  async finish(): Promise<number> {
+    for (let seconds = 0; seconds < 3_600; seconds += 1) {
+      if (this.release?.state !== "deploying") return seconds;
+      await this.run(1);
+    }
+    throw new Error(`release ${this.release?.number} does not end`);
+  }
+
+  /** `forced`: the status that any version gives to this request. */
+  visit(client: string, path: string, forced?: number): void {
+    const hosts = HOSTS.filter(id => !this.#lostAtMs.has(id));
+    const tasks = this.#serving("shop_web").filter(({ ejection }) => !ejection);
+    const task = tasks[randomInt(this.rng, Math.max(1, tasks.length))];
+    const isReached = task !== undefined && !this.#lostAtMs.has(task.nodeId);
+    const status = isReached ? (forced ?? this.#statusOf(task, path)) : 503;
+    const kind = status === NO_ANSWER ? "abandoned" : "program";
+    const failure = isAnswer(status) ? null : isReached ? kind : "proxy";
+    const rest = { atMs: this.clock.nowMs(), method: "GET", bytes: 0, durationMs: 1, problem: "" };
+    // A client stays with one of the name's addresses.
+    const nodeId = hosts[(fnvHash(client) >>> 0) % hosts.length] ?? "";
+    this.#proxy(nodeId).log.push({ ...rest, host: SITE, client, path, status, failure });
+    this.statuses.push(status);
+  }
+
+  async problems(): Promise<readonly Problem[]> {
+    const { view } = this.store;
+    const traffic = await askTraffic(view, this.#carrier, this.#leadership.signal);
+    const all = findProblems(view, { nowMs: this.clock.nowMs(), managers: [] }, traffic);
+    return all.filter(({ kind }) => ["site", "errors", "replica"].includes(kind));
+  }
+
+  #proxy(nodeId: string) {
+    return remembered(this.#proxies, nodeId, () => ({
+      window: new TrafficWindow(),
+      log: [] as SampledRequest[],
+    }));
+  }
+
+  #reply(nodeId: string, question: NodeQuestion): unknown {
+    if (this.#lostAtMs.has(nodeId))
+      throw new SwarmError("unavailable", "the node is not connected");
+    if (question.kind === "site-answers") {
+      const task = this.store.view.table("tasks").get(question.taskId);
+      const runs = task !== undefined && this.#startedAtMs.has(task.id);
+      return {
+        statuses: runs ? question.checks.map(({ path }) => this.#statusOf(task, path)) : [],
+      };
+    }
+    const { window, log } = this.#proxy(nodeId);
+    const sample = log.splice(0);
+    const errors = sample.filter(({ failure }) => failure !== null).length;
+    window.add({ requests: sample.length, errors, sample, open: 0 }, this.clock.monoMs());
+    return { sites: [{ site: SITE, ...window.report(this.clock.monoMs()) }] };
+  }
+
+  #serving(name: string): readonly Task[] {
+    const { view } = this.store;
+    return view
+      .table("tasks")
+      .unordered()
+      .filter(task => task.serviceName === name && isServing(view, task));
+  }
+
+  #imageOf(task: Task): string {
+    return readService(specOfTask(this.store.view, task)?.spec).image;
+  }
+
+  #ageMs({ id }: Task): number {
+    return this.clock.nowMs() - (this.#startedAtMs.get(id) ?? this.clock.nowMs());
+  }
+
+  #statusOf(task: Task, path: string): number {
+    const status =
+      this.programs.get(this.#imageOf(task))?.({
+        path,
+        ageMs: this.#ageMs(task),
+        slot: task.slot,
+      }) ?? 200;
+    const hasDatabase = this.#serving("shop_db").some(
+      one =>
+        !this.#lostAtMs.has(one.nodeId) &&
+        this.#ageMs(one) >= DATABASE_START_MS &&
+        this.#imageOf(one) !== "db:incompatible",
+    );
+    return status === 200 && !hasDatabase ? 500 : status;
+  }
+
+  #noticeHosts(): void {
+    for (const { id, status } of this.store.view.table("nodes").unordered()) {
+      const isDown = this.clock.nowMs() - (this.#lostAtMs.get(id) ?? Infinity) >= DOWN_AFTER_MS;
+      const state = isDown ? "down" : "ready";
+      if (state !== status.state)
+        this.store.put({
+          op: "patch",
+          table: "nodes",
+          id,
+          fields: { status: { ...status, state } },
+        });
+    }
+  }
+
+  #advance(task: Task): void {
+    const { id, status, desiredState, nodeId, awaitedAnswers = [] } = task;
+    if (
+      isTerminal(status.state) ||
+      ["new", "pending"].includes(status.state) ||
+      this.#lostAtMs.has(nodeId)
+    )
+      return;
+    const report = (next: TaskStatus): void => {
+      if (next.state !== status.state) this.store.put({ op: "taskStatus", id, status: next });
+    };
+    if (!isWanted(desiredState)) {
+      this.#startedAtMs.delete(id);
+      report(aStatus("shutdown"));
+    } else if (desiredState === "ready") report(aStatus("ready"));
+    else if (status.state !== "running") {
+      remembered(this.#startedAtMs, id, () => this.clock.nowMs());
+      const answers = awaitedAnswers.every(({ path }) => isAnswer(this.#statusOf(task, path)));
+      const process = { containerId: id, pid: 1 };
+      report(
+        answers
+          ? aStatus("running", process)
+          : aStatus("starting", { ...process, isAwaitingSites: true }),
+      );
+    }
+  }
+}

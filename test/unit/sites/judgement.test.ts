@@ -1,0 +1,159 @@
+import t from "tap";
+import { releasesOf } from "../../../src/model/state/releases.ts";
+import { NO_ANSWER } from "../../../src/model/state/site-check.ts";
+import { wrongVerdicts } from "../../sim/sites/good-releases.ts";
+import { SiteWorld } from "../../sim/sites/world.ts";
+
+const BROKEN = { image: "app:500", startsFirst: true } as const;
+
+/** Release 1 runs. With `everyS`, twenty visitors take turns, and each fifth request is a search. */
+async function shop(everyS = 0, image = "app:1") {
+  const world = await SiteWorld.start();
+  world.programs
+    .set("app:500", () => 500)
+    .set("app:search", ({ path }) => (path === "/search" ? 500 : 200));
+  await world.deploy({ image, startsFirst: true });
+  await world.run(20);
+  let second = 0;
+  world.visitors = () => {
+    const n = ++second / everyS;
+    if (Number.isInteger(n)) world.visit(`visitor ${n % 21}`, n % 5 === 0 ? "/search" : "/");
+  };
+  await world.run(60);
+  return world;
+}
+
+for (const everyS of [0, 1]) {
+  t.test(
+    `a release that answers 500 returns, ${everyS ? "and reaches no visitor" : "without visitors"}`,
+    async t => {
+      const world = await shop(everyS);
+      await world.deploy(BROKEN);
+      t.ok((await world.finish()) < 70);
+      t.match(world.release, {
+        state: "rolled back",
+        failure: { reason: /shop.example.com answers with 500/ },
+      });
+      await world.run(30);
+      t.same(
+        world.statuses.filter(status => status !== 200),
+        [],
+      );
+      t.same(world.runs(), ["db db:1", "web app:1", "web app:1", "web app:1"]);
+    },
+  );
+}
+
+t.test("a new leader ends the judgement", async t => {
+  const world = await shop();
+  await world.deploy({ image: "app:500" });
+  await world.run(20);
+  world.elect();
+  await world.finish();
+  t.equal(world.release?.state, "rolled back");
+});
+
+t.test("a program that is starting has until the deadline", async t => {
+  const world = await shop();
+  world.programs.set("app:503", () => 503);
+  await world.deploy({ ...BROKEN, image: "app:503", labels: { "swarmd.update.deadline": "200s" } });
+  t.ok((await world.finish()) >= 200);
+  t.equal(world.release?.state, "rolled back");
+});
+
+t.test("redirects, 401 and 404 are answers", async t => {
+  const world = await shop();
+  for (const status of [302, 401, 404]) {
+    world.programs.set(`app:${status}`, () => status);
+    await world.deploy({ image: `app:${status}` });
+    await world.finish();
+    t.equal(world.release?.state, "deployed");
+  }
+});
+
+t.test("a new backend that breaks an unchanged site returns", async t => {
+  const world = await shop();
+  await world.deploy({ image: "app:1", startsFirst: true }, "db:incompatible");
+  await world.finish();
+  t.match(world.release, { state: "rolled back", failure: { service: "shop_web" } });
+});
+
+t.test("a first release, an attempt at a fix and a rollback are not judged", async t => {
+  const world = await shop(0, "app:500");
+  t.match(world.release, {
+    state: "deployed",
+    sites: { notes: ["shop.example.com answers with 500"] },
+  });
+  world.programs.set("app:half-fixed", () => 500);
+  for (const step of [
+    () => world.deploy({ image: "app:half-fixed" }),
+    () => world.deploy({}),
+    () => world.rollBack(1),
+  ]) {
+    await step();
+    await world.finish();
+    t.equal(world.release?.state, "deployed");
+  }
+});
+
+t.test("the label gives another path, or none", async t => {
+  const world = await shop();
+  await world.deploy({ image: "app:search", labels: { "swarmd.host.check": "/search" } });
+  await world.finish();
+  t.equal(world.release?.state, "rolled back");
+  await world.run(30);
+  await world.deploy({ ...BROKEN, labels: { "swarmd.host.check": "off" } });
+  await world.finish();
+  t.equal(world.release?.state, "deployed");
+});
+
+t.test("errors of a fifth of few visitors name the release, which stays", async t => {
+  const world = await shop(3);
+  await world.deploy({ image: "app:search", startsFirst: true });
+  await world.run(220);
+  const text = "Visitors of shop_web get errors since release 2";
+  t.match(await world.problems(), [
+    { text, detail: /most at \/search/, command: "swarmd stack rollback shop 1" },
+  ]);
+  t.equal(world.release?.state, "deployed");
+  const [first, second] = releasesOf(world.store.view, "shop").map(({ traffic }) => traffic);
+  t.ok(first && first.requests >= 15 && first.errors === 0, JSON.stringify(first));
+  t.ok(second && second.errors >= 10, JSON.stringify(second));
+});
+
+t.test("in a canary period, errors of several clients fail the update", async t => {
+  const world = await shop(1);
+  await world.deploy({
+    image: "app:search",
+    startsFirst: true,
+    labels: { "swarmd.update.canary": "5m" },
+  });
+  await world.finish();
+  t.match(world.release, {
+    state: "rolled back",
+    failure: { reason: /several visitors.*\/search/ },
+  });
+});
+
+t.test("a hung replica gets no visitors until it answers, but most replicas stay", async t => {
+  const world = await shop(1);
+  const hang = async (...slots: number[]) => {
+    world.programs.set("app:1", ({ slot }) => (slots.includes(slot) ? NO_ANSWER : 200));
+    await world.run(30);
+    return world.store.view
+      .table("tasks")
+      .unordered()
+      .filter(task => task.ejection)
+      .map(({ slot }) => slot);
+  };
+  t.same(await hang(2), [2]);
+  t.match(await world.problems(), [{ text: /^shop_web.2 on \S+ gets no visitors/ }]);
+  t.same(await hang(1, 2), [2]);
+  t.same(await hang(1, 2, 3), []);
+  t.same(await hang(3), [3]);
+  t.same(await hang(), []);
+});
+
+t.test("good releases neither fail nor are blamed", async t => {
+  for (const seed of [1, 2, 3]) t.same(await wrongVerdicts(seed), []);
+});
