@@ -78,7 +78,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
       collect,
       [],
     )
-    .option("--take-over", "do not ask if another command has made the stack")
+    .option("--take-over", "take over a stack of another command, or newer data of docker compose")
     .addOption(limitFlag())
     .option("--wait", "wait until the services are ready, also with -d")
     .addOption(waitTimeoutFlag())

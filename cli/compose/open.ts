@@ -1,3 +1,4 @@
+import { isSwarmError } from "../../src/base/errors.ts";
 import type { StackStatus } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
@@ -6,6 +7,7 @@ import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { Project } from "./core/project.ts";
+import { type Shares, sharesOf } from "./core/shares.ts";
 import { readProject } from "./read.ts";
 
 /** The flags before the command. */
@@ -25,6 +27,37 @@ export function openProject(
   const { file: files, projectName: name, envFile: envFiles, profile: profiles } = flags;
   const options = { files, name, envFiles, profiles, directory: flags.projectDirectory, services };
   return readProject(options, { environment: process.env, cwd: process.cwd(), input, warn });
+}
+
+/** Null unless the project's name extends that of its directory's usual project, as `shop-staging` does. */
+export async function sharesWithOriginal(
+  { input }: CliContext,
+  flags: ProjectFlags,
+  copy: Project,
+): Promise<Shares | null> {
+  const { COMPOSE_PROJECT_NAME: _name, COMPOSE_ENV_FILES: _files, ...environment } = process.env;
+  if (copy.name === copy.defaultName || flags.file.includes("-")) return null;
+  // Further files usually have what the copy changes.
+  const options = {
+    files: flags.file.slice(0, 1),
+    envFiles: [],
+    profiles: flags.profile,
+    directory: flags.projectDirectory,
+    services: [],
+  };
+  const original = await readProject(options, {
+    environment,
+    cwd: process.cwd(),
+    input,
+    warn: () => undefined,
+  }).catch((error: unknown) => {
+    if (!isSwarmError(error) && !(error instanceof CliError)) throw error;
+    return null;
+  });
+  const name = original?.name ?? copy.defaultName;
+  return name !== "" && copy.name !== name && copy.name.includes(name)
+    ? sharesOf(copy, original)
+    : null;
 }
 
 /** With `-p`, no file is needed. What the file warns of concerns only deployments. */

@@ -1,4 +1,5 @@
 import { basename, dirname, resolve } from "node:path";
+import { remembered } from "../../src/base/lookups.ts";
 import {
   type Dict,
   dictOf,
@@ -10,7 +11,7 @@ import {
 } from "../compose-file/core/dict.ts";
 import { composeError, quoted } from "../compose-file/core/errors.ts";
 import { Faults } from "../compose-file/core/faults.ts";
-import { substitute, type Variables } from "../compose-file/core/interpolate.ts";
+import { type LookUp, substitute, type Variables } from "../compose-file/core/interpolate.ts";
 import { isWithin, relativePath } from "../compose-file/core/paths.ts";
 import { type Printed, withEscapedDollars } from "../compose-file/core/print.ts";
 import { combineFiles } from "../compose-file/core/project/combine.ts";
@@ -93,7 +94,7 @@ function normalName(text: string): string {
 }
 
 function nameOf(options: ProjectOptions, start: Start, files: ProjectFiles): string {
-  const { paths, directory, variables } = start;
+  const { directory, variables } = start;
   const given = options.name || variables.lookUp("COMPOSE_PROJECT_NAME") || "";
   if (given !== normalName(given)) {
     throw composeError(
@@ -101,14 +102,20 @@ function nameOf(options: ProjectOptions, start: Start, files: ProjectFiles): str
         "and begin with a letter or digit",
     );
   }
-  if (given !== "") return given;
+  const name = given || defaultNameOf(start, files, text => substitute(text, "name", variables));
+  if (name === "") throw composeError(`${directory} gives the project no name. Use -p NAME`);
+  return name;
+}
+
+function defaultNameOf(
+  { paths, directory }: Start,
+  files: ProjectFiles,
+  fill: (text: string) => string,
+): string {
   const written = paths
     .map(path => files.readYaml(path).dict["name"])
     .findLast(one => typeof one === "string");
-  const name =
-    normalName(substitute(written ?? "", "name", variables)) || normalName(basename(directory));
-  if (name === "") throw composeError(`${directory} gives the project no name. Use -p NAME`);
-  return name;
+  return normalName(fill(written ?? "")) || normalName(basename(directory));
 }
 
 /** The forms do not depend on where the project lies, because they name its volumes. */
@@ -129,10 +136,29 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
   const start = startOf(options, files, deps);
   const { paths, directory } = start;
   const name = nameOf(options, start, files);
+  const [asked, unset] = [new Set<string>(), new Set<string>()];
+  /** Whether each exists. */
+  const serviceFiles = new Map<string, boolean>();
+  const exists = (path: string): boolean =>
+    remembered(serviceFiles, `./${relativePath(directory, path)}`, () => isFile(path));
   const variables: Variables = {
     ...start.variables,
-    lookUp: key => (key === "COMPOSE_PROJECT_NAME" ? name : start.variables.lookUp(key)),
+    lookUp: key => {
+      if (key === "COMPOSE_PROJECT_NAME") return name;
+      asked.add(key);
+      return start.variables.lookUp(key);
+    },
+    onUnset: key => {
+      unset.add(key);
+      start.variables.onUnset(key);
+    },
   };
+  const variable: LookUp = key => variables.lookUp(key) ?? files.values.get(key);
+  const inputsWith = (isThere: boolean, test: (key: string) => unknown): readonly string[] =>
+    [
+      ...[...asked].filter(test),
+      ...[...serviceFiles].flatMap(([path, has]) => (has === isThere ? path : [])),
+    ].sort();
   const { dict, origins } = combineFiles(paths, { directory, variables, trail: [] }, files);
   const locate = locateIn(origins);
   const { services: all = {} } = dict;
@@ -148,8 +174,11 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
     variables,
     faults,
     warn: deps.warn,
-    exists: isFile,
-    readText: (path: string) => files.readText(path),
+    exists,
+    readText: (path: string) => {
+      exists(path);
+      return files.readText(path);
+    },
   };
   const services = mapValues(without(all, Object.keys(unselected)), (service, key) =>
     isDict(service) ? completeService(key, service, reading) : service,
@@ -171,7 +200,13 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
     },
     unselected,
     selected,
-    variable: key => variables.lookUp(key) ?? files.values.get(key),
+    variable,
+    inputs: {
+      supplied: inputsWith(true, key => files.values.get(key)),
+      missing: inputsWith(false, key => !variable(key)),
+      unset: [...unset],
+    },
+    defaultName: defaultNameOf(start, files, text => (text.includes("$") ? "" : text)),
     localPaths: localPathsOf(files, directory, deps.environment["HOME"]),
   };
 }

@@ -33,11 +33,17 @@ export async function importLines(
   context: CliContext,
   { directory }: Project,
   { localData }: Translation,
-  { volumes, host: tied }: DeployOutcome,
+  { volumes, host: tied, directories = [] }: DeployOutcome,
 ): Promise<readonly string[]> {
-  const fresh = localData.filter(({ volume }) => volumes[volume] === "");
+  const fresh = localData.filter(
+    ({ volume }) => volumes[volume] === "" && !directories.some(one => one.volume === volume),
+  );
   if (fresh.length === 0) return [];
-  const host = tied || (await hostForData(context));
+  const host =
+    tied ||
+    directories[0]?.host ||
+    Object.values(volumes).find(Boolean) ||
+    (await hostForData(context));
   const lines = fresh.flatMap(({ shown, volume, why }) => {
     const path = directory === process.cwd() ? shown : resolve(directory, shown);
     return [

@@ -1,4 +1,7 @@
+import { mayHaveCopy } from "../../src/images/core/registry-copies.ts";
+import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
+import { readService, type ServiceSettings } from "../../src/model/service/read-service.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -8,13 +11,16 @@ import { waitForRelease } from "../releases/release-wait.ts";
 import { parseScale } from "../service/write.ts";
 import { printAddresses } from "./addresses.ts";
 import { afterBackup, warnOfLostBackup } from "./backup.ts";
+import { checkedInputs } from "./core/inputs.ts";
 import { projectPlanText, unchangedText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
-import { fullName, type Translation } from "./core/translate.ts";
+import { fullName } from "./core/translate.ts";
+import { fetchImages } from "./fetch-images.ts";
 import { tasksWithWarnings } from "./hosts.ts";
 import { recreate } from "./lifecycle.ts";
-import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
+import { copyDirectories, refuseReplacement } from "./move-in.ts";
+import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
 import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import {
   askToTakeOver,
@@ -80,22 +86,27 @@ export async function up(
   const inFile = new Set([...planned.serviceNames.values(), ...planned.inactive]);
   const orphans = specs.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
   const Remove = flags.removeOrphans === true ? orphans : [];
-  const deploy = async ({ request }: Translation, query: DeployQuery): Promise<DeployOutcome> => {
+  const deploy = async (request: StackRequest, query: DeployQuery): Promise<DeployOutcome> => {
     const body = await withAuth(context, { ...request, Remove, Known: [...inFile, ...orphans] });
     return context
       .client()
       .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
   };
   await checkNetworks(context, planned.externalNetworks);
-  const outcome = await deploy(planned, { plan: true });
+  const outcome = await deploy(planned.request, { plan: true });
+  const wanted = planned.request.Services ?? [];
+  const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed: specs });
+  const { directories = [] } = outcome;
+  const shares = await sharesWithOriginal(context, projectFlags, project);
   const staying = orphans.filter(one => !Remove.includes(one));
-  const plan = { project, translation: planned, sources: lines, outcome, orphans: staying };
+  const plan = { project, translation: planned, sources: lines, outcome, shares, orphans: staying };
   const isSame =
     outcome.objects.length + outcome.changes.length + (outcome.obstacles?.length ?? 0) === 0;
   context.out(isSame && flags.dryRun !== true ? unchangedText(plan) : projectPlanText(plan));
   const imports = await importLines(context, project, planned, outcome);
   if (flags.start === false && flags.dryRun !== true) {
-    await send();
+    await fetchImages(context, (await send()).request.Services ?? [], flags);
+    await copyDirectories(context, directories, { ...flags, isLast: false });
     const done = "The cluster has the images and files. To start the services: swarmd compose up";
     return context.out(`${[...imports, done].join("\n")}\n`);
   }
@@ -108,12 +119,26 @@ export async function up(
         "To send images and files while it still runs: swarmd compose up --no-start",
     );
   }
-  const wanted = planned.request.Services ?? [];
   refuseSecondWriter(wanted, specs, staying);
   await checkDatabasePorts(context, { wanted, deployed: specs }, mayAsk);
   if (flags.dryRun === true) return;
   if (outcome.takesOver && flags.takeOver !== true) await askToTakeOver(context, name);
-  const sent = await send();
+  if (flags.takeOver !== true) refuseReplacement(outcome);
+  await copyDirectories(context, directories, { ...flags, isLast: true });
+  // What a volume holds decides how it is mounted.
+  const final =
+    directories.length === 0
+      ? { send }
+      : await prepare(context, project, specs, { ...flags, quiet: true });
+  const sent = { ...(await final.send()).request, Inputs };
+  // The credentials of a CI job may end with it.
+  const running = new Set(specs.map(spec => readService(spec).image));
+  const isNew = ({ image }: ServiceSettings): boolean => mayHaveCopy(image) && !running.has(image);
+  await fetchImages(
+    context,
+    wanted.filter(spec => isNew(readService(spec))),
+    flags,
+  );
   context.interrupt.throwIfAborted();
   const query = {
     takeOver: outcome.takesOver,

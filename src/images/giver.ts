@@ -3,6 +3,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Duplex } from "node:stream";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { isClusterImage } from "../model/service/options/cluster-image.ts";
+import { isCopy, mayHaveCopy } from "./core/registry-copies.ts";
 import type { ImageStore } from "./store.ts";
 
 /** Further nodes wait, or ask the managers that have the image by then. */
@@ -18,6 +20,8 @@ export const LAYERS_HEADER = "image-layers";
 export const BLOBS_HEADER = "image-blobs";
 /** Returns those of the images `name` that services need, one on each line. */
 export const NEEDED_PATH = "/needed";
+/** Returns the image of the cluster that equals the registry's image `name`, for that `architecture`. */
+export const COPY_PATH = "/copy";
 
 export interface ImageGiverDeps {
   readonly store: ImageStore;
@@ -75,10 +79,18 @@ export class ImageGiver {
       return reply(response, 200, names.join("\n"));
     }
     const image = url.searchParams.get("name") ?? "";
-    if (url.pathname !== IMAGE_PATH || !mayTake(image, nodeId)) {
+    if (![IMAGE_PATH, COPY_PATH].includes(url.pathname) || !mayTake(image, nodeId)) {
       return reply(response, 403, `no task of this node runs ${image}`);
     }
-    const found = await store.find(image, signal);
+    if (url.pathname === COPY_PATH) {
+      const architecture = url.searchParams.get("architecture") ?? "";
+      const copy = mayHaveCopy(image) ? await store.offerPulled(image, architecture, signal) : null;
+      return reply(response, copy === null ? 404 : 200, copy ?? "this manager lacks it");
+    }
+    // The right to a copy goes by its name, so the digest must not be that of another image.
+    const isGenuine =
+      isClusterImage(image) && (!isCopy(image) || (await store.hasNamed(image, signal)));
+    const found = isGenuine ? await store.find(image, signal) : null;
     if (found === null) return reply(response, 404, "this manager lacks it");
     const layers = found.RootFS.Layers ?? [];
     if (request.method === "HEAD") {

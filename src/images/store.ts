@@ -18,8 +18,9 @@ import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
 import { filesOfBlobs, layerBlobs, layerPaths } from "./blob-files.ts";
 import type { KnownLayers } from "./checked-archive.ts";
-import { type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
+import { contentDigest, type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
+import { copyNameOf, neededAs } from "./core/registry-copies.ts";
 import { DamagedCopies, damagedImage } from "./damaged-copies.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
@@ -140,6 +141,35 @@ export class ImageStore {
     const pulled = await this.#images.inspect(image, signal);
     if (pulled === null) throw new SwarmError("unavailable", `${image} was removed after its pull`);
     return volumesOf(pulled);
+  }
+
+  /** This node's copy of a registry's image, as an image of the cluster. Null if it has none. */
+  async copyOf(image: string, signal: AbortSignal): Promise<string | null> {
+    const names = (await this.#images.list(signal)).flatMap(({ RepoTags }) => RepoTags ?? []);
+    const name = names.find(
+      one => shortDigestOf(one) !== "" && neededAs(one) === copyNameOf(image),
+    );
+    const found =
+      name === undefined ? null : await this.#images.withDigest(name, shortDigestOf(name), signal);
+    return found && `${copyNameOf(image)}@${contentDigest(found)}`;
+  }
+
+  /** Makes a registry's image available to nodes of that architecture. Returns what `copyOf` does. */
+  async offerPulled(
+    image: string,
+    architecture: string,
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const known = await this.copyOf(image, signal);
+    const found = await this.#images.inspect(nameOnNode(known ?? image), signal);
+    if (found?.Architecture !== architecture) return null;
+    const copy = `${copyNameOf(image)}@${contentDigest(found)}`;
+    if (known === null) await this.#images.tag(found.Id, nameOnNode(copy), signal);
+    return copy;
+  }
+
+  async architecture(signal: AbortSignal): Promise<string> {
+    return (await this.#engine.architecture(signal)) ?? "";
   }
 
   /** Whether this node has an image of that name from its registry. */
@@ -275,7 +305,7 @@ export class ImageStore {
     if (keep === undefined) return { images: held, ...more };
     const removed: string[] = [];
     for (const name of held) {
-      if (!keep.includes(name) && (await this.release(name, signal))) removed.push(name);
+      if (!keep.includes(neededAs(name)) && (await this.release(name, signal))) removed.push(name);
     }
     return { images: removed, ...more };
   }

@@ -1,6 +1,7 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { neededAs } from "./core/registry-copies.ts";
 import type { ImageHolds } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
 
@@ -29,8 +30,8 @@ export async function sweepImages(deps: ImageSweepDeps, signal: AbortSignal): Pr
       // It may have been a manager before.
       if (!deps.isManager()) await deps.holds.keepOnly([], signal);
       const held = await store.held(signal);
-      const needed = held.length === 0 ? [] : await deps.needed(held, signal);
-      const unneeded = held.filter(name => !needed.includes(name));
+      const needed = held.length === 0 ? [] : await deps.needed(held.map(neededAs), signal);
+      const unneeded = held.filter(name => !needed.includes(neededAs(name)));
       for (const name of unneeded) if (idle.has(name)) await store.release(name, signal);
       idle = new Set(unneeded);
     } catch (error) {

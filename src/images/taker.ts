@@ -4,13 +4,22 @@ import { text } from "node:stream/consumers";
 import { withSignal } from "../base/async.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
+import { withDeadline } from "../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { OnRead } from "../base/on-read.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
+import { copyNameOf } from "./core/registry-copies.ts";
 import { damagedImage } from "./damaged-copies.ts";
-import { BLOBS_HEADER, IMAGE_PATH, LAYERS_HEADER, NEEDED_PATH, SIZE_HEADER } from "./giver.ts";
+import {
+  BLOBS_HEADER,
+  COPY_PATH,
+  IMAGE_PATH,
+  LAYERS_HEADER,
+  NEEDED_PATH,
+  SIZE_HEADER,
+} from "./giver.ts";
 import type { ImageHolds } from "./holds.ts";
 import type { ImageStore } from "./store.ts";
 
@@ -64,6 +73,27 @@ export class ImageTaker {
       this.#running.set(image, running);
     }
     await withSignal(running, signal);
+  }
+
+  copyOf(image: string, signal: AbortSignal): Promise<string | null> {
+    return this.#deps.store.copyOf(image, signal);
+  }
+
+  /** Gets a manager's copy of a registry's image. Returns false if no manager offers one. */
+  async takeCopy(image: string, signal: AbortSignal): Promise<boolean> {
+    const { store, managers, clock } = this.#deps;
+    const path = `${pathOf(COPY_PATH, [image])}&architecture=${await store.architecture(signal)}`;
+    const offerOf = (addr: string): Promise<string> =>
+      withDeadline(clock, "the offer of a copy", SILENCE_MAX_MS, signal, async limit => {
+        const answer = await this.#ask(addr, { path, signal: limit });
+        const body = await text(answer);
+        if (answer.statusCode === 200 && givenName(body) === copyNameOf(image)) return body;
+        throw new SwarmError("not_found", body);
+      });
+    // The caller reports the registry's refusal, which is the cause.
+    const [offer] = await Promise.allSettled([Promise.any(managers().map(offerOf))]);
+    if (offer.status === "fulfilled") await this.take(offer.value, signal);
+    return offer.status === "fulfilled";
   }
 
   /** The addresses of the other managers that have the image. */

@@ -201,6 +201,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/volumes/{node}/{name}/move": volume,
   "POST /swarmd/v1/volumes/{node}/{name}/use": volume,
   "GET /swarmd/v1/volumes/{node}/{name}/archive": volume,
+  "POST /swarmd/v1/volumes/{node}/{name}/directory": p => ({ ...volume(p), json: {} }),
   "PUT /swarmd/v1/volumes/{node}/{name}/archive": volume,
   "GET /swarmd/v1/volumes/{node}/{name}/exports/{id}": volume,
   "GET /swarmd/v1/bucket": () => ({}),
@@ -257,6 +258,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/privileged": () => ({ json: { Allowed: true } }),
   "GET /events": () => ({ query: "since=0&until=1" }),
   "GET /distribution/{name...}/json": () => ({ params: ["reg.io/app"] }),
+  "POST /swarmd/v1/images/fetch": () => ({ json: {} }),
   "POST /swarmd/v1/images/resolve": p => ({ json: { Image: `${p}_web:swarmd-build` } }),
   "POST /swarmd/v1/images/layers": p => ({
     query: `base=${p}_web:swarmd-build@sha384:${"a".repeat(96)}&skip=1`,

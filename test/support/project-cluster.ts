@@ -13,6 +13,7 @@ import type { Person } from "../../src/model/access/person.ts";
 import type { ListedBackup } from "../../src/model/answers/bucket-views.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { ComposeMount } from "../../src/model/node/compose-mounts.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { OWN_ABILITIES } from "../../src/model/state/abilities.ts";
@@ -88,6 +89,8 @@ export class ProjectCluster extends SimCluster {
   readonly paths = new Map<string, string[]>();
   /** By `NODE/VOLUME`: the containers of other programs that use it. */
   readonly strangers = new Map<string, string[]>();
+  /** By node id: its answer about docker compose. */
+  readonly composeMounts = new Map<string, ComposeMount | Error>();
   /** Running tasks of these images neither complete nor stop. */
   readonly busy = new Set<string>();
   /** Tasks of these images are rejected. */
@@ -140,6 +143,11 @@ export class ProjectCluster extends SimCluster {
   #answer(nodeId: string, question: NodeQuestion): unknown {
     if (question.kind === "get-image")
       return { lack: this.missing.has(question.image) ? "not found" : "" };
+    if (question.kind === "compose-mounts") {
+      const found = this.composeMounts.get(nodeId);
+      if (found instanceof Error) throw found;
+      return { mounts: found ? [found] : [] };
+    }
     if (question.kind === "host-paths") {
       const own = this.paths.get(nodeId) ?? [];
       if (question.creates) this.paths.set(nodeId, [...own, ...question.paths]);

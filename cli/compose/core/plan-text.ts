@@ -6,6 +6,7 @@ import { unscoped } from "../../../src/model/state/stack-names.ts";
 import { isAnonymousVolume } from "./names.ts";
 import type { Notes, ServiceNote } from "./notes.ts";
 import type { Project } from "./project.ts";
+import type { Shares } from "./shares.ts";
 import type { Translation } from "./translate.ts";
 
 /** Begins the line of a service that does not get the image which the user may expect. */
@@ -19,6 +20,8 @@ export interface PlanFacts {
   /** What is built and sent. */
   readonly sources: readonly string[];
   readonly outcome: DeployOutcome;
+  /** Null unless the project is a copy of another one. */
+  readonly shares?: Shares | null;
   /** Services of the stack that the file no longer has, and that stay. */
   readonly orphans: readonly string[];
 }
@@ -30,13 +33,22 @@ export function projectPlanText({
   sources,
   outcome,
   orphans,
+  shares,
 }: PlanFacts): string {
   const { name } = project;
   const { notes } = translation;
   const missing = notes.paths.filter(({ is }) => is === "missing");
+  // Their lines describe an empty volume.
+  const copied = notes.paths.filter(({ volume }) =>
+    outcome.directories?.some(one => one.volume === volume),
+  );
   const sections: readonly (readonly [string, readonly string[]])[] = [
-    ["Images and files", sources],
+    [
+      "Images and files",
+      sources.filter(line => !copied.some(({ shown }) => line.startsWith(`${shown}: `))),
+    ],
     ["Data", dataLines(translation, outcome)],
+    [`Shared with project ${shares?.original}`, shares?.lines ?? []],
     ["Cannot fail over", [...tieLines(notes, outcome), ...lossLine(name, notes, outcome)]],
     ["Stops for each update", noteLines(notes.stopping)],
     ["Open on every address of the hosts, also public ones", portLines(name, translation)],
@@ -51,6 +63,7 @@ export function projectPlanText({
       ],
     ],
     ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
+    ["To move in from docker compose", moveInLines(name, outcome)],
     [
       outcome.takesOver ? "Changes of the stack, which another command has made" : "Changes",
       [...outcome.objects, ...outcome.changes],
@@ -85,12 +98,25 @@ function headline({ name, files, envFiles }: PlanFacts["project"]): string {
   return `Project ${name}, from ${files.join(", ")}${variables}`;
 }
 
+function moveInLines(
+  stack: string,
+  { directories = [], obstacles = [] }: DeployOutcome,
+): readonly string[] {
+  const hosts = [...new Set(directories.map(({ host }) => host))];
+  if (hosts.length === 0 || obstacles.length === 0) return [];
+  return [
+    "1. While the site runs, send the images and copy the data: swarmd compose up --no-start",
+    `2. On ${hosts.join(" and ")}, stop the site: docker compose -p ${stack} stop`,
+    "3. Copy the last changes, and start: swarmd compose up",
+  ];
+}
+
 function seedLines({ paths }: Notes): readonly string[] {
   return paths
     .filter(({ is }) => is === "seeded")
     .map(
       ({ shown }) =>
-        `${shown} is data and is sent only once, because git ignores it. For build output, add :ro`,
+        `${shown} is data, because git ignores it, so no deployment updates it. For build output, add :ro`,
     );
 }
 
@@ -103,13 +129,15 @@ function orphanLines(stack: string, orphans: readonly string[]): readonly string
 function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly string[] {
   const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
     const path = notes.paths.find(one => one.volume === volume);
+    const named = path === undefined ? volume : `${path.shown} is volume ${volume}`;
+    const old = outcome.directories?.find(one => one.volume === volume);
+    if (old !== undefined) return `${named}: gets ${old.path} of ${old.host}`;
     const isUnsent =
       localData.some(one => one.volume === volume) ||
       (path !== undefined && path.is !== "filled" && host !== "");
     const files =
       path !== undefined && path.is !== "kept" && !isUnsent ? ", with the project's files" : "";
-    const what = path === undefined ? volume : `${path.shown} is volume ${volume}${files}`;
-    return `${what}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;
+    return `${named}${files}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;
   });
   return [...volumes, ...outcome.newPaths.map(path => `${path}: new directory on ${outcome.host}`)];
 }
@@ -142,7 +170,12 @@ function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome):
   const free = data.filter(
     ({ service, volumes }) => volumes.length > 0 && !tied.some(one => one.service === service),
   );
-  const homes = free.flatMap(({ volumes }) => volumes.flatMap(name => outcome.volumes[name] ?? []));
+  const homes = free.flatMap(({ volumes }) =>
+    volumes.flatMap(
+      name =>
+        outcome.directories?.find(one => one.volume === name)?.host ?? outcome.volumes[name] ?? [],
+    ),
+  );
   const known = [...new Set([...homes, outcome.host])].filter(Boolean).sort();
   const hosts = [...known, ...(homes.includes("") ? ["the host of its new volumes"] : [])];
   if (hosts.length === 0) return [];

@@ -2,6 +2,16 @@ import type { Dict } from "../../compose-file/core/dict.ts";
 import type { LookUp } from "../../compose-file/core/interpolate.ts";
 import type { ComposeFile } from "../../compose-file/core/model.ts";
 
+/** What the files take from outside. Variables have their names, and files of `env_file` begin with `./`. */
+export interface Inputs {
+  /** The variables that an env file has given a value, and the files that were read. */
+  readonly supplied: readonly string[];
+  /** The variables without a value, and the optional files that do not exist. */
+  readonly missing: readonly string[];
+  /** The variables that have no default either. */
+  readonly unset: readonly string[];
+}
+
 /** A project as `docker compose` reads it. */
 export interface Project {
   readonly name: string;
@@ -23,6 +33,9 @@ export interface Project {
   readonly selected: ReadonlySet<string>;
   /** The caller's variables, and those of the env files. */
   readonly variable: LookUp;
+  readonly inputs: Inputs;
+  /** The name without `-p` and `COMPOSE_PROJECT_NAME`. */
+  readonly defaultName: string;
   /** The absolute paths that the files wrote as relative ones or with `~`, each in a form for users. */
   readonly localPaths: ReadonlyMap<string, string>;
 }

@@ -1,13 +1,14 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { EngineBody } from "../../engine/docker-engine.ts";
 import { CheckedArchive, type KnownLayers } from "../../images/checked-archive.ts";
+import { STACK_REQUEST_SHAPE } from "../../model/answers/stack-request.ts";
 import { STRING, struct } from "../../model/api/shape.ts";
 import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { askRegistry } from "../images/distribution.ts";
 import { resolveImage } from "../images/resolve.ts";
-import { checkDigest, checkPush } from "../images/rights.ts";
+import { checkDigest, checkDigests, checkPush } from "../images/rights.ts";
 import { managerOf } from "../node-state.ts";
 import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 
@@ -98,6 +99,20 @@ export const IMAGE_ROUTES = [
     help:
       "Returns an image's name with its digest, its platforms and its volumes, or the reason why " +
       "neither its registry nor this manager has it. Accepts `X-Registry-Auth`.",
+  }),
+  ownRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/images/fetch",
+    access: "deploy",
+    isLogged: false,
+    body: STACK_REQUEST_SHAPE,
+    answer: async ({ body }, exchange) => {
+      for (const spec of body.Services ?? []) await checkDigests(exchange, spec);
+      return exchange.run("image.fetch", body);
+    },
+    help:
+      "Has all managers get the images of `Services`, with the credentials in `RegistryAuth`. Returns " +
+      "those that a manager lacks after 10 s. Ask again for as long as one `isComing`.",
   }),
   operationRoute({
     method: "GET",

@@ -2,6 +2,7 @@ import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { BACKUP_TIME_HEADER, EXPORT_HEADER } from "../../model/api/answer-notes.ts";
+import { BOOL, STRING, struct } from "../../model/api/shape.ts";
 import type { JobReport, StreamJob } from "../../model/node/volume-work.ts";
 import type { Exchange } from "../exchange.ts";
 import { boolParam, countParam } from "../http/query.ts";
@@ -151,6 +152,35 @@ export const VOLUME_ARCHIVE_ROUTES = [
       stream.destroy();
       await endOf(exchange, job);
       return exchange.run("volume.finishImport", job);
+    },
+  }),
+  ownRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/volumes/{node}/{name}/directory",
+    access: "operations",
+    body: struct("DirectoryCopy", { Id: STRING, Path: STRING, IsLast: BOOL, Follows: BOOL }),
+    help:
+      "Copies the node's directory or file `Path` for the volume, and returns the `state` of the copy. " +
+      "Repeat the request with the same random `Id` while that is `running`. With `IsLast`, nothing may " +
+      "write there, and the move `Id` then makes the copy the volume's data. `Follows`: deployments " +
+      "update the files that git tracks.",
+    answer: async ({ params, body }, exchange) => {
+      const {
+        Id: id = "",
+        Path: path = "",
+        IsLast: isLast = false,
+        Follows: follows = false,
+      } = body;
+      const report = await exchange.run("volume.copyDirectory", {
+        ...params,
+        id,
+        path,
+        isLast,
+        follows,
+      });
+      if (isLast && report.state === "done")
+        await exchange.run("volume.finishImport", { ...params, id, force: false });
+      return report;
     },
   }),
 ] as const satisfies readonly ApiRoute[];

@@ -50,10 +50,11 @@ import { SERVICE_OPERATIONS } from "../ops/services/services.ts";
 import { roomWarnings } from "../ops/volumes/standby-room.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
-import { backupNotes, checkOwners, locateKeptVolumes } from "./data-places.ts";
 import { backupPlan, dataBeforeRelease, recordRuns } from "./backups.ts";
+import { backupNotes, checkOwners } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
+import { locateData, refuseEmptyVolumes } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost } from "./one-host.ts";
 import { provenanceFields } from "./provenance.ts";
 
@@ -95,12 +96,14 @@ export async function deployProject(
   if (takesOver && !isPlan && !args.takesOver && !isRun) {
     refusePlainly(`stack ${stack} was not made by swarmd compose: add --take-over`);
   }
-  const { volumes, obstacles } = await locateKeptVolumes(ctx, sent);
+  const found = await locateData(ctx, stack, sent);
+  const { volumes, obstacles, directories } = found;
   if (!isPlan && obstacles.length > 0) {
     refusePlainly(
       `${obstacles[0]}. Stop it first, for example with docker compose down, which keeps the volume`,
     );
   }
+  if (!isPlan) refuseEmptyVolumes(found);
   const place = await chooseHost(ctx, sent, volumes);
   const Services = sent.Services.map(spec =>
     sent.OnOneHost?.includes(spec.Name) ? onHost(spec, place.host) : spec,
@@ -129,10 +132,13 @@ export async function deployProject(
   const facts = {
     objects,
     volumes,
+    directories,
+    inputs: inputsOf(ctx.view, stack),
     ...place,
     takesOver,
     warnings: [
       ...warnings,
+      ...found.notes,
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
       ...backupNotes(ctx.view, volumes),
@@ -198,7 +204,9 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     return { outcome: { release: 0, changes }, steps, writes: [...writes, ...runs] };
   }
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
+  const inputs = deployment.request.Inputs ?? inputsOf(live.view, stack);
   const history = appendRelease(live, stack, {
+    ...(inputs && { inputs }),
     origin: "compose up",
     ...provenanceFields(ctx, deployment.provenance),
     services,
@@ -208,6 +216,11 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   });
   const outcome = { release: history.number, changes };
   return { outcome, steps, writes: [...writes, ...history.changes] };
+}
+
+function inputsOf(view: StateView, stack: string): readonly string[] | undefined {
+  return releasesOf(view, stack).findLast(({ inputs, state }) => inputs && state !== "rolled back")
+    ?.inputs;
 }
 
 /** A stopped service starts as it is, without a new release. */

@@ -9,6 +9,7 @@ import { nameLeases } from "../../dispatcher/lease-names.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
 import { checkReachable } from "../../edge/acme/reachability.ts";
 import { relieveDisks } from "../../images/disk-relief.ts";
+import { spreadImages } from "../../images/spread.ts";
 import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
@@ -85,6 +86,9 @@ export class LeaderDuties {
     const fullNodeId = raft.readOnly ? this.#nodeId : "";
     group.start("disks", inner =>
       relieveDisks({ store, clock, logger, carrier: dispatcher, fullNodeId }, inner),
+    );
+    group.start("image copies", inner =>
+      spreadImages({ store, clock, logger, carrier: dispatcher }, inner),
     );
     if (!raft.readOnly) this.#startWriters(group, dispatcher, audit);
     this.#dispatcher = dispatcher;

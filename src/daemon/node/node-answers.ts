@@ -9,6 +9,7 @@ import type { Answerers, Question, ReachReport } from "../../model/node/question
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import type { TunnelDialer } from "../../tunnel/dialer.ts";
+import type { ComposeMounts } from "../../volumes/host/compose-mounts.ts";
 import { inspectHostPaths } from "../../volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
 import type { Agent } from "../../worker/agent.ts";
@@ -34,6 +35,7 @@ export interface NodeAnswersDeps {
   readonly pulled: Pick<PulledImages, "answers">;
   readonly keptLogs: Pick<KeptLogs, "answers">;
   readonly projectFiles: Pick<ProjectFiles, "answers">;
+  readonly composeMounts: Pick<ComposeMounts, "answer">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
@@ -56,6 +58,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.projectFiles.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
+    "compose-mounts": (question, signal) => deps.composeMounts.answer(question, signal),
     "host-paths": inspectHostPaths,
     requirements: question => deps.executor.findMissing(question),
     "get-image": (question, signal) => deps.executor.getImage(question, signal),

@@ -31,6 +31,7 @@ import { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import type { HostCommands } from "../../system/host-commands.ts";
 import { maxOpenFiles } from "../../system/open-files.ts";
 import { TunnelDialer } from "../../tunnel/dialer.ts";
+import { ComposeMounts } from "../../volumes/host/compose-mounts.ts";
 import { HostVolumes, type HostVolumesDeps } from "../../volumes/host/host-volumes.ts";
 import { Agent } from "../../worker/agent.ts";
 import { HostMonitor } from "../../worker/conditions/monitor.ts";
@@ -155,6 +156,7 @@ export class WorkerSide {
         networks: dataPath,
         clock,
         logger,
+        copies: deps.images.taker,
         takeImage: (image, signal) => deps.images.taker.take(image, signal),
         describeNow: () => this.#session.describeNow(),
       },
@@ -229,6 +231,10 @@ export class WorkerSide {
           clock,
           engine: deps.engine,
           volumes: this.#volumes,
+          composeMounts: new ComposeMounts(
+            join(workerDirOf(options.dataDir), "compose-mounts.json"),
+            deps,
+          ),
           standbys,
           bucket,
           executor,

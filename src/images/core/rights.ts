@@ -11,6 +11,7 @@ import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
+import { copyNameOf, mayHaveCopy } from "./registry-copies.ts";
 
 /** The feature of the state (state-features.ts) that a service with such an image needs. */
 export const IMAGES_FEATURE = "images without a registry";
@@ -23,14 +24,19 @@ export function clusterImagesOf(spec: ServiceSpec | undefined): readonly string[
 /** Whether managers may give the image to the node: for its own tasks, as their standby, or as a manager. */
 export function mayTake(view: StateView, image: string, nodeId: string): boolean {
   for (const member of view.table("members").all()) if (member.nodeId === nodeId) return true;
-  if (!isClusterImage(image)) return false;
+  if (!image.includes("@")) return false;
+  const isIt = (own: string): boolean =>
+    own === image || (mayHaveCopy(own) && copyNameOf(own) === givenName(image));
   const tasks = view.tasksOfNode(nodeId);
-  if (tasks.some(task => clusterImagesOf(specOfTask(view, task)?.spec).includes(image)))
+  if (tasks.some(task => imagesOf(readService(specOfTask(view, task)?.spec)).some(isIt)))
     return true;
   return view
     .table("standbys")
     .unordered()
-    .some(row => row.nodeIds.includes(nodeId) && imagesToTakeOver(view, row.names).has(image));
+    .some(
+      row =>
+        row.nodeIds.includes(nodeId) && [...imagesToTakeOver(view, row.names).keys()].some(isIt),
+    );
 }
 
 /**
@@ -78,9 +84,10 @@ export function namedImages(view: StateView): ReadonlySet<string> {
   return new Set([...specs, ...released].flatMap(spec => imagesOf(readService(spec))));
 }
 
-/** The images of the cluster by their names on nodes (`nameOnNode`). */
+/** The images of the cluster by their names on nodes (`nameOnNode`), and the copies (`neededAs`). */
 export function neededNames(view: StateView): ReadonlySet<string> {
-  return new Set([...neededImages(view)].map(nameOnNode));
+  const copies = [...namedImages(view)].filter(mayHaveCopy).map(copyNameOf);
+  return new Set([...[...neededImages(view)].map(nameOnNode), ...copies]);
 }
 
 /**

@@ -30,6 +30,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   HostPaths: STRINGS,
   /** Volumes that must exist already. */
   ExternalVolumes: STRINGS,
+  /** For the field `inputs` of the release. */
+  Inputs: STRINGS,
 });
 
 export type StackRequest = TypeOf<typeof STACK_REQUEST_SHAPE>;

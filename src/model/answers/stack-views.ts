@@ -68,7 +68,20 @@ export interface ServiceStep {
   readonly after: NamedSpec | null;
 }
 
+/** A directory or file of a host, in which `docker compose` has the data for a volume. */
+export interface OldDirectory {
+  readonly volume: string;
+  readonly host: string;
+  readonly path: string;
+  /** Whether the volume will follow the project. */
+  readonly follows: boolean;
+}
+
 export interface DeployOutcome extends StackOutcome {
+  /** What must be copied before the deployment. COMPAT(0.5): absent. */
+  readonly directories?: readonly OldDirectory[];
+  /** Those of the last release that has recorded them. */
+  readonly inputs?: readonly string[] | undefined;
   /** New networks, and new or changed secrets and configs: `network shop_default`. */
   readonly objects: readonly string[];
   /** The host of each kept volume. Empty for a new one. */

@@ -5,6 +5,12 @@ import type { SiteCheck } from "../state/site-check.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import { type Cue, decodeJointReport, type JointReport, type JointStage } from "./backup-work.ts";
 import {
+  COMPOSE_MOUNTS_MAX,
+  type ComposeMount,
+  type DirectoryCopy,
+  decodeComposeMount,
+} from "./compose-mounts.ts";
+import {
   type HeardReport,
   type LinkProbe,
   type LinkReport,
@@ -204,6 +210,18 @@ const KINDS = {
       return { present: names(present, paths.length), filled: names(filled, paths.length) };
     },
   }),
+  /** The data of this project of docker compose, and the other standalone containers on these paths. */
+  "compose-mounts": kind<
+    { readonly project: string; readonly paths: readonly string[] },
+    { readonly mounts: readonly ComposeMount[] }
+  >({
+    timeoutMs: 10_000,
+    decode: value => ({
+      mounts: itemsOf(fieldsOf(value)["mounts"], COMPOSE_MOUNTS_MAX, decodeComposeMount),
+    }),
+  }),
+  /** Starts the copy unless it is known, and says how far it is after a second at most. */
+  "copy-directory": kind<DirectoryCopy, JobReport>({ timeoutMs: 10_000, decode: decodeJobReport }),
   /** Whether the volume of a project's path follows the project, and what is in it. */
   "path-volume": kind<PathVolumeQuestion, PathVolumeAnswer>({
     timeoutMs: 45_000,

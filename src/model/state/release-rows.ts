@@ -28,6 +28,8 @@ export interface Release extends RowMeta {
   readonly by: string;
   /** The git commit of its files, as the client said: `3f2a9c1` or `3f2a9c1-dirty`. */
   readonly commit?: string;
+  /** The variables that came from an env file, by name, and the files of `env_file`. */
+  readonly inputs?: readonly string[];
   readonly services: readonly NamedSpec[];
   /** The names of the services whose result decides its state. From outside: those that did not work. */
   readonly watched: readonly string[];

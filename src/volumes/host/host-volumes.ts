@@ -19,6 +19,7 @@ import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../model/node/v
 import type { TunnelEnd } from "../../tunnel/dialer.ts";
 import { joinStreams } from "../../tunnel/stream.ts";
 import { packManifest } from "../../worker/project-files/manifest-place.ts";
+import { copyDirectory, draftOf } from "./directory-copy.ts";
 import { findVolumes } from "./find.ts";
 import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { type JobOrder, Jobs } from "./jobs.ts";
@@ -64,6 +65,7 @@ export interface HostVolumesDeps {
 }
 
 type VolumeQuestion =
+  | "copy-directory"
   | "find-volumes"
   | "keep-stages"
   | "mark-volumes"
@@ -91,6 +93,11 @@ export class HostVolumes {
     this.#stages = new Stages(deps.engine);
     const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
     this.answers = {
+      "copy-directory": (job, signal) => {
+        const run: JobOrder["run"] = inner => copyDirectory(job, { ...deps, ...options }, inner);
+        this.#jobs.start({ id: job.id, stageId: draftOf(job), isInterruptible: false, run });
+        return this.#jobs.report(job.id, signal);
+      },
       "find-volumes": (question, signal) => findVolumes(question, deps, signal),
       "keep-stages": async ({ ids }) => {
         await this.#sweep(id => !ids.includes(id), this.#stopped.signal);

@@ -55,15 +55,22 @@ export async function exportFolder(
   const mayHaveChanged = startedAtMs !== null && end.code === CHANGED_CODE;
   if (end.code !== 0 && !mayHaveChanged) throw failureOf("tar", end);
   if (startedAtMs === null) return;
-  const since = `@${((startedAtMs - TICK_MS) / 1000).toFixed(3)}`;
-  const newer = ["-ignore_readdir_race", "-newerct", since, "-printf", "/%P", "-quit"];
-  const changed = await outputOf(["find", dir, ...newer], signal);
+  const changed = await changedSince(dir, startedAtMs, signal);
   if (changed === "" && end.code === 0) return;
   const what = changed === "" || changed === "/" ? "a file" : changed;
   throw new SwarmError(
     "failed_precondition",
     `${what} changed during the export, so the archive is not consistent: ` +
       "stop the services that write to the volume, and export it again",
+  );
+}
+
+/** An entry at or below the path that has changed since then, such as `/a`. Empty if none has. */
+export function changedSince(path: string, atMs: number, signal: AbortSignal): Promise<string> {
+  const since = `@${((atMs - TICK_MS) / 1000).toFixed(3)}`;
+  return outputOf(
+    ["find", path, "-ignore_readdir_race", "-newerct", since, "-printf", "/%P", "-quit"],
+    signal,
   );
 }
 

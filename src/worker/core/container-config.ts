@@ -104,7 +104,7 @@ export function containerConfig(
   const { assigned, node } = work;
   const hostname = containerHostname(assigned.task, assigned.spec, node);
   return {
-    Image: nameOnNode(image),
+    Image: nameOnNode(work.imageCopy ?? image),
     Labels: labels(work, container),
     ...processConfig(container),
     // The program's input ends with that of the attached client.

@@ -22,6 +22,8 @@ export interface TaskFile {
 
 /** Everything that is needed to create the container of a task. */
 export interface TaskWork {
+  /** A manager's copy, which runs in place of the registry's image. */
+  readonly imageCopy?: string;
   readonly assigned: AssignedTask;
   readonly node: NodeFacts;
   readonly files: readonly TaskFile[];

@@ -126,6 +126,7 @@ export interface DockerExecutorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly takeImage: ImagePullerDeps["takeImage"];
+  readonly copies?: ImagePullerDeps["copies"];
   readonly pulled?: ImagePullerDeps["pulled"];
   /** Absent: logs end with their containers. */
   readonly keptLogs?: Pick<KeptLogs, "keep">;
@@ -307,7 +308,7 @@ export class DockerExecutor implements Executor {
     const prepared = await this.#prepare(work, signal);
     const mounts = await this.#writeFiles(work, prepared, signal);
     const asked = await this.#logLimits.apply(
-      containerConfig(work, mounts, prepared),
+      containerConfig(await this.#images.withCopy(work, signal), mounts, prepared),
       logLimitBytes,
     );
     const name = taskName(work.assigned.task);
@@ -419,7 +420,7 @@ export class DockerExecutor implements Executor {
       await this.#writeFiles(work, prepared, signal);
       await this.#connect(containerId, prepared, signal);
     }
-    await this.#projectFiles?.fill(work, signal);
+    await this.#projectFiles?.fill(await this.#images.withCopy(work, signal), signal);
     try {
       await this.#container(containerId, signal, START_TIMEOUT_MS).start();
     } catch (error) {

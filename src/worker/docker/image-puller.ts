@@ -6,8 +6,12 @@ import type { Logger } from "../../base/logger.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { pullImage } from "../../engine/pull-image.ts";
+import { mayHaveCopy, STILL_PULLING } from "../../images/core/registry-copies.ts";
+import type { ImageTaker } from "../../images/taker.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { readService } from "../../model/service/read-service.ts";
 import { registryOf } from "../../model/text/reference.ts";
+import type { TaskWork } from "../core/task-work.ts";
 import { isPinned, pullQuery } from "./image-ref.ts";
 import type { PulledImages } from "./pulled-images.ts";
 
@@ -24,6 +28,8 @@ export interface ImagePullerDeps {
   readonly logger: Logger;
   /** Gets an image that no registry has. */
   readonly takeImage: (image: string, signal: AbortSignal) => Promise<void>;
+  /** Absent: the images of registries come only from there. */
+  readonly copies?: Pick<ImageTaker, "copyOf" | "takeCopy"> | undefined;
   /** Absent: nobody remembers what was pulled. */
   readonly pulled?: Pick<PulledImages, "record"> | undefined;
 }
@@ -79,7 +85,7 @@ export class ImagePuller {
     ).then(
       () => "",
       (error: unknown) =>
-        isSwarmError(error, "deadline_exceeded") ? "it is still being pulled" : errorMessage(error),
+        isSwarmError(error, "deadline_exceeded") ? STILL_PULLING : errorMessage(error),
     );
   }
 
@@ -114,7 +120,7 @@ export class ImagePuller {
     own: AbortSignal,
   ): Promise<void> {
     const { clock, engine } = this.#deps;
-    if (known === null) return pullImage(engine, pullQuery(image), registryAuth, own);
+    if (known === null) return this.#fetch(image, registryAuth, own);
     if (isPinned(image) && known.Architecture === (await engine.architecture(own))) return;
     const registry = registryOf(image);
     if (clock.monoMs() < (this.#silent.get(registry) ?? 0)) throw silence(registry);
@@ -126,6 +132,33 @@ export class ImagePuller {
       this.#silent.set(registry, clock.monoMs() + REGISTRY_REST_MS);
       throw silence(registry, error);
     }
+  }
+
+  /** A missing image comes from its registry, or else from a manager. */
+  async #fetch(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
+    const { engine, logger } = this.#deps;
+    const copies = mayHaveCopy(image) ? this.#deps.copies : undefined;
+    const copy = await copies?.copyOf(image, signal);
+    if (copy) return this.#take(copy, signal);
+    try {
+      await pullImage(engine, pullQuery(image), registryAuth, signal);
+    } catch (error) {
+      if (!(await copies?.takeCopy(image, signal))) throw error;
+      logger.warn("an image has come from a manager instead of its registry", {
+        image,
+        error: errorMessage(error),
+      });
+    }
+  }
+
+  /** The task with a manager's copy in place of its image, if this node has only that. */
+  async withCopy(work: TaskWork, signal: AbortSignal): Promise<TaskWork> {
+    const { copies } = this.#deps;
+    const { image } = readService(work.assigned.spec);
+    if (copies === undefined || !mayHaveCopy(image) || (await this.#find(image, signal)) !== null)
+      return work;
+    const imageCopy = await copies.copyOf(image, signal);
+    return imageCopy === null ? work : { ...work, imageCopy };
   }
 
   async #take(image: string, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,6 @@
 import t from "tap";
 import { pushRefusal } from "../../../src/images/core/push-rights.ts";
+import { copyNameOf } from "../../../src/images/core/registry-copies.ts";
 import {
   canAllTake,
   chooseDigest,
@@ -7,6 +8,7 @@ import {
   mayTake,
   neededImages,
 } from "../../../src/images/core/rights.ts";
+import { mayUseImage } from "../../../src/model/access/projects.ts";
 import type { ContainerSpec, Mount } from "../../../src/model/api/service-spec.ts";
 import { engineFeatures } from "../../../src/model/service/engine-features.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -165,4 +167,34 @@ t.test("an image is needed while a task that no update has reached runs it", asy
   t.same([...neededImages(store.view)], [OTHER, IMAGE]);
   store.put({ op: "patch", table: "tasks", id: "t1", fields: { desiredState: "shutdown" } });
   t.same([...neededImages(store.view)], [OTHER]);
+});
+
+t.test("the copy of a registry's image goes only to the nodes of its tasks", async t => {
+  const image = `registry.test:5000/shop/app:2@sha256:${"c".repeat(64)}`;
+  const store = new MemoryStore();
+  const spec = { Name: "web", TaskTemplate: { ContainerSpec: { Image: image } } };
+  store.put(
+    node("w1", true),
+    {
+      op: "create",
+      table: "serviceSpecs",
+      row: { id: specRowId("s1", 1), serviceId: "s1", specVersion: 1, spec },
+    },
+    {
+      op: "create",
+      table: "tasks",
+      row: aTask({ id: "t1", serviceId: "s1", specVersion: 1, nodeId: "w1" }),
+    },
+  );
+  const copyOf = (one: string): string => `${copyNameOf(one)}@sha384:${"a".repeat(96)}`;
+  const other = image.replace("shop", "blog");
+  const names = [image, copyOf(image), other, copyOf(other)];
+  t.same(
+    names.map(name => mayTake(store.view, name, "w1")),
+    [true, true, false, false],
+  );
+  t.notOk(names.some(name => mayTake(store.view, name, "w2")));
+  t.notOk(
+    mayUseImage({ name: "ci", rights: [{ role: "deploy", project: "shop" }] }, copyOf(image)),
+  );
 });

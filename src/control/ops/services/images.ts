@@ -1,11 +1,20 @@
 import { addTo } from "../../../base/group-by.ts";
+import { ordersFor, STILL_PULLING } from "../../../images/core/registry-copies.ts";
 import { imagesNeededBy, neededNames } from "../../../images/core/rights.ts";
+import { orderImage } from "../../../images/spread.ts";
+import { isLimited, mayUseImage } from "../../../model/access/projects.ts";
 import type { ClusterImageView } from "../../../model/answers/cluster-image-view.ts";
-import { nameOnNode } from "../../../model/service/options/cluster-image.ts";
+import type { StackRequest } from "../../../model/answers/stack-request.ts";
+import {
+  givenName,
+  isClusterImage,
+  nameOnNode,
+} from "../../../model/service/options/cluster-image.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { normalizeServiceSpec } from "../../../model/validation/service.ts";
 import { sees } from "../../access/sight.ts";
 import { CLUSTER } from "../../access/subjects.ts";
-import { askNodes, type OperationContext } from "../../context.ts";
+import { askerOf, askNodes, type OperationContext } from "../../context.ts";
 import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
@@ -42,7 +51,44 @@ function servicesByImage(view: StateView): ReadonlyMap<string, readonly string[]
   return services;
 }
 
+/** Returns what the managers still lack after some seconds. Their pulls continue. */
+async function fetchImages(
+  ctx: OperationContext,
+  { Services = [], RegistryAuth = {} }: StackRequest,
+): Promise<
+  readonly {
+    readonly host: string;
+    readonly image: string;
+    readonly reason: string;
+    readonly isComing: boolean;
+  }[]
+> {
+  const { view, person, signal } = ctx;
+  const all = Services.map(normalizeServiceSpec)
+    .flatMap(spec => ordersFor(view, spec, RegistryAuth[spec.Name] ?? ""))
+    .filter(
+      ({ image }) => !isLimited(person) || !isClusterImage(image) || mayUseImage(person, image),
+    );
+  const orders = new Map(all.map(order => [`${order.nodeId} ${order.image}`, order]));
+  const lacks = [...orders.values()].map(async order => {
+    const reason = await orderImage(askerOf(ctx), order, signal);
+    return {
+      host: nodeHostname(view, order.nodeId),
+      image: givenName(order.image),
+      reason,
+      isComing: reason === STILL_PULLING,
+    };
+  });
+  return (await Promise.all(lacks)).filter(({ reason }) => reason !== "");
+}
+
 export const IMAGE_OPERATIONS = {
+  "image.fetch": operation({
+    kind: "leader",
+    timeoutMs: IMAGES_TIMEOUT_MS,
+    access: { role: "deploy", on: () => [] },
+    run: fetchImages,
+  }),
   /** The images that no registry has, on all nodes. `prune` removes and returns unneeded ones. */
   "image.list": operation({
     kind: "leader",

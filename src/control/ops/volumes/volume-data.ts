@@ -1,5 +1,6 @@
 import type { MoveOffer } from "../../../model/answers/slot-views.ts";
 import { askNode } from "../../../model/node/ask.ts";
+import type { DirectoryCopy } from "../../../model/node/compose-mounts.ts";
 import { QUESTIONS } from "../../../model/node/questions.ts";
 import type { JobReport, MeasuredVolume } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -23,6 +24,7 @@ import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { doubtAboutCopy } from "../../../standby/core/evidence.ts";
 import { fenced, type Permit } from "../../../volumes/core/guard.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
+import { CLUSTER } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import { againIfStale, askerOf, type OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
@@ -263,6 +265,23 @@ async function finishImport(
   });
 }
 
+/** Starts the copy, or asks how far it is. `finishImport` follows the last one. */
+function copyDirectory(
+  ctx: OperationContext,
+  { node, ...job }: VolumeRef & DirectoryCopy,
+): Promise<JobReport> {
+  checkName(job.name);
+  if (!job.path.startsWith("/")) throw rpcError("invalid_argument", "Path must be absolute");
+  if (!/^[a-z0-9]{16,32}$/.test(job.id))
+    throw rpcError("invalid_argument", "Id must have 16 to 32 lower-case letters and digits");
+  return askNode(
+    askerOf(ctx),
+    findNode(ctx.view, node).id,
+    { ...job, kind: "copy-directory" },
+    ctx.signal,
+  );
+}
+
 function reportJob(
   ctx: OperationContext,
   args: VolumeRef & { readonly id: string },
@@ -294,6 +313,13 @@ export const VOLUME_DATA_OPERATIONS = {
     repeatable: false,
     access: { role: "deploy", on: ofVolume },
     run: finishImport,
+  }),
+  /** It can read any file of the host. */
+  "volume.copyDirectory": operation({
+    kind: "leader",
+    timeoutMs: QUESTIONS["copy-directory"].timeoutMs,
+    access: { role: "admin", on: () => [CLUSTER] },
+    run: copyDirectory,
   }),
   /** How far an export or import is. */
   "volume.job": operation({

@@ -1,0 +1,46 @@
+import { randomBytes } from "node:crypto";
+import type { DeployOutcome, OldDirectory } from "../../src/model/answers/stack-views.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { follow, Pending, type WaitFlags } from "../follow.ts";
+import { followMoves } from "../volume/moves.ts";
+
+/** Takes over the directories in which `docker compose` has a project's data. Their hosts copy them. */
+
+const ID_BYTES = 12;
+
+/** Before the last copy, the containers may still run. The last one gives the volumes their data. */
+export async function copyDirectories(
+  context: CliContext,
+  directories: readonly OldDirectory[],
+  { isLast, timeout }: WaitFlags & { readonly isLast: boolean },
+): Promise<void> {
+  for (const { host, volume, path, follows } of directories) {
+    context.out(`Copying ${path} on ${host}${isLast ? ` into volume ${volume}` : " in advance"}\n`);
+    const id = randomBytes(ID_BYTES).toString("hex");
+    const input = {
+      params: { node: host, name: volume },
+      body: { Id: id, Path: path, IsLast: isLast, Follows: follows },
+    };
+    const afterwards = "The directories are unchanged. To continue, repeat the command.";
+    await follow(context, { afterwards, timeout }, async () => {
+      const { state, error } = await context
+        .client()
+        .own("POST /swarmd/v1/volumes/{node}/{name}/directory", input);
+      if (state === "failed") throw new CliError(`${path} was not copied: ${error}\n${afterwards}`);
+      return state === "done" ? undefined : new Pending(`${host} is copying ${path}`);
+    });
+    if (isLast) await followMoves(context, [{ id }], { timeout });
+  }
+}
+
+/** Both the volume and the directory may have writes that the other lacks, so the user decides. */
+export function refuseReplacement({ directories = [], volumes }: DeployOutcome): void {
+  const newer = directories.find(({ volume }) => volumes[volume] !== "");
+  if (newer === undefined) return;
+  throw new CliError(
+    `docker compose has run on ${newer.path} of ${newer.host} since volume ${newer.volume} got its data.\n` +
+      "To copy the directories again, add --take-over. The volumes' present data is set aside.\n" +
+      "To continue with the volumes, rename the directories",
+  );
+}

@@ -1,0 +1,91 @@
+import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
+import { errorMessage } from "../base/errors.ts";
+import { groupBy } from "../base/group-by.ts";
+import { MS_PER_HOUR, MS_PER_MINUTE } from "../base/units.ts";
+import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import { authOf } from "../model/service/edit-spec.ts";
+import { readService } from "../model/service/read-service.ts";
+import type { StateView } from "../model/state/view.ts";
+import { type DutyDeps, onChanges } from "../state/on-changes.ts";
+import { type ImageOrder, mayHaveCopy, ordersFor, STILL_PULLING } from "./core/registry-copies.ts";
+
+/** Somebody may have pruned the image. */
+const RECHECK_MS = 5 * MS_PER_MINUTE;
+/** Registries limit their requests. */
+const RETRY: BackoffOptions = { baseMs: 10_000, maxMs: MS_PER_HOUR };
+
+/** Has a node get an image. Returns why the node still lacks it, or nothing. */
+export function orderImage(
+  carrier: QuestionCarrier,
+  { nodeId, ...wanted }: ImageOrder,
+  signal: AbortSignal,
+): Promise<string> {
+  return askNode(carrier, nodeId, { kind: "get-image", ...wanted }, signal).then(
+    ({ lack }) => lack,
+    errorMessage,
+  );
+}
+
+function wantedOrders(view: StateView): ReadonlyMap<string, ImageOrder> {
+  const orders = view
+    .table("services")
+    .unordered()
+    // The tasks of a global service do not fail over.
+    .filter(({ spec, pendingDelete }) => !pendingDelete && !readService(spec).isGlobal)
+    .flatMap(({ spec }) => ordersFor(view, spec, authOf(spec)))
+    .filter(({ image }) => mayHaveCopy(image));
+  return new Map(orders.map(order => [Object.values(order).join(" "), order]));
+}
+
+/**
+ * Runs on the leader, and has the managers pull the images of services while the credentials are valid.
+ * Each manager gets one image at a time.
+ */
+export async function spreadImages(
+  deps: DutyDeps & { readonly carrier: QuestionCarrier },
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, carrier, clock, logger } = deps;
+  const asked = new Map<string, { readonly dueMs: number; readonly failures: number }>();
+
+  const ask = async (key: string, order: ImageOrder): Promise<boolean> => {
+    const lack = await orderImage(carrier, order, signal);
+    if (lack === STILL_PULLING || signal.aborted) return false;
+    const failures = lack === "" ? 0 : (asked.get(key)?.failures ?? 0) + 1;
+    asked.set(key, {
+      failures,
+      dueMs: clock.monoMs() + (lack === "" ? RECHECK_MS : backoffMs(RETRY, failures - 1)),
+    });
+    if (failures === 1)
+      logger.warn("a manager lacks an image", {
+        node: order.nodeId,
+        image: order.image,
+        error: lack,
+      });
+    return true;
+  };
+
+  const step = async (): Promise<number | null> => {
+    const orders = wantedOrders(store.view);
+    for (const key of asked.keys()) if (!orders.has(key)) asked.delete(key);
+    const waitOf = (key: string): number =>
+      Math.max(0, (asked.get(key)?.dueMs ?? 0) - clock.monoMs());
+    const due = groupBy(
+      [...orders].filter(([key]) => waitOf(key) === 0),
+      ([, { nodeId }]) => nodeId,
+    );
+    await Promise.all(
+      [...due.values()].map(async own => {
+        for (const [key, order] of own) if (!(await ask(key, order))) return;
+      }),
+    );
+    return orders.size === 0
+      ? null
+      : [...orders.keys()].reduce((least, key) => Math.min(least, waitOf(key)), RECHECK_MS);
+  };
+  await onChanges(
+    { tables: ["services", "members", "nodes"], failure: "cannot spread images", step },
+    deps,
+    signal,
+  );
+}
