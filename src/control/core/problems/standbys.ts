@@ -75,7 +75,8 @@ function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
   const isSerious = ageMs > BEHIND_MS || copy.omitted !== undefined;
   // Its services were removed, so there is nothing to fail over.
   if (!isSerious && purposeOf(view, row).state === "unused") return null;
-  const text = `${name} cannot fail over by itself: ${where}`;
+  // After a colon, the age of a fresh copy would read like the reason.
+  const text = `${name} cannot fail over by itself${ageMs > BEHIND_MS ? ":" : ", although"} ${where}`;
   return { level: isSerious ? "warning" : "note", text, detail: copy.omitted ?? reason };
 }
 
