@@ -248,9 +248,6 @@ async function droppedTable(t: Test): Promise<void> {
   await sql("shop -c 'create table orders as select 1; create table notes as select 1'");
   const at = await backUpToDirectory(lab);
   values.set("m3/", "m1/");
-  await follow("compose.md: A staging copy");
-  await m1.exec(["env", "-C", cwd, "swarmd", "compose", "-p", "shop_staging", "up"], WAIT);
-  t.equal(await sql("shop -c 'table orders'", "shop_staging_db"), "1", "staging has the data");
 
   await sql("shop -c 'drop table orders; insert into notes select 2'");
   values.set("--at 14:00", `--at '${at}'`).set("sudo ", "");

@@ -50,7 +50,8 @@ flags="--no-defaults --user=mysql --datadir=/var/lib/mysql --innodb-log-file-siz
 chown mysql: /var/lib/mysql
 if [ ! -d /var/lib/mysql/mysql ]; then
   mariadb-install-db $flags --force --skip-test-db
-  echo "FLUSH PRIVILEGES; CREATE DATABASE $MARIADB_DATABASE;
+  echo "FLUSH PRIVILEGES;
+    CREATE DATABASE $MARIADB_DATABASE;
     GRANT ALL ON $MARIADB_DATABASE.* TO '$MARIADB_USER' IDENTIFIED BY '$MARIADB_PASSWORD';" |
     mariadbd $flags --bootstrap
 fi
