@@ -3,6 +3,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE } from "../../src/base/units.ts";
 import { Backups } from "../../src/bucket/backups.ts";
 import { lastOrderOf } from "../../src/bucket/core/receipts.ts";
+import { spreadImages } from "../../src/images/spread.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { BUCKET_ID } from "../../src/model/state/bucket-rows.ts";
 import { backupOf } from "../../src/model/volumes/backups.ts";
@@ -11,7 +12,7 @@ import { Standbys } from "../../src/standby/duty.ts";
 import { Jobs } from "../../src/volumes/host/jobs.ts";
 import { DataCluster } from "../support/data-cluster.ts";
 import { HostTables, overlayNode, SELF } from "../support/overlay-node.ts";
-import { aNode } from "../support/rows.ts";
+import { aNode, aService, createService } from "../support/rows.ts";
 import { Scene } from "../support/standby-scene.ts";
 import type { VirtualClock } from "../support/virtual-clock.ts";
 import { advanceUntil } from "../support/virtual-run.ts";
@@ -197,6 +198,32 @@ function notification(): Activity {
   return { name: "notification", count: 10, run };
 }
 
+function imageCheck(): Activity {
+  const scene = new Scene();
+  const { store, clock } = scene;
+  const spec = {
+    Name: "pinned",
+    TaskTemplate: { ContainerSpec: { Image: `app@sha256:${"a".repeat(64)}` } },
+  };
+  const member = { id: "99", nodeId: "n3", raftId: 99, addr: "n3" };
+  store.put(...createService(aService({ id: "pinned", spec })), {
+    op: "create",
+    table: "members",
+    row: member,
+  });
+  let questions = 0;
+  const ask = async (): Promise<object> => {
+    questions += 1;
+    return { lack: "" };
+  };
+  void spreadImages({ ...basicsOf(scene), carrier: { ask } }, signal);
+  return {
+    name: "image-check",
+    count: 10,
+    run: () => untilChanged(clock, "a question", () => questions),
+  };
+}
+
 export async function partActivities(owner: Owner): Promise<readonly Activity[]> {
-  return [await assignments(owner), standbyRound(), backup(), notification()];
+  return [await assignments(owner), standbyRound(), backup(), imageCheck(), notification()];
 }
