@@ -40,7 +40,10 @@ t.test("nor if tar skips a file", async t => {
   const read = async (): Promise<void> => {
     for await (const part of archiveOf(join(dir, "data"))) parts.push(part);
   };
-  await t.rejects(read, /wal: Cannot open: Permission denied. Run the command with sudo/);
+  await t.rejects(
+    read,
+    /wal: Cannot open: Permission denied. Run the command as root: put sudo env/,
+  );
   t.notOk(Buffer.concat(parts).includes(END_MARK));
 });
 
