@@ -35,7 +35,9 @@ export async function restoreVolume(
   flags: MoveFlags & { readonly at?: string },
 ): Promise<void> {
   const request = (to: string, at: number, plan: boolean): Promise<RestoreView> =>
-    context.client().own(RESTORE, { params: { name }, query: { to, at, plan, force: true } });
+    context
+      .client()
+      .own(RESTORE, { params: { name }, query: { to, at, plan, force: true, ifOff: flags.yes } });
   const at = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
   let restore = await request(node, at, flags.yes !== true);
   context.out(offerText(restore, context.nowMs()));

@@ -153,11 +153,13 @@ export async function warnOfLostBackup(
   context: CliContext,
   name: string,
   { release, moment }: { readonly release: number; readonly moment: number },
+  isNew: (volume: string) => boolean = () => false,
 ): Promise<void> {
   const what = `The backup before release ${release}`;
   const params = { name };
   try {
-    const { volumes } = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
+    const data = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
+    const volumes = data.volumes.filter(one => !isNew(one.name));
 
     const isHeld = ({ unsentAtMs }: ProjectVolume): boolean => unsentAtMs !== undefined;
     if (volumes.every(one => isHeld(one) || (one.copy?.moment === moment && one.failure === ""))) {

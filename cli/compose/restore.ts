@@ -167,7 +167,7 @@ async function start(
 ): Promise<ProjectRestoreView> {
   const { interruptJobs, timeout, yes = false, dryRun = false } = flags;
   const send = async (more: object): Promise<ProjectRestoreView> => {
-    const query = { ...wish, interruptJobs, user: localUser(), ...more };
+    const query = { ...wish, interruptJobs, ifOff: yes, user: localUser(), ...more };
     try {
       return await context
         .client()

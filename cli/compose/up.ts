@@ -176,7 +176,12 @@ export async function up(
   if (flags.detach === true && flags.wait !== true) return;
   await waitForRelease(context, name, release, flags).finally(async () => {
     if (moment > 0 && release > 0 && !context.interrupt.aborted)
-      await warnOfLostBackup(context, name, { release, moment });
+      await warnOfLostBackup(
+        context,
+        name,
+        { release, moment },
+        one => outcome.volumes[one] === "",
+      );
   });
   await printAddresses(context, name, flags);
 }

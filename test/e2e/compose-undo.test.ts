@@ -1,6 +1,7 @@
-import { mkdir } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import type { ProjectData } from "../../src/model/answers/project-data.ts";
 import type { MoveView } from "../../src/model/answers/slot-views.ts";
 import type { LabHost } from "../lab/lab.ts";
 import { importProgram, programsUnavailable } from "../lab/programs.ts";
@@ -110,7 +111,10 @@ t.test("a project goes back as a whole", { skip }, async t => {
   await t.test("no code meets the other's data if the leader loses power half-way", async t => {
     const leader = await leaderOf(lab);
     const via = leader === m3 ? m1 : m3;
-    const undone = compose("rollback --data --yes 1", via);
+    const { stderr } = await run("compose rollback --data --yes 1");
+    const [, chosen] = /before release 2: .*\n +swarmd compose (.*)/.exec(stderr) ?? [];
+    t.match(stderr, /before release 4: discards/, "that code has had two ends by now");
+    const undone = compose(`${chosen} --yes`, via);
     const isStopped = async () =>
       (await api<MoveView[]>(via, "GET", "/swarmd/v1/moves")).some(
         ({ kind, phase, keptAs }) => kind === "restore" && phase === "stopped" && keptAs,
@@ -140,7 +144,10 @@ t.test("a project goes back as a whole", { skip }, async t => {
     "a failed release names the way back, and its migration runs again afterwards",
     async t => {
       await edit("v2", DROP, { isBroken: true });
-      t.match(await run("compose up"), { code: 1, stderr: /swarmd compose rollback --data\n/ });
+      t.match(await run("compose up"), {
+        code: 1,
+        stderr: /swarmd compose -p shop rollback --data 5 --at /,
+      });
       t.match(await ask("rows"), /^v1 .*"orders" does not exist/);
       await compose("rollback --data --yes");
       await checkV1(t);
@@ -162,6 +169,51 @@ t.test("a project goes back as a whole", { skip }, async t => {
     await compose("rollback --data --yes");
     t.match(await ask("rows"), /^v3 .*999999/s);
     t.match(await compose("history"), /restore .*data: shop_db, shop_uploads/);
+  });
+
+  await t.test("the copy before a release outlasts a failed upload and a restart", async t => {
+    await untilStandby(lab, m3, "shop_db", () => true);
+    await ask("888888");
+    await compose("backup");
+    const [state, wrapper] = [join(lab.dir, "uploads"), join(lab.dir, "restic")];
+    const script = `#!/bin/sh
+      case " $* " in *" backup "*)
+        while [ "$(cat ${state})" = hang ]; do sleep 1; done
+        [ "$(cat ${state})" = work ] || exit 1
+      esac
+      exec ${wrapper}.real "$@"`;
+    await writeFile(wrapper, script, { mode: 0o755 });
+    await writeFile(state, "hang");
+    await m1.exec(["sh", "-c", `cp "$(command -v restic)" ${wrapper}.real`]);
+    for (const host of [m1, m3])
+      await host.exec(["sh", "-c", `mount --bind ${wrapper} "$(command -v restic)"`]);
+    await edit("v5", DROP);
+    const [, release] = /Deploying release (\d+)/.exec(await compose("up")) ?? [];
+    for (const host of [m1, m3]) {
+      await host.kill();
+      await host.start();
+    }
+    await writeFile(state, "fail");
+    const hasFailed = async (): Promise<boolean> => {
+      const { volumes } = await api<ProjectData>(m1, "GET", "/swarmd/v1/stacks/shop/data");
+      return volumes.every(({ failure }) => failure !== "");
+    };
+    await eventually(hasFailed, { what: "the uploads have failed", ...PATIENT });
+    await compose("rollback --data --yes");
+    t.match(await ask("rows"), /^v3 .*888888/s);
+    await writeFile(state, "work");
+    await compose("backup");
+    t.match(await compose("backup --list"), new RegExp(`before release ${release}\n`));
+  });
+
+  await t.test("--yes does not restore beside a host whose daemon is silent", async t => {
+    await m3.kill();
+    const isDown = async () => (await m1.tryExec(["swarmd", "node", "ls"])).stdout.includes("Down");
+    await eventually(isDown, { what: "m3 is down", ...PATIENT });
+    t.match(await run("volume restore --yes shop_uploads m1", m1), {
+      code: 1,
+      stderr: /host is on/,
+    });
   });
 
   await t.test("with a host dead, the rest is backed up, and no release starts", async t => {

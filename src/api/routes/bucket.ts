@@ -82,7 +82,13 @@ export const BUCKET_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/bucket/volumes/{name}/restore",
     operation: "volume.restore",
-    query: { to: textParam(), at: countParam(0), force: boolParam, plan: boolParam },
+    query: {
+      to: textParam(),
+      at: countParam(0),
+      force: boolParam,
+      ifOff: boolParam,
+      plan: boolParam,
+    },
     args: ({ params, query }, { deps }) => ({
       name: params.name.split(",")[0] ?? "",
       others: params.name.split(",").slice(1),
@@ -90,11 +96,13 @@ export const BUCKET_ROUTES = [
       to: query.to,
       atMs: query.at === 0 ? null : query.at,
       force: query.force,
+      ifOff: query.ifOff,
       isPlan: query.plan,
     }),
     help:
       "Starts a move that restores the newest backup, or the last one until `?at=` in epoch milliseconds, " +
-      "on node `?to=`. `?force=true`: also if a node that is down may still use the volume. " +
+      "on node `?to=`. `?force=true`: also if a node that is down may still use the volume, " +
+      "with `?ifOff=true` unless other nodes reach its host. " +
       "`?plan=true`: starts nothing. The name may list several volumes of a service, with commas.",
   }),
   ownRoute({

@@ -137,6 +137,7 @@ export const STACK_ROUTES = [
       to: countParam(0),
       lastRelease: countParam(0),
       force: boolParam,
+      ifOff: boolParam,
       plan: boolParam,
       interruptJobs: boolParam,
       user: textParam(),
@@ -148,6 +149,7 @@ export const STACK_ROUTES = [
       to: query.rollback ? query.to : null,
       lastRelease: query.lastRelease,
       force: query.force,
+      ifOff: query.ifOff,
       isPlan: query.plan,
       interruptsJobs: query.interruptJobs,
       user: query.user,
@@ -157,7 +159,8 @@ export const STACK_ROUTES = [
       "`?at=` in epoch milliseconds. `?rollback=true`: returns to the services and the data before the " +
       "last release instead, or to those of release `?to=N`. If several choices are reasonable, it needs " +
       "`?at=`. `?lastRelease=N`: only if that is still the " +
-      "newest. `?force=true`: also if a node that is down may still run services. `?plan=true`, " +
+      "newest. `?force=true`: also if a node that is down may still run services, with `?ifOff=true` " +
+      "unless other nodes reach its host. `?plan=true`, " +
       "`?interruptJobs=true` and `?user=`: as for a rollback.",
   }),
   operationRoute({

@@ -148,7 +148,8 @@ function releaseNotes(releases: readonly Release[], backup: Listed): readonly st
   const stays = `The services stay at release ${current.number}`;
   if (backup.release === 0) return [`${stays}. This backup does not say which release it is from.`];
   if (code === undefined) return [`${stays}, but this backup may be from other code.`];
-  const own = releases.findLast(one => releaseCode(releases, one) === code);
+  const alike = releases.filter(one => releaseCode(releases, one) === code);
+  const own = alike.find(({ number }) => number === backup.release) ?? alike.at(-1);
   const both = own
     ? ` To return to its services too: ${undoCommand(own.stack, own.number, backup.atMs)}`
     : "";

@@ -1,4 +1,6 @@
+import { isNamedBy } from "../../bucket/core/choice.ts";
 import { dataHistory } from "../../bucket/core/project-record.ts";
+import { volumesOfProject } from "../../bucket/core/projects.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { ProjectRestoreView } from "../../model/answers/project-data.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
@@ -26,6 +28,7 @@ import { changeLines, type Step, specsToRestore } from "../core/releases/steps.t
 import { standingUndo } from "../core/releases/undo-choice.ts";
 import { stepsWithData } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
+import { checkHostsAreOff } from "../ops/bucket/silent-hosts.ts";
 import { switchChanges } from "../ops/volumes/volume-data.ts";
 import type { None } from "../views.ts";
 import { checkedChanges, checkNotRestoring } from "./apply-steps.ts";
@@ -50,6 +53,8 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly lastRelease: number;
   /** Also if a node that is down may still run tasks of the project. */
   readonly force: boolean;
+  /** But not if other nodes reach its host. */
+  readonly ifOff?: boolean;
   readonly interruptsJobs: boolean;
   readonly isPlan: boolean;
 }
@@ -68,7 +73,9 @@ export async function restoreProject(
   const standing = tornRestoreOf(view, stack)
     ? undefined
     : standingUndo(releasesOf(view, stack), dataHistory(view, stack, ctx.nowMs));
-  if (standing?.returnsTo === to && args.atMs === null) return repeatedUndo(standing, lastRelease);
+  // Before the choice, because the undo may have pushed its own target out of the history.
+  const isSameData = args.atMs === null || isNamedBy(args.atMs, standing?.restored?.atMs ?? 0);
+  if (standing?.returnsTo === to && isSameData) return repeatedUndo(standing, lastRelease);
   const choice = await (to === null
     ? chooseByTime(ctx, stack, args.atMs)
     : chooseByRelease(ctx, stack, to, args.atMs));
@@ -87,6 +94,7 @@ export async function restoreProject(
     if (silentHosts.length > 0 && !args.force && !isPlan)
       refusePlainly(`node ${silentHosts[0]} is down and may still run services of ${stack}`);
     if (!isPlan) {
+      if (args.ifOff) await checkHostsAreOff(ctx, silentHosts);
       await againIfStale(() => {
         checkUnchanged(view, stack, lastRelease);
         for (const source of choice.sources) checkStillLocal(view, source);
@@ -194,6 +202,10 @@ function startChanges(
   parts: readonly Part[],
 ): readonly Change[] {
   const { atMs, target, history } = choice;
+  const isAll = volumesOfProject(ctx.view, stack).every(name =>
+    choice.sources.some(one => one.name === name),
+  );
+  const gap = { fromMs: oldestTime(choice), toMs: ctx.nowMs, isWhole: isAll && choice.isOneMoment };
   const { by } = provenanceFields(ctx, { user });
   const project = {
     id,
@@ -201,7 +213,7 @@ function startChanges(
     by,
     atMs,
     interruptsJobs,
-    ...(history && { history: withGap(history, oldestTime(choice), ctx.nowMs) }),
+    ...(history && { history: withGap(history, gap) }),
     ...(target && { returnsTo: target.number }),
   };
   const ids = idsFrom(id);

@@ -19,12 +19,14 @@ export interface DataHistory {
 interface Gap {
   readonly fromMs: number;
   readonly toMs: number;
+  /** Otherwise some volumes have kept a part of these writes. */
+  readonly isWhole: boolean;
 }
 
 const GAPS_MAX = 20;
 
-export function withGap(history: DataHistory, fromMs: number, toMs: number): DataHistory {
-  const gap = { fromMs: Math.floor(fromMs), toMs: Math.floor(toMs) };
+export function withGap(history: DataHistory, { fromMs, toMs, isWhole }: Gap): DataHistory {
+  const gap = { fromMs: Math.floor(fromMs), toMs: Math.floor(toMs), isWhole };
   return { ...history, gaps: [...history.gaps, gap].slice(-GAPS_MAX) };
 }
 
@@ -41,7 +43,13 @@ export function lossBeginsAt(
   const own = (saved.history?.gaps ?? []).filter(
     ({ toMs }) => toMs > forgottenMs && known.every(one => one.toMs !== toMs),
   );
-  return Math.min(saved.atMs, ...own.map(({ fromMs }) => fromMs));
+  // What the present data lacks too is not lost now.
+  const firstKept = (atMs: number): number => {
+    const gap = known.find(({ fromMs, toMs, isWhole }) => isWhole && fromMs <= atMs && atMs < toMs);
+    return gap === undefined ? atMs : firstKept(gap.toMs);
+  };
+  const losses = own.filter(({ fromMs, toMs }) => firstKept(fromMs) < toMs);
+  return Math.min(saved.atMs, ...losses.map(({ fromMs }) => firstKept(fromMs)));
 }
 
 /** A release that failed or was rolled back, a `compose run` of new code, or a change by another client. */
@@ -83,8 +91,8 @@ function decodeHistory(value: unknown): DataHistory {
     jobs: decodeNames(jobs),
     others: itemsOf(others, ITEMS_MAX, decodeOtherCode),
     gaps: itemsOf(gaps, GAPS_MAX, one => {
-      const { fromMs, toMs } = fieldsOf(one);
-      return { fromMs: timeOf(fromMs), toMs: timeOf(toMs) };
+      const { fromMs, toMs, isWhole } = fieldsOf(one);
+      return { fromMs: timeOf(fromMs), toMs: timeOf(toMs), isWhole: isWhole === true };
     }),
   };
 }

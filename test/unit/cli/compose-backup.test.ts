@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { ApiError } from "../../../cli/client.ts";
-import { warnOfLostBackup } from "../../../cli/compose/backup.ts";
+import { afterBackup, warnOfLostBackup } from "../../../cli/compose/backup.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const volume = (more: object = {}) => ({
@@ -33,5 +33,34 @@ t.test("a release warns if its backup is lost", async t => {
   t.match(await warningOf(t, [volume(), failed], [{ precedes: 2, lacks: ["shop_db"] }]), LOST);
   t.match(await warningOf(t, [failed, volume({ state: "running" })]), LOST);
   t.match(await warningOf(t, [volume({ copy: null })]), LOST, "its daemon has restarted");
+  t.match(await warningOf(t, [{ ...failed, unsentAtMs: 7 }]), /stays on its hosts.*no space left/);
   t.match(await warningOf(t, [failed], new ApiError(503, "no answer")), /may not have reached/);
+});
+
+t.test("only a backup that is needed stops a release", async t => {
+  for (const [isNeeded, state, failure, expected] of [
+    [
+      false,
+      "ended",
+      "no space left",
+      { out: "deployed with 0", err: /without a backup.*no space left/ },
+    ],
+    [
+      false,
+      "waiting",
+      "",
+      { out: "deployed with 0", err: /without a backup.*timed out after 30s/ },
+    ],
+    [true, "ended", "no space left", { out: /^$/, error: { message: /--no-backup/ } }],
+  ] as const) {
+    const { socket } = await fakeDaemon(t, {
+      "POST /swarmd/v1/stacks/shop/backups": [],
+      "GET /swarmd/v1/stacks/shop/data": { volumes: [volume({ state, failure })] },
+    });
+    const ran = await runProgram(socket, ["up"], (program, context) => {
+      const deploy = async (moment: number) => context.out(`deployed with ${moment}`);
+      program.command("up").action(() => afterBackup(context, "shop", { isNeeded }, deploy));
+    });
+    t.match(ran, expected);
+  }
 });

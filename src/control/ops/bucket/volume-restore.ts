@@ -34,6 +34,7 @@ import { offerOf } from "../volumes/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
 import { chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
+import { checkHostsAreOff } from "./silent-hosts.ts";
 
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
 
@@ -51,6 +52,8 @@ interface RestoreArgs {
   readonly atMs: number | null;
   /** Also if a node that is down may still run tasks of the volume. */
   readonly force: boolean;
+  /** But not if other nodes reach its host. */
+  readonly ifOff?: boolean;
   /** Changes nothing. */
   readonly isPlan: boolean;
 }
@@ -144,10 +147,11 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     const askGuard = (): readonly Permit[] =>
       names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
     askGuard();
-    checkSwitch(view, node, names, args.force || args.isPlan);
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
     );
+    if (args.ifOff && !args.isPlan) await checkHostsAreOff(ctx, silentHosts);
+    checkSwitch(view, node, names, args.force || args.isPlan);
     const asideOf = (name: string): string => freeAsideName(view, node.id, name, nowMs);
     const backups = chosen.map(({ id, name, length }) => {
       return { snapshot: id, ...(length && { length }), keptAs: asideOf(name) };
