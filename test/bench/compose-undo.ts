@@ -2,6 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { MS_PER_S } from "../../src/base/units.ts";
 import type { ProjectData } from "../../src/model/answers/project-data.ts";
+import type { MoveView } from "../../src/model/answers/slot-views.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
 import { importProgram } from "../lab/programs.ts";
 import { eventually } from "../support/eventually.ts";
@@ -49,9 +50,9 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
       export DOCKER_HOST=unix://${laptop.dockerSocketPath}; volumes=${laptop.paths.docker}/volumes; cd ${dir}`;
     return laptop.exec(["sh", "-ec", `${env}; compose() { ${peer} "$@"; }; ${script}`], WAIT);
   };
-  const untilServed = ({ addr }: LabHost): Promise<boolean> => {
+  const untilServed = ({ addr }: LabHost, version = "v1"): Promise<boolean> => {
     const ask = async (): Promise<boolean> =>
-      /^v1 1\n/.test(
+      new RegExp(`^${version} 1\n`).test(
         (await lab.asClient(["curl", "-s", `http://${addr}:8080/cgi-bin/order?rows`])).stdout,
       );
     return eventually(ask, { what: "the old code serves the old rows", ...WAIT });
@@ -66,6 +67,14 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
       return volumes.every(({ state }) => state === "ended");
     };
     await eventually(isIdle, { what: "the end of the upload", ...WAIT, everyMs: 500 });
+  };
+  const untilUnpooled = async (): Promise<void> => {
+    const isOut = async (): Promise<boolean> => {
+      const moves = await call<MoveView[]>(m3.socketPath, "GET", "/swarmd/v1/moves");
+      return moves.some(one => one.kind === "unpool" && one.phase === "done");
+    };
+    await eventually(isOut, { what: "the database has left the pool", ...WAIT, everyMs: 500 });
+    await untilServed(m3, "kept");
   };
   const untilCopied = async (): Promise<void> => {
     await call(m3.socketPath, "POST", "/swarmd/v1/stacks/shop/backups");
@@ -122,6 +131,17 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
       await untilServed(laptop);
     });
     await byHand("compose stop; rm -r $volumes/*/old $volumes/../new");
+  }
+  await writeUndoShop(dir, { version: "kept", sql: first, data: "keep" });
+  await compose("up");
+  await untilUnpooled();
+  // As after any scheduled backup, the host then has a shadow copy.
+  await compose("backup");
+  for (let round = 0; round < rounds; round += 1) {
+    const order = `INSERT INTO orders VALUES (${round + 2}); CHECKPOINT`;
+    await compose("exec", "-T", "db", "psql", "-U", "postgres", "-c", order);
+    await timed("the backup before a release, without a standby", untilCopied);
+    await untilIdle();
   }
   return figures;
 }

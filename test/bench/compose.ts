@@ -20,6 +20,7 @@ unchanged, and with one changed source file.
 
 undo: a project has PostgreSQL with a standby, and uploads on another host. It measures how long a release
 waits for its backup, and rollback --data after a migration has dropped a table. The bucket is a directory.
+At the end it removes the standby, and measures the wait for the backup again.
 
   --peer      in turn with docker compose, and restic, on the laptop. $DOCKER_COMPOSE names its
               program (docker-compose)

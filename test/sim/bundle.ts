@@ -36,10 +36,11 @@ export function withTexts(texts: ReadonlyMap<string, string>): Plugin {
   };
 }
 
-/** Without either, it is the simulation of the whole cluster. */
+/** Without any, it is the simulation of the whole cluster. */
 export interface Scenario {
   readonly project?: boolean;
   readonly standby?: boolean;
+  readonly undo?: boolean;
 }
 
 export interface Simulator {
@@ -70,13 +71,15 @@ export interface CommandResult {
  */
 export async function buildSimulator(
   texts: ReadonlyMap<string, string> = new Map(),
-  { project = false, standby = false }: Scenario = {},
+  { project = false, standby = false, undo = false }: Scenario = {},
 ): Promise<Simulator> {
   const dir = await mkdtemp(join(tmpdir(), "swarmd-sim-"));
   const outfile = join(dir, "seeds.mjs");
   await build({
     absWorkingDir: ROOT,
-    entryPoints: [join("test/sim", project ? "project" : standby ? "standby" : "", "seeds.ts")],
+    entryPoints: [
+      join("test/sim", project ? "project" : standby ? "standby" : undo ? "undo" : "", "seeds.ts"),
+    ],
     outfile,
     bundle: true,
     platform: "node",

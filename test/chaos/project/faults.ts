@@ -105,15 +105,13 @@ const INJECTIONS: Readonly<Record<FaultKind, (scene: Scene) => Promise<void>>> =
     for (const child of world.running) child.kill(signal);
   },
   // Its containers keep running.
-  "kill-leader": scene => {
-    scene.world.healed = onHost(
+  "kill-leader": scene =>
+    onHost(
       scene,
       host => host.kill(),
       host => host.start(),
       scene.leader,
-    );
-    return scene.world.healed;
-  },
+    ),
   "kill-engine": scene =>
     onHost(
       scene,

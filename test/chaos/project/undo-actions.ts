@@ -5,7 +5,7 @@ import { UNDOING } from "./core/undo-actions.ts";
 import { factsOf } from "./observe.ts";
 import { deploy } from "./release-actions.ts";
 import { askSite } from "./site.ts";
-import { swarmd, type User } from "./user.ts";
+import { insist, swarmd, type User } from "./user.ts";
 
 export function playUndo(user: User, action: UndoAction): Promise<unknown> {
   const { world } = user;
@@ -14,7 +14,9 @@ export function playUndo(user: User, action: UndoAction): Promise<unknown> {
   };
   return UNDOING[action]({
     compose: (words, effect) => swarmd(user, ["compose", ...words.split(" ")], effect, schemaFacts),
-    deploy: () => deploy(user),
+    deploy: kind => deploy(user, kind),
+    runCron: () => swarmd(user, ["cron", "run", "shop_report"]),
+    insist,
     versions: async () => {
       const { version, schema } = await factsOf(world, schemaFacts());
       return { ...(version && { version }), ...(schema && { schema }) };

@@ -1,6 +1,6 @@
 import { mayHaveChanged } from "../../chaos/project/core/check-commands.ts";
 import { type Command, STORES, type Store } from "../../chaos/project/core/history.ts";
-import type { Action } from "../../chaos/project/core/plan.ts";
+import type { Action, UndoAction } from "../../chaos/project/core/plan.ts";
 import { UNDOING, type Undoer } from "../../chaos/project/core/undo-actions.ts";
 import { listedTimes } from "./backups.ts";
 import { trueTime } from "./faults.ts";
@@ -94,19 +94,20 @@ async function replaceHost(user: User): Promise<void> {
   await scene.replace(machine);
 }
 
-/** A restore asks the user to make sure that a silent host is off. */
+/** The cluster cannot tell a host that is cut off from one that is off, so the user must. */
 async function healed({ scene }: User): Promise<void> {
   const on = scene.machines.filter(({ isOn }) => isOn);
   const isCutOff = (): boolean => on.some(a => on.some(b => a.isOn && b.isOn && !a.reaches(b)));
-  const lacksDaemon = (): boolean => on.some(({ isOn, host }) => isOn && host.state === "down");
-  while (isCutOff() || lacksDaemon()) await scene.sleep(1_000);
+  while (isCutOff()) await scene.sleep(1_000);
 }
 
 function undoerOf(user: User): Undoer {
   const { scene } = user;
   return {
     compose: (words, effect) => user.compose(words, effect),
-    deploy: () => deploy(user),
+    deploy: kind => deploy(user, kind),
+    runCron: () => user.run("cron run shop_report"),
+    insist: step => user.insist(step),
     versions: async () => {
       const { version } = factsOf(scene);
       return version === undefined ? {} : { version };
@@ -115,6 +116,10 @@ function undoerOf(user: User): Undoer {
     trueTime: atMs => trueTime(scene, atMs),
     restores: scene.restores,
   };
+}
+
+function undoing(action: UndoAction): (user: User) => Promise<unknown> {
+  return user => UNDOING[action](undoerOf(user));
 }
 
 /** A drill needs a second cluster, which only the lab has. */
@@ -184,7 +189,11 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
       await restore(user, stores, `${stores.map(volumeOf).join()} --at ${time}`, atMs);
     },
     "replace-host": replaceHost,
-    undo: user => UNDOING.undo(undoerOf(user)),
-    "undo-twice": user => UNDOING["undo-twice"](undoerOf(user)),
-    "restore-project": user => UNDOING["restore-project"](undoerOf(user)),
+    undo: undoing("undo"),
+    "undo-twice": undoing("undo-twice"),
+    "undo-again": undoing("undo-again"),
+    "undo-failures": undoing("undo-failures"),
+    "undo-beside-jobs": undoing("undo-beside-jobs"),
+    "restore-project": undoing("restore-project"),
+    "restore-stopped": undoing("restore-stopped"),
   };

@@ -50,7 +50,10 @@ services:
     restart: always
     ports: ["${PORT}"]
     volumes: ["postgres:/data"]
-    labels: *backups
+    labels: { <<: *backups, swarmd.backup: "@every 1m" }
+  report:
+    image: report:1
+    labels: { swarmd.cron: "@yearly" }
 volumes: { postgres: {}, sqlite: {}, uploads: {} }
 secrets: { token: { file: ${token} }, password: { external: true } }
 `;
@@ -70,6 +73,7 @@ export function behaviourOf(work: TaskWork): Partial<SimBehaviour> {
   const [kind, , code] = version.split("-");
   if (program === "migration" || program === "one-off")
     return { exitAfterMs: kind === "slow" ? 15_000 : 2_000 };
+  if (program === "report") return { exitAfterMs: 180_000 };
   if (kind === "broken") return { exitAfterMs: 300, exitCode: Number(code) };
   return {
     listensAfterMs: { [PORT]: kind === "slow" ? 25_000 : 0 },

@@ -232,11 +232,13 @@ t.test("a second undo takes back the first, unless another release came between"
       compose: async (_words, effect) => {
         if (effect !== undefined) expected.push(effect["version"]);
         const release = restores.length === 0 ? 1 : secondRelease;
-        const output = `returns to the data of 1970-01-01 00:00:02\nis back at release ${release}`;
+        const output = `discards all writes since 1970-01-01 00:00:02\nis back at release ${release}`;
         return command({ output });
       },
       deploy: async () => command({ output: "Saved the data\nDeploying release 2" }),
       versions: async () => ({ version }),
+      runCron: async () => command({}),
+      insist: step => step(),
       healed: async () => undefined,
       trueTime: atMs => atMs,
     });

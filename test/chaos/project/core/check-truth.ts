@@ -53,7 +53,9 @@ function silenceIn(outage: Span, reports: readonly Report[], delayMs: number): n
 }
 
 function silences({ rounds, visits, statuses, messages }: ProjectHistory): readonly Finding[] {
-  const intended = rounds.filter(round => hasAction(round, "down-up"));
+  const intended = rounds.filter(
+    round => hasAction(round, "down-up") || hasAction(round, "restore-stopped"),
+  );
   const sources = [
     ["status", statuses, STATUS_DELAY_MS],
     ["the receiver", messages, MESSAGE_DELAY_MS],

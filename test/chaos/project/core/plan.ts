@@ -22,7 +22,15 @@ export const ACTIONS = [
   "drill",
 ] as const;
 /** They take the first step of some rounds, so that the other rounds of a seed stay as they are. */
-export const UNDO_ACTIONS = ["undo", "undo-twice", "restore-project"] as const;
+export const UNDO_ACTIONS = [
+  "undo",
+  "undo-twice",
+  "restore-project",
+  "undo-again",
+  "undo-failures",
+  "undo-beside-jobs",
+  "restore-stopped",
+] as const;
 export type UndoAction = (typeof UNDO_ACTIONS)[number];
 export type Action = (typeof ACTIONS)[number] | UndoAction;
 
@@ -149,8 +157,12 @@ export function* withUndo(
     const [first, ...others] = round.steps;
     if (first === undefined || !isChosen(round.number)) yield round;
     else {
-      const rest = others.filter(({ action }) => action !== "replace-host");
-      yield { ...round, steps: [{ ...first, action: actions.next().value }, ...rest] };
+      const action = actions.next().value;
+      // Nobody else works on a project that is stopped on purpose.
+      const rest = others.filter(
+        one => one.action !== "replace-host" && action !== "restore-stopped",
+      );
+      yield { ...round, steps: [{ ...first, action }, ...rest] };
     }
   }
 }

@@ -7,11 +7,15 @@ import type { UndoAction } from "./plan.ts";
 export interface Undoer {
   /** `swarmd compose …`. */
   compose(words: string, effect?: Command["effect"]): Promise<Command>;
-  /** Deploys a good release, whose migration changes the database. */
-  deploy(): Promise<Command>;
+  /** Deploys a release whose migration changes the database. Without a kind, it is a good one. */
+  deploy(kind?: string): Promise<Command>;
+  /** Starts a run of the scheduled job. */
+  runCron(): Promise<Command>;
+  /** Repeats the step until it succeeds. */
+  insist(step: () => Promise<Command>): Promise<unknown>;
   /** `version`, and in the lab also `schema`: the last migration that the database has seen. */
   versions(): Promise<Facts>;
-  /** Resolves when no running host is silent. The commands ask the user to make sure that a silent one is off. */
+  /** Resolves when no host is cut off. The cluster cannot tell such a host from one that is off. */
   healed(): Promise<void>;
   /** On the test's clock. */
   trueTime(atMs: number): number;
@@ -23,7 +27,7 @@ const HOMES = Object.fromEntries(STORES.map(store => [`home of ${store}`, null])
 const ANYTHING = { ...HOMES, ...Object.fromEntries(OF_RELEASE.map(name => [name, null])) };
 
 function namedTime(user: Undoer, { output }: Command): number | undefined {
-  const [, day, time] = /returns to .*the data of (\S+) (\S+)/.exec(output) ?? [];
+  const [, day, time] = /discards all writes since (\S+) (\S+)/.exec(output) ?? [];
   return day === undefined ? undefined : user.trueTime(Date.parse(`${day}T${time}Z`));
 }
 
@@ -41,7 +45,11 @@ async function goBack(
 ): Promise<WayBack | null> {
   await user.healed();
   // The command may be cut off before it names a time.
-  const plannedMs = namedTime(user, await user.compose(`${words} --dry-run`));
+  const plan = await user.compose(`${words} --dry-run`);
+  const [, offered] =
+    /Choose one:\n.*\n.* (rollback --data .*|restore --at .*)/.exec(plan.output) ?? [];
+  if (offered !== undefined) return goBack(user, offered, ANYTHING);
+  const plannedMs = namedTime(user, plan);
   if (plannedMs === undefined) return null;
   const command = await user.compose(`${words} --yes`, effect);
   const namedMs = namedTime(user, command);
@@ -58,8 +66,7 @@ async function goBack(
   return isDone ? { restore, release: /is back at release (\d+)/.exec(command.output)?.[1] } : null;
 }
 
-interface Undo {
-  readonly restore: Restore;
+interface Undo extends WayBack {
   /** The number and the versions of the user's own release. */
   readonly deployed: string | undefined;
   readonly undone: Facts;
@@ -71,14 +78,15 @@ async function goodVersions(user: Undoer): Promise<Facts> {
   return facts["version"]?.startsWith("broken") ? {} : facts;
 }
 
-async function undo(user: Undoer): Promise<Undo | null> {
+async function undo(user: Undoer, meanwhile?: () => Promise<unknown>): Promise<Undo | null> {
   const before = await goodVersions(user);
   const { code, output } = await user.deploy();
   if (code !== 0 || !output.includes("Saved the data")) return null;
   const undone = await goodVersions(user);
+  await meanwhile?.();
   const back = await goBack(user, "rollback --data", { ...ANYTHING, ...before });
   const deployed = /Deploying release (\d+)/.exec(output)?.[1];
-  return back && { restore: back.restore, deployed, undone };
+  return back && { ...back, deployed, undone };
 }
 
 export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unknown>>> = {
@@ -103,6 +111,27 @@ export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unkn
     // A backup between the two has the data of the first.
     const between = { ...first.restore, undoneAtMs: second.endMs };
     user.restores.splice(0, user.restores.length, ...others, between, both);
+  },
+  "undo-again": async user => {
+    const first = await undo(user);
+    if (first === null) return;
+    // No restore is recorded, so any write that this discards counts as lost.
+    const words = `rollback --data ${first.release}`;
+    const plan = await user.compose(`${words} --dry-run`);
+    if (plan.code === 0) await user.compose(`${words} --yes`);
+  },
+  "undo-failures": async user => {
+    await user.deploy("broken-exit-1");
+    const { output } = await user.deploy("broken-exit-1");
+    const [, advice] = /take that back too: .* (rollback --data .*)/.exec(output) ?? [];
+    if (advice !== undefined) await goBack(user, advice, ANYTHING);
+  },
+  "undo-beside-jobs": user =>
+    undo(user, () => Promise.all([user.runCron(), user.compose("run -d notes sleep 5")])),
+  "restore-stopped": async user => {
+    await user.compose("stop", { replicas: null, served: null });
+    await UNDOING["restore-project"](user);
+    await user.insist(() => user.compose("start", { replicas: null, served: null }));
   },
   "restore-project": async user => {
     await user.compose("backup");

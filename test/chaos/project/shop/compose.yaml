@@ -37,6 +37,7 @@ services:
     volumes: ["./notes:/www:ro", "./data:/data", "./uploads:/uploads", "@mount@"]
     labels:
       <<: *backups
+      swarmd.backup: "@every 8m"
       swarmd.host: sqlite.example.com,uploads.example.com
 
   migrate:
@@ -51,6 +52,13 @@ services:
           COMMENT ON TABLE records IS '@version@'"; do sleep 1; done
     environment: *client
     depends_on: ["@database@"]
+
+  report:
+    image: postgres:15
+    init: true
+    command: psql -c "SELECT pg_sleep(20)"
+    environment: *client
+    labels: { swarmd.cron: "@yearly" }
 
   "@database@":
     image: postgres:15
