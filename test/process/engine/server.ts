@@ -274,6 +274,7 @@ function summaryOf(container: Container): object {
     State: container.state,
     Status: container.state,
     Labels: body.Labels,
+    Mounts: [],
   };
 }
 

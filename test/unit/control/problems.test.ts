@@ -149,6 +149,10 @@ t.test("a crash loop", async t => {
   const looping = (): Cluster => new Cluster().addFailed().addFailed().addFailed();
   t.same(looping().add().lines(), ["urgent: web keeps failing: exit code 3"]);
   t.same(looping().add().after(10).lines(), [], "it ends when the task stays up");
+  const denied = { status: aStatus("rejected", { err: "pull access denied" }) };
+  t.match(new Cluster().addFailed(denied).addFailed(denied).addFailed(denied).add().lines(), [
+    /denied. .* deploy again$/,
+  ]);
   const upFor = (minutes: number, crashedAfterMs: number): readonly string[] => {
     const cluster = new Cluster().after(5);
     const nowMs = cluster.clock.nowMs();

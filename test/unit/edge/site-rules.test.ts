@@ -215,7 +215,7 @@ t.test("the traffic of all hosts is added up, and mostly errors are a problem", 
     t.has(traffic.get(HOST), { requests: 2 * requests, errors: 2 * errors });
     return edgeView(rig.store.view, 0).sites.map(site => withTraffic(site, traffic).problem)[0];
   };
-  t.match(await problem(10, 9), /^90% of the responses .* 5xx: see swarmd service logs shop$/);
+  t.match(await problem(10, 9), /^90% of the responses .* 5xx: see swarmd logs shop$/);
   t.same([await problem(10, 5), await problem(2, 2)], ["", ""]);
 });
 

@@ -74,6 +74,6 @@ export function withTraffic(site: SiteView, all: TrafficBySite): SiteView {
   if (site.problem !== "" || !isFailing(traffic)) return { ...site, traffic };
   const problem =
     `${errorShare(traffic)} of the responses in the last ${TRAFFIC_MINUTES} minutes were 5xx: ` +
-    `see swarmd service logs ${site.service}`;
+    `see swarmd logs ${site.service}`;
   return { ...site, traffic, problem };
 }

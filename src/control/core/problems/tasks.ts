@@ -12,6 +12,8 @@ import { RECENT_MS, type Verdict, verdictOf } from "../services/verdict.ts";
 /** What a problem of a service has besides its key, link and owner. */
 export type Finding = Omit<Problem, "key" | "link" | "owner">;
 
+const NEW_LOGIN = "If the credentials have expired, run docker login and deploy again";
+
 /** The one most important thing that is wrong with the tasks of a service. */
 export function taskFinding(view: StateView, service: Service, nowMs: number): Finding | null {
   const verdict = verdictOf(view, service, nowMs);
@@ -21,12 +23,19 @@ export function taskFinding(view: StateView, service: Service, nowMs: number): F
   if (verdict.loops.length === 0)
     return shortage(view, service, verdict) ?? recentFailures(service, failed);
   const name = service.spec.Name;
+  const reason =
+    failed.length > 0 ? lastFailure(failed) : "it exits with code 0 as soon as it starts";
+  const isRejected = newest(failed)?.status.state === "rejected";
   return {
     kind: "crash-loop",
     level: "urgent",
     text: `${name} keeps failing`,
-    detail: failed.length > 0 ? lastFailure(failed) : "it exits with code 0 as soon as it starts",
-    command: `swarmd logs ${name}`,
+    detail:
+      /pull access denied|unauthorized/.test(reason) && isRejected
+        ? `${reason}. ${NEW_LOGIN}`
+        : reason,
+    // A rejected task has had no container, and so no log.
+    command: isRejected ? `swarmd service ps --no-trunc ${name}` : `swarmd logs ${name}`,
   };
 }
 
