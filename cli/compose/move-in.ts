@@ -2,8 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { DeployOutcome, OldDirectory } from "../../src/model/answers/stack-views.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending, type WaitFlags } from "../follow.ts";
-import { followMoves } from "../volume/moves.ts";
+import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
 
 /** Takes over the directories in which `docker compose` has a project's data. Their hosts copy them. */
 
@@ -30,8 +29,22 @@ export async function copyDirectories(
       if (state === "failed") throw new CliError(`${path} was not copied: ${error}\n${afterwards}`);
       return state === "done" ? undefined : new Pending(`${host} is copying ${path}`);
     });
-    if (isLast) await followMoves(context, [{ id }], { timeout });
+    if (isLast) await untilInstalled(context, id, { afterwards, timeout });
   }
+}
+
+/** Waits for the move that makes a copy the data of its volume. */
+async function untilInstalled(context: CliContext, id: string, wait: Wait): Promise<void> {
+  const { to, keptAs = [] } = await follow(context, wait, async () => {
+    const move = (await context.client().own("GET /swarmd/v1/moves")).find(one => one.id === id);
+    if (move === undefined || move.phase === "failed")
+      throw new CliError(
+        `${move?.message ?? "the move is no longer recorded"}\n${wait.afterwards}`,
+      );
+    return move.phase === "done" ? move : new Pending(`${move.to} is installing the copy`);
+  });
+  for (const name of keptAs)
+    context.out(`The replaced data stays until you run: swarmd volume rm ${to}/${name}\n`);
 }
 
 /** Both the volume and the directory may have writes that the other lacks, so the user decides. */

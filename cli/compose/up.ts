@@ -1,4 +1,3 @@
-import { mayHaveCopy } from "../../src/images/core/registry-copies.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import { readService, type ServiceSettings } from "../../src/model/service/read-service.ts";
@@ -133,7 +132,8 @@ export async function up(
   const sent = { ...(await final.send()).request, Inputs };
   // The credentials of a CI job may end with it.
   const running = new Set(specs.map(spec => readService(spec).image));
-  const isNew = ({ image }: ServiceSettings): boolean => mayHaveCopy(image) && !running.has(image);
+  const isNew = ({ image, isClusterImage }: ServiceSettings): boolean =>
+    !isClusterImage && image.includes("@") && !running.has(image);
   await fetchImages(
     context,
     wanted.filter(spec => isNew(readService(spec))),
