@@ -27,7 +27,7 @@ import { type GuardRules, planGuard } from "./core/tunnel-guard.ts";
 import { OverlayCounters } from "./counters.ts";
 import type { DataPath, DataPathAnswers, DataPathCounts, ManagerLink } from "./data-path.ts";
 import type { HostProbe } from "./host-probe.ts";
-import { ChangeMonitors } from "./kernel/change-monitors.ts";
+import { ChangeMonitors, type ChangeMonitorsDeps } from "./kernel/change-monitors.ts";
 import { NamespaceCommandPool } from "./kernel/command-pool.ts";
 import { ConnectionResets } from "./kernel/connection-resets.ts";
 import { Flows } from "./kernel/flows.ts";
@@ -81,7 +81,7 @@ export interface OverlayOptions {
   readonly allowedSources: readonly string[];
 }
 
-export interface OverlayDeps {
+export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe"> {
   readonly engine: EngineSide;
   readonly commands: Commands & LinePrograms;
   readonly probe: Pick<HostProbe, "facts">;
@@ -157,7 +157,7 @@ export class Overlay implements DataPath {
     });
     this.#meshKeeper = new MeshKeeper({ ...retrying, mesh: this.#mesh });
     this.#commandPool = new NamespaceCommandPool({ ...deps, programs: deps.commands });
-    this.#monitors = new ChangeMonitors({ programs: deps.commands });
+    this.#monitors = new ChangeMonitors(deps);
     const kept = { commandPool: this.#commandPool, monitors: this.#monitors };
     const namespaces = new Namespaces({ ...deps, ...kept });
     this.#namespaces = namespaces;
@@ -378,7 +378,8 @@ export class Overlay implements DataPath {
     this.#saveTimer?.cancel();
     this.#meshKeeper.close();
     this.#programs.close();
-    await Promise.all([this.#commandPool.close(), this.#monitors.close(), this.#prober.stop()]);
+    this.#monitors.close();
+    await Promise.all([this.#commandPool.close(), this.#prober.stop()]);
     if (this.problem === "") {
       await this.#server.close();
       await this.#saveTables();

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { closeSync, fstatSync, openSync, writeSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer, isIPv6, type Server, Socket } from "node:net";
+import { constants } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { getSystemErrorMap } from "node:util";
 import { errorMessage, SwarmError } from "../base/errors.ts";
@@ -21,6 +22,7 @@ import { groupBy } from "../base/group-by.ts";
 const CLONE_NEWNET = 0x40000000;
 const AF_INET = 2;
 const AF_INET6 = 10;
+const AF_NETLINK = 16;
 const SOCK_STREAM = 1;
 const SOCK_DGRAM = 2;
 const SOCK_RAW = 3;
@@ -62,6 +64,7 @@ interface CLibrary {
       toSize: number,
     ]
   ) => number;
+  readonly recv: (socket: number, data: Uint16Array, size: number, flags: number) => number;
   readonly errno: () => number;
 }
 
@@ -98,6 +101,7 @@ async function loadLibrary(): Promise<CLibrary> {
     setsockopt: library.func("int setsockopt(int, int, int, const void *, uint32_t)"),
     bind: library.func("int bind(int, const void *, uint32_t)"),
     sendto: library.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)"),
+    recv: library.func("long recv(int, _Out_ void *, size_t, int)"),
     errno: koffi.errno,
   };
 }
@@ -151,7 +155,7 @@ export async function sendPackets(
 ): Promise<void> {
   const library = await cLibrary();
   for (const [isV6, some] of groupBy(packets, ([first = 0]) => first >> 4 === 6)) {
-    const fd = newSocket(library, namespace, isV6 ? AF_INET6 : AF_INET, SOCK_RAW);
+    const fd = newSocket(library, namespace, isV6 ? AF_INET6 : AF_INET, SOCK_RAW, IPPROTO_RAW);
     const to = socketAddress(isV6 ? AF_INET6 : AF_INET);
     for (const packet of some) {
       // The destination in the header.
@@ -162,6 +166,46 @@ export async function sendPackets(
     }
     closeSync(fd);
   }
+}
+
+/** The kernel's reports about one namespace (netlink(7)). The namespace exists while this is open. */
+export interface Subscription {
+  /**
+   * The first 32 bytes of the next report, without waiting; null if there is none. They are zero if the
+   * kernel has dropped reports.
+   */
+  next(): Uint16Array | null;
+  close(): void;
+}
+
+export async function subscribe(
+  namespace: string,
+  protocol: number,
+  groups: readonly number[],
+): Promise<Subscription> {
+  const library = await cLibrary();
+  const fd = newSocket(library, namespace, AF_NETLINK, SOCK_RAW, protocol);
+  // struct sockaddr_nl
+  const { buffer, byteLength } = Uint32Array.of(
+    0,
+    0,
+    groups.reduce((mask, group) => mask | (1 << (group - 1)), 0),
+  );
+  new Uint16Array(buffer)[0] = AF_NETLINK;
+  if (library.bind(fd, new Uint8Array(buffer), byteLength) < 0) {
+    const error = systemError(library.errno());
+    closeSync(fd);
+    throw error;
+  }
+  const head = new Uint16Array(16);
+  const next = (): Uint16Array | null => {
+    if (library.recv(fd, head.fill(0), head.byteLength, MSG_DONTWAIT) >= 0) return head;
+    const errno = library.errno();
+    if (errno === constants.errno.EAGAIN) return null;
+    if (errno === constants.errno.ENOBUFS) return head;
+    throw systemError(errno);
+  };
+  return { next, close: () => closeSync(fd) };
 }
 
 function socketAddress(family: number): Buffer {
@@ -207,14 +251,20 @@ function bindSocket(library: CLibrary, fd: number, { host, port }: Endpoint): vo
  * Enters the namespace, creates the socket and returns. Nothing else may run on this thread
  * meanwhile, so nothing here is asynchronous.
  */
-function newSocket(library: CLibrary, path: string, family: number, type: number): number {
+function newSocket(
+  library: CLibrary,
+  path: string,
+  family: number,
+  type: number,
+  protocol = 0,
+): number {
   const host = home();
   const namespace = openSync(path, "r");
   try {
     // The host's own network needs no rights.
     const isHome = fstatSync(namespace).ino === fstatSync(host).ino;
     if (!isHome && library.setns(namespace, CLONE_NEWNET) < 0) throw systemError(library.errno());
-    const fd = library.socket(family, type | SOCK_CLOEXEC, type === SOCK_RAW ? IPPROTO_RAW : 0);
+    const fd = library.socket(family, type | SOCK_CLOEXEC, protocol);
     const errno = library.errno();
     if (!isHome && library.setns(host, CLONE_NEWNET) < 0) endProcess(library.errno());
     if (fd < 0) throw systemError(errno);

@@ -373,13 +373,7 @@ t.test("overlay networks", { skip }, async t => {
     const from = await one("app");
     const host = lab.host(from.host);
     const [vip = ""] = await lookUp(from, "web");
-    const monitors = async (): Promise<number> =>
-      (await host.exec(["ps", "-eo", "args"]))
-        .split("\n")
-        .filter(one => /^(ip|nft) monitor/.test(one)).length;
-    t.ok((await monitors()) > 0);
     await host.kill();
-    await until("no monitor of swarmd stays", async () => (await monitors()) === 0);
     const answers = await fetchEach(from, Array(10).fill(`http://${vip}${PAGE}`));
     t.same([...new Set(answers.map(answer => answer.split(" ")[1]))], ["v1"]);
     await host.start();

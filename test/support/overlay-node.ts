@@ -29,7 +29,6 @@ export class HostTables implements Commands, LinePrograms {
     return command.includes("-j") ? "[]" : "";
   }
 
-  /** Only the monitors of the host's own namespace start, and nothing changes there. */
   start(): LineProgram {
     return { write: () => undefined, kill: async () => undefined };
   }
@@ -92,6 +91,7 @@ export async function overlayNode(
         records: async () => records ?? [],
       },
       commands,
+      subscribe: async () => ({ next: () => null, close: () => undefined }),
       underlayOf: async () => underlay?.() ?? { mtu: 1_500, hasAddr: true },
       probe: { facts: async () => facts },
       clock,

@@ -1,48 +1,48 @@
-import type { LineProgram, LinePrograms } from "../../base/commands.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
+import { homeNamespace, type Subscription, subscribe } from "../../sockets/network-namespace.ts";
 import { inodeOf, NETNS_DIR } from "./host-facts.ts";
 
 /** The host's own namespace. */
 export const HOST_NAMESPACE = "";
 
-/** Programs that print each change of the namespace in which they run. */
-const MONITORS = {
-  // Neighbours of the host come and go all the time, and no audit looks at them.
-  host: ["ip monitor link address route netconf", "nft monitor"],
-  network: ["ip monitor link address route neigh", "nft monitor"],
-} as const;
-/** Neighbours that the kernel found by itself, and forgets again. Those of swarmd are permanent. */
-const FOUND_NEIGHBOUR = / (?:INCOMPLETE|REACHABLE|STALE|DELAY|PROBE|NOARP)\s*$/;
-/** The kernel ends the program with this daemon, also if the daemon is killed. */
-const WITH_DAEMON = ["setpriv", "--pdeathsig", "KILL", "sh", "-c"];
+/** Constants of Linux: rtnetlink.h, nfnetlink.h and neighbour.h. */
+const [NETLINK_ROUTE, NETLINK_NETFILTER] = [0, 12];
+const GROUPS = {
+  links: [1],
+  neighbours: [3],
+  addresses: [5, 9],
+  routes: [7, 11],
+  settings: [24, 25],
+  nftables: [7],
+};
+const NEIGHBOUR_MESSAGES = [28, 29];
+const [NUD_FAILED, NUD_PERMANENT] = [0x20, 0x80];
+/** Places in a report, in units of 16 bits. */
+const [TYPE_AT, STATE_AT] = [2, 12];
 
-/** Looks at a new namespace, because its monitors need a moment to start. */
-export const FIRST_READS = 4;
-/** Looks after a change: the first may see it half done. */
+/** Looks at a new namespace, and after a change: the first may see it half done. */
 export const READS_AFTER_CHANGE = 2;
-/** Output after which monitors are replaced, because `nft monitor` keeps a part of it in memory. */
-export const MAX_PRINTED_CHARS = 1024 * 1024;
-/** Limit of namespaces with monitors, because each takes about a megabyte of memory. */
-export const MAX_MONITORED = 64;
 
 interface Monitored {
   readonly inode: number;
-  readonly programs: readonly LineProgram[];
+  /** None if the kernel has refused them. */
+  readonly subscriptions: readonly Subscription[];
   /** Audits that must still read the namespace. */
   reads: number;
-  printedChars: number;
-  /** A monitor has ended, so changes are unknown. */
-  isBlind: boolean;
 }
 
 export interface ChangeMonitorsDeps {
-  readonly programs: LinePrograms;
+  readonly logger: Logger;
   /** For tests. Absent: that of the namespace in NETNS_DIR. */
   readonly inodeOf?: (namespace: string) => Promise<number | null>;
+  /** For tests. Absent: the kernel's reports. */
+  readonly subscribe?: typeof subscribe;
 }
 
 /**
  * Tells which network namespaces may have changed. Reading a namespace takes several programs, and
- * waiting for the kernel's own reports takes none.
+ * collecting the kernel's own reports takes none.
  */
 export class ChangeMonitors {
   readonly #deps: ChangeMonitorsDeps;
@@ -55,81 +55,86 @@ export class ChangeMonitors {
 
   /** Whether the next audit must read the namespace. Ask once for each audit. */
   async mayHaveChanged(namespace: string): Promise<boolean> {
-    const monitored = await this.#of(namespace);
-    if (monitored === null) return true;
-    if (monitored.reads === 0) return monitored.isBlind;
+    await this.#follow(namespace);
+    const monitored = this.#monitored.get(namespace);
+    if (monitored === undefined || monitored.subscriptions.length === 0) return true;
+    for (const { next } of monitored.subscriptions) {
+      for (let report = next(); report !== null; report = next())
+        if (!isFoundNeighbour(report)) monitored.reads = READS_AFTER_CHANGE;
+    }
+    if (monitored.reads === 0) return false;
     monitored.reads -= 1;
     return true;
   }
 
   /**
-   * Lets the next audit read everything. Replaces monitors that have ended or printed much, and ends
-   * those that started while their namespace was removed.
+   * Lets the next audit read everything. Tries refused subscriptions again, and ends those that began
+   * while their namespace was removed.
    */
   async distrust(): Promise<void> {
-    const all = [...this.#monitored];
-    for (const [, monitored] of all) monitored.reads = Math.max(monitored.reads, 1);
-    await Promise.all(
-      all.map(async ([namespace, { isBlind, printedChars, inode }]) => {
-        const isWorn = isBlind || printedChars > MAX_PRINTED_CHARS;
-        if (isWorn || (await this.#inodeOf(namespace)) !== inode) await this.forget(namespace);
-      }),
-    );
+    for (const [namespace, monitored] of [...this.#monitored]) {
+      monitored.reads = Math.max(monitored.reads, 1);
+      const isBlind = monitored.subscriptions.length === 0;
+      if (isBlind || (await this.#inodeOf(namespace)) !== monitored.inode) this.forget(namespace);
+    }
   }
 
-  /** Ends the monitors, because the kernel keeps a namespace as long as a program runs there. */
-  async forget(namespace: string): Promise<void> {
-    const programs = this.#monitored.get(namespace)?.programs ?? [];
+  /** Ends the subscriptions, because the kernel keeps a namespace as long as it has a socket. */
+  forget(namespace: string): void {
+    for (const { close } of this.#monitored.get(namespace)?.subscriptions ?? []) close();
     this.#monitored.delete(namespace);
-    await Promise.all(programs.map(program => program.kill()));
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true;
-    await Promise.all([...this.#monitored.keys()].map(namespace => this.forget(namespace)));
+    for (const namespace of this.#monitored.keys()) this.forget(namespace);
   }
 
   async #inodeOf(namespace: string): Promise<number | null> {
     return namespace === HOST_NAMESPACE ? 0 : (this.#deps.inodeOf ?? inodeOf)(namespace);
   }
 
-  /** Null if the namespace has no monitors. */
-  async #of(namespace: string): Promise<Monitored | null> {
-    const isHost = namespace === HOST_NAMESPACE;
+  /** A new namespace may have the name of an earlier one. */
+  async #follow(namespace: string): Promise<void> {
     const inode = await this.#inodeOf(namespace);
-    const known = this.#monitored.get(namespace);
-    if (known?.inode === inode) return known;
-    // A new namespace may have the same name.
-    await this.forget(namespace);
-    if (inode === null || this.#isClosed || this.#monitored.size >= MAX_MONITORED) return null;
-    const enter = isHost ? [] : ["nsenter", `--net=${NETNS_DIR}/${namespace}`];
-    const programs: LineProgram[] = [];
-    const monitored: Monitored = {
-      inode,
-      programs,
-      reads: FIRST_READS,
-      printedChars: 0,
-      isBlind: false,
-    };
-    this.#monitored.set(namespace, monitored);
-    for (const monitor of MONITORS[isHost ? "host" : "network"]) {
-      const command = [...enter, ...WITH_DAEMON, `exec ${monitor} >&2`];
-      const program = this.#deps.programs.start(command, {
-        onOutput: text => {
-          monitored.printedChars += text.length;
-          if (!reportsChange(text)) return;
-          monitored.reads = Math.max(monitored.reads, READS_AFTER_CHANGE);
-        },
-        onEnded: () => {
-          monitored.isBlind = true;
-        },
+    if (this.#monitored.get(namespace)?.inode === inode) return;
+    this.forget(namespace);
+    if (inode === null) return;
+    const subscriptions = await this.#subscribe(namespace);
+    this.#monitored.set(namespace, { inode, subscriptions, reads: READS_AFTER_CHANGE });
+    if (this.#isClosed) this.forget(namespace);
+  }
+
+  async #subscribe(namespace: string): Promise<readonly Subscription[]> {
+    const { subscribe: open = subscribe, logger } = this.#deps;
+    const isHost = namespace === HOST_NAMESPACE;
+    const path = isHost ? homeNamespace() : `${NETNS_DIR}/${namespace}`;
+    // Neighbours of the host come and go all the time, and no audit looks at them.
+    const groups = [
+      GROUPS.links,
+      GROUPS.addresses,
+      GROUPS.routes,
+      isHost ? GROUPS.settings : GROUPS.neighbours,
+    ];
+    const opened: Subscription[] = [];
+    try {
+      opened.push(await open(path, NETLINK_ROUTE, groups.flat()));
+      opened.push(await open(path, NETLINK_NETFILTER, GROUPS.nftables));
+      return opened;
+    } catch (error) {
+      for (const { close } of opened) close();
+      logger.info("cannot follow the changes of a network", {
+        namespace,
+        error: errorMessage(error),
       });
-      programs.push(program);
+      return [];
     }
-    return monitored;
   }
 }
 
-function reportsChange(text: string): boolean {
-  return text.split("\n").some(line => line !== "" && !FOUND_NEIGHBOUR.test(line));
+/** The kernel finds such neighbours by itself. Those of swarmd are permanent, and fail when they are deleted. */
+function isFoundNeighbour({ [TYPE_AT]: type = 0, [STATE_AT]: state = 0 }: Uint16Array): boolean {
+  return (
+    NEIGHBOUR_MESSAGES.includes(type) && state !== 0 && (state & (NUD_FAILED | NUD_PERMANENT)) === 0
+  );
 }

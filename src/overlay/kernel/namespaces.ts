@@ -249,7 +249,8 @@ export class Namespaces {
 
   async remove(networkId: string): Promise<void> {
     const ns = namespaceOf(networkId);
-    await Promise.all([this.#commandPool?.forget(ns), this.#monitors?.forget(ns)]);
+    this.#monitors?.forget(ns);
+    await this.#commandPool?.forget(ns);
     // The kernel removes the namespace later. Delete the tunnel now, so that its id is free.
     await this.#quietly(["ip", "-n", ns, "link", "del", TUNNEL_DEVICE]);
     await this.#quietly(["ip", "netns", "del", ns]);
