@@ -66,8 +66,8 @@ export class Haproxy {
   }
 
   /** The names that have a certificate which HAProxy refuses. */
-  refusedIn(sites: readonly Site[]): readonly string[] {
-    const suspects = sites.filter(({ id }) => this.#refused.has(id));
+  refusedIn(sites: ReadonlyMap<string, Site>): readonly string[] {
+    const suspects = [...this.#refused.keys()].flatMap(id => sites.get(id) ?? []);
     const certificates = usableCertificates(suspects, this.#refused);
     return suspects
       .filter(({ id, pem }) => pem !== "" && !certificates.has(id))

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { sleep, type Timer } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errnoOf, errorMessage, isSwarmError } from "../base/errors.ts";
+import { remembered } from "../base/lookups.ts";
 import { MS_PER_S } from "../base/units.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../model/node/edge-requests.ts";
 import type { SiteReport, SiteTraffic } from "../model/node/edge-traffic.ts";
@@ -53,6 +54,8 @@ export class EdgeProxy {
   readonly #deps: EdgeProxyDeps;
   readonly #sites = new Map<string, Site>();
   #settings: EdgeSettings | null = null;
+  /** Made from `#sites` when it is needed. */
+  #targets: readonly Target[] | null = null;
   #syncing: Promise<void> = Promise.resolve();
   /** Whether a run of `#sync` waits. It will see all changes so far. */
   #isQueued = false;
@@ -104,6 +107,7 @@ export class EdgeProxy {
       else if (change.action === "update") this.#sites.set(change.item.id, change.item);
       else this.#sites.delete(change.id);
     }
+    if (changes.length > 0 || isComplete) this.#targets = null;
     if (changes.length > 0 || before !== this.#settings) this.#sync();
     if (this.#settings === null) return;
     // The other assignments may have brought a site its first task, or taken its last one.
@@ -217,14 +221,11 @@ export class EdgeProxy {
    * last one.
    */
   async #vouch(): Promise<void> {
-    const { isConnected, hasTasks, clock, logger } = this.#deps;
+    const { isConnected, clock, logger } = this.#deps;
     if (this.#settings === null || this.#silentSinceMs !== null) return;
-    const routes = this.#routes().filter(
-      ({ site, port }) => hasTasks(port) && this.#siteFaults[site] !== "port",
-    );
-    const served = [
-      ...new Map(routes.map(({ address, port }) => [port, { address, port }])).values(),
-    ];
+    const served = this.#withTasks()
+      .filter(({ sites: [site = ""] }) => this.#siteFaults[site] !== "port")
+      .map(({ address, port }) => ({ address, port }));
     if (!isConnected() && !(await reachesAny(served))) return;
     this.#syncing = this.#syncing.then(async () => {
       if (this.#silentSinceMs !== null) return;
@@ -237,10 +238,9 @@ export class EdgeProxy {
     });
   }
 
-  #routes(): readonly (Destination & { readonly site: string })[] {
-    return [...this.#sites.values()].flatMap(({ id, routes }) =>
-      routes.map(route => ({ site: `${id}${route.path}`, ...destinationOf(route) })),
-    );
+  #withTasks(): readonly Target[] {
+    this.#targets ??= targetsOf(this.#sites.values());
+    return this.#targets.filter(({ port }) => this.#deps.hasTasks(port));
   }
 
   async #inspect(): Promise<void> {
@@ -252,10 +252,10 @@ export class EdgeProxy {
   }
 
   async #findFaults(): Promise<void> {
-    const sites = [...this.#sites.values()];
+    const refusing = await this.#ports.refusing(this.#withTasks());
     const faults = Object.fromEntries([
-      ...(await this.#ports.refusing(this.#routes())).map(({ site }) => [site, "port"] as const),
-      ...this.#haproxy.refusedIn(sites).map(host => [host, "certificate"] as const),
+      ...refusing.flatMap(({ sites }) => sites).map(site => [site, "port"] as const),
+      ...this.#haproxy.refusedIn(this.#sites).map(host => [host, "certificate"] as const),
     ]);
     if (deepEqual(faults, this.#siteFaults)) return;
     this.#siteFaults = faults;
@@ -270,4 +270,20 @@ export class EdgeProxy {
     }
     this.#deps.onProblem();
   }
+}
+
+/** A port of a service, with the names and paths that lead to it. */
+type Target = Destination & { readonly sites: string[] };
+
+function targetsOf(sites: Iterable<Site>): readonly Target[] {
+  const byPort = new Map<number, Target>();
+  for (const { id, routes } of sites) {
+    for (const route of routes)
+      remembered(
+        byPort,
+        route.port,
+        (): Target => ({ ...destinationOf(route), sites: [] }),
+      ).sites.push(id + route.path);
+  }
+  return [...byPort.values()];
 }

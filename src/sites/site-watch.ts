@@ -58,9 +58,7 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
       if (event.table === "releases") onRelease(event.after);
       if (event.table === "tasks" && event.before === null && event.after?.awaitedAnswers)
         onService(view.table("services").get(event.after.serviceId));
-      if (event.table === "cluster") traffic.forgetOwners();
       if (event.table !== "services" || event.before?.spec === event.after?.spec) continue;
-      traffic.forgetOwners();
       onService(view.table("services").get(event.id));
     }
   });

@@ -18,8 +18,6 @@ export class TrafficWatch {
   #seen: ReadonlyMap<string, SeenTraffic> | null = null;
   #seenAtMs = 0;
   readonly #checkedAtMs = new Map<string, number>();
-  /** By site. Null after services have changed. */
-  #owners: ReadonlyMap<string, Service> | null = null;
 
   constructor(deps: SitesDeps & { readonly onSuspicion: (service: Service) => void }) {
     this.#deps = deps;
@@ -31,10 +29,6 @@ export class TrafficWatch {
     const seen = this.#seen.get(serviceId) ?? joinTraffic([]);
     const ageMs = this.#deps.clock.monoMs() - this.#seenAtMs;
     return { ...seen, failures: seen.failures.map(one => ({ ...one, agoMs: one.agoMs + ageMs })) };
-  }
-
-  forgetOwners(): void {
-    this.#owners = null;
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -56,10 +50,8 @@ export class TrafficWatch {
     const { view } = store;
     const reports = await askReports(view, carrier, signal);
     if (reports.size === 0) return;
-    const ownerOf = (site: string): Service | undefined => {
-      this.#owners ??= new HostRoutes(view).owners();
-      return this.#owners.get(site);
-    };
+    const routes = new HostRoutes(view);
+    const ownerOf = (site: string): Service | undefined => routes.ownerOf(site);
     const before = this.#seen;
     const byService = groupBy([...reports.values()].flat(), ({ site }) => ownerOf(site)?.id ?? "");
     this.#seen = new Map([...byService].map(([id, own]) => [id, joinTraffic(own)]));

@@ -2,6 +2,7 @@ import { newDeferred, withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import type { RowEvent } from "../model/state/change.ts";
 import type { TableName } from "../model/state/rows.ts";
 import type { StateStore } from "./ports.ts";
 
@@ -11,6 +12,8 @@ const RETRY_MS = 1_000;
 export interface Duty {
   /** The step runs again after each commit that changes one of these tables. */
   readonly tables: readonly TableName[];
+  /** Limits that to some of their changes. */
+  concerns?(event: RowEvent): boolean;
   /** Log message when the step fails. */
   readonly failure: string;
   /** The level of that message. Default: `warn`. */
@@ -37,7 +40,7 @@ export async function onChanges(
 ): Promise<void> {
   const { store, clock, logger } = deps;
   let changed = newDeferred<void>();
-  const stop = watch(store, duty.tables, () => changed.resolve());
+  const stop = watch(store, duty, () => changed.resolve());
   duty.onWake?.(() => changed.resolve());
   try {
     while (!signal.aborted) {
@@ -71,17 +74,22 @@ export async function untilState(
   const check = (): void => {
     if (isSo()) done.resolve();
   };
-  const stop = watch(store, tables, check);
+  const stop = watch(store, { tables }, check);
   check();
   await withSignal(done.promise, signal).finally(stop);
 }
 
 /** A manager that was away may get a change with a snapshot instead of a commit. */
-function watch(store: Watched, tables: readonly TableName[], listener: () => void): () => void {
+function watch(
+  store: Watched,
+  { tables, concerns }: Pick<Duty, "tables" | "concerns">,
+  listener: () => void,
+): () => void {
   const stops = [
     store.onRestore(listener),
     store.onCommit(({ events }) => {
-      if (events.some(({ table }) => tables.includes(table))) listener();
+      if (events.some(event => tables.includes(event.table) && concerns?.(event) !== false))
+        listener();
     }),
   ];
   return () => {

@@ -136,6 +136,10 @@ class LiveView implements StateView {
   servicesMounting(name: string): readonly Service[] {
     return this.tables.servicesMounting(name);
   }
+
+  servicesNaming(host: string): readonly Service[] {
+    return this.tables.servicesNaming(host);
+  }
 }
 
 /**

@@ -1,14 +1,18 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { addTo } from "../../base/group-by.ts";
 import { remembered } from "../../base/lookups.ts";
 import {
   compileConstraints,
   type NodeTest,
   readConstraints,
 } from "../../model/service/constraint.ts";
-import { concernsTool } from "../../model/service/foreign-labels.ts";
-import { type EdgeRoute, HostRoutes } from "../../model/service/host-routes.ts";
-import { routeKey } from "../../model/service/options/host-names.ts";
+import {
+  concernsTraefik,
+  type EdgeRoute,
+  HostRoutes,
+  labelledHosts,
+  type OwnedRoute,
+} from "../../model/service/host-routes.ts";
+import { isGuarded } from "../../model/service/options/host-guard.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { findUsersSecret, readUsers } from "../../model/service/site-users.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
@@ -24,6 +28,7 @@ import {
   type SiteLogins,
   type SiteRoute,
   servedCertificate,
+  wildcardOf,
 } from "../../model/state/edge.ts";
 import type { Edge, Node, Secret, Service, SiteCertificate } from "../../model/state/rows.ts";
 import { trustedNetworks } from "../../model/state/trusted-proxies.ts";
@@ -58,8 +63,8 @@ export class EdgeSites {
   reset(view: StateView): void {
     const edge = view.table("edge").get(EDGE_ID);
     this.#isOnEdge = edge === undefined ? () => false : nodeTest(edge);
-    this.#items = edge === undefined ? NONE : withKnown(this.#itemsOf(view, edge), this.#items);
-    this.#variants = {};
+    const names = [...view.table("services").all()].flatMap(labelledHosts);
+    this.#renew(view, [EDGE_ID, ...this.#items.keys(), ...names]);
     this.#divert(view);
   }
 
@@ -79,9 +84,54 @@ export class EdgeSites {
 
   /** Applies a commit. Returns whether it may change what a node serves. */
   observe(commit: Commit, view: StateView): boolean {
-    if (!commit.events.some(event => concernsEdge(event)))
-      return commit.events.some(mayChangeEffects) && this.#divert(view);
-    this.reset(view);
+    const { events } = commit;
+    if (events.some(concernsAllSites)) {
+      this.reset(view);
+      return true;
+    }
+    const hasNews = this.#renew(
+      view,
+      events.flatMap(event => this.#namesIn(event, view)),
+    );
+    const hasOtherHosts = events.some(concernsHosts);
+    const isDiverted = (hasOtherHosts || events.some(mayChangeEffects)) && this.#divert(view);
+    return hasNews || hasOtherHosts || isDiverted;
+  }
+
+  /** The names whose sites the event may change. */
+  #namesIn(event: RowEvent, view: StateView): readonly string[] {
+    if (this.#items.size === 0) return [];
+    switch (event.table) {
+      case "services":
+        return [event.before, event.after].flatMap(labelledHosts);
+      case "maintenance":
+        return [event.id];
+      case "certificates":
+        if (!isWildcard(event.id)) return [event.id];
+        return [event.id, ...[...this.#items.keys()].filter(name => wildcardOf(name) === event.id)];
+      case "secrets":
+        return view.table("services").unordered().filter(hasPassword).flatMap(labelledHosts);
+      default:
+        return [];
+    }
+  }
+
+  /** Returns whether an item has changed. The others keep their objects, so nodes are not sent them again. */
+  #renew(view: StateView, ids: readonly string[]): boolean {
+    if (ids.length === 0) return false;
+    const routes = new HostRoutes(view);
+    const changed = [...new Set(ids)]
+      .map(id => [id, this.#itemOf(view, routes, id)] as const)
+      .filter(([id, item]) => !deepEqual(item, this.#items.get(id)));
+    if (changed.length === 0) return false;
+    // Sessions compare with the map that they have sent.
+    const items = new Map(this.#items);
+    for (const [id, item] of changed) {
+      if (item === undefined) items.delete(id);
+      else items.set(id, item);
+    }
+    this.#items = items;
+    this.#variants = {};
     return true;
   }
 
@@ -99,49 +149,40 @@ export class EdgeSites {
     return this.#variants.drained;
   }
 
-  #itemsOf(view: StateView, { thumbprint, front }: Edge): Map<string, EdgeSettings | Site> {
-    const items = new Map<string, EdgeSettings | Site>();
-    const resolved = front && { front: { ...front, trusted: trustedNetworks(front.trusted) } };
-    items.set(EDGE_ID, { id: EDGE_ID, thumbprint, ...resolved });
-    for (const [id, routes] of this.#routesByName(view)) {
-      const { isOn = false, page = "" } = view.table("maintenance").get(id) ?? {};
-      items.set(id, {
+  #itemOf(view: StateView, all: HostRoutes, id: string): EdgeSettings | Site | undefined {
+    const edge = view.table("edge").get(EDGE_ID);
+    if (edge === undefined) return undefined;
+    if (id === EDGE_ID) {
+      const { thumbprint, front } = edge;
+      return {
         id,
-        routes,
-        pem: pemOf(servedCertificate(view, id)),
-        ...(isOn && { isInMaintenance: true }),
-        ...(page !== "" && { page: encodePage(page) }),
-      });
+        thumbprint,
+        ...(front && { front: { ...front, trusted: trustedNetworks(front.trusted) } }),
+      };
     }
-    return items;
+    const routes = all.at(id).flatMap(owned => this.#routeOf(view, owned) ?? []);
+    if (routes.length === 0) return undefined;
+    const { isOn = false, page = "" } = view.table("maintenance").get(id) ?? {};
+    return {
+      id,
+      routes,
+      pem: pemOf(servedCertificate(view, id)),
+      ...(isOn && { isInMaintenance: true }),
+      ...(page !== "" && { page: encodePage(page) }),
+    };
   }
 
-  #routesByName(view: StateView): ReadonlyMap<string, readonly SiteRoute[]> {
-    const routes = new Map<string, SiteRoute[]>();
-    const hostRoutes = new HostRoutes(view);
-    const owners = hostRoutes.owners();
-    for (const service of view.table("services").all()) {
-      for (const route of hostRoutes.served(service.spec)) {
-        const { host, path, target, protocol } = route;
-        const port = service.endpoint.edge?.find(one => one.target === target)?.published;
-        if (owners.get(routeKey(route)) !== service) continue;
-        if (port !== undefined) {
-          const address = edgeAddress(service.id, target);
-          addTo(routes, host, {
-            path,
-            address,
-            port,
-            protocol,
-            ...this.#rules(view, service, route),
-          });
-        } else if (!service.allocated) {
-          // The allocator answers in a later commit. Without a route, hosts would drop the certificate.
-          const before = routesOf(this.#items.get(host)).find(one => one.path === path);
-          if (before !== undefined) addTo(routes, host, before);
-        }
-      }
+  #routeOf(view: StateView, { route, service }: OwnedRoute): SiteRoute | undefined {
+    const { host, path, target, protocol } = route;
+    const port = service.endpoint.edge?.find(one => one.target === target)?.published;
+    if (port !== undefined) {
+      const address = edgeAddress(service.id, target);
+      return { path, address, port, protocol, ...this.#rules(view, service, route) };
     }
-    return routes;
+    // The allocator answers in a later commit. Without a route, hosts would drop the certificate.
+    return service.allocated
+      ? undefined
+      : routesOf(this.#items.get(host)).find(one => one.path === path);
   }
 
   #rules(
@@ -193,31 +234,25 @@ function nodeTest({ constraints }: Edge): NodeTest {
   return known === null ? () => false : compileConstraints(known);
 }
 
-function concernsEdge(event: RowEvent): boolean {
-  if (event.table === "cluster") {
+function concernsAllSites(event: RowEvent): boolean {
+  if (event.table === "cluster")
     return !deepEqual(event.before?.foreignLabels, event.after?.foreignLabels);
-  }
-  if (["edge", "maintenance", "secrets"].includes(event.table)) return true;
-  if (event.table === "certificates") {
-    // The other fields change with each try of an order.
-    const { before, after } = event;
-    return before?.certificatePem !== after?.certificatePem || before?.imported !== after?.imported;
-  }
-  if (event.table === "nodes") {
-    const { before, after } = event;
-    const [was, is] = [before?.description, after?.description];
-    return (
-      before?.spec !== after?.spec || was?.edge !== is?.edge || was?.siteRules !== is?.siteRules
-    );
-  }
-  if (event.table !== "services") return false;
-  return [event.before, event.after].some(row => row !== null && mayConcern(row));
+  return event.table === "services"
+    ? concernsTraefik(event.before, event.after)
+    : event.table === "edge";
 }
 
-/** Whether the service has a name, or runs the tool that has priority for some names. */
-function mayConcern(service: Service): boolean {
-  const { hostRoutes, traefikRoutes } = readService(service.spec);
-  return hostRoutes.length + traefikRoutes.length > 0 || concernsTool(service, "traefik");
+/** Whether a node may get other sites than before. */
+function concernsHosts(event: RowEvent): boolean {
+  if (event.table !== "nodes") return false;
+  const { before, after } = event;
+  const [was, is] = [before?.description, after?.description];
+  return before?.spec !== after?.spec || was?.edge !== is?.edge || was?.siteRules !== is?.siteRules;
+}
+
+function hasPassword({ spec }: Service): boolean {
+  const { hostGuard, traefikRoutes } = readService(spec);
+  return [hostGuard, ...traefikRoutes].some(isGuarded);
 }
 
 function routesOf(item: EdgeSettings | Site | undefined): readonly SiteRoute[] {
@@ -227,15 +262,6 @@ function routesOf(item: EdgeSettings | Site | undefined): readonly SiteRoute[] {
 function pemOf(certificate: SiteCertificate | undefined): string {
   const { certificatePem = "", keyPem = "" } = certificate ?? {};
   return certificatePem === "" ? "" : `${certificatePem.trim()}\n${keyPem.trim()}\n`;
-}
-
-/** Keeps the objects of unchanged items, so that nodes are only sent what has changed. */
-function withKnown(items: Map<string, EdgeSettings | Site>, known: Items): Items {
-  for (const [id, item] of items) {
-    const before = known.get(id);
-    if (before !== undefined && deepEqual(before, item)) items.set(id, before);
-  }
-  return items;
 }
 
 /** Remembers what one node was sent for the edge, and computes the next changes. */
@@ -249,6 +275,7 @@ export class NodeSites {
   }
 
   incremental(items: Items): readonly EdgeChange[] {
+    if (items === this.#sent) return [];
     const changes: EdgeChange[] = [];
     for (const id of this.#sent.keys()) {
       if (!items.has(id)) changes.push({ action: "remove", kind: kindOf(id), id });

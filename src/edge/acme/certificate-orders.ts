@@ -2,6 +2,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import { allOf } from "../../base/async.ts";
 import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { changesNames } from "../../model/service/host-routes.ts";
 import type { Change } from "../../model/state/change.ts";
 import { EDGE_ID } from "../../model/state/edge.ts";
 import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
@@ -47,6 +48,7 @@ export class CertificateOrders {
   run(signal: AbortSignal): Promise<void> {
     const duty: Duty = {
       tables: ["edge", "services", "certificates", "cluster"],
+      concerns: event => event.table !== "services" || changesNames(event.before, event.after),
       failure: "cannot order certificates",
       step: () => this.#step(signal),
     };

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import {
   destinationOf,
   type EdgeSettings,
@@ -63,6 +64,8 @@ export const RULES = {
 } as const;
 
 const HEX_BITS = 4;
+/** Each change of one site plans all again. */
+const ROUTE_LINES = new WeakMap<Site, readonly string[]>();
 
 export function settingLines({
   front,
@@ -95,7 +98,9 @@ export function siteLines(
     ),
     logins: setLines(routes.flatMap(({ users }) => users?.hashes ?? [])),
     pages: sites.flatMap(({ id, page }) => (page === undefined ? [] : `${id} ${page}\n`)),
-    routes: sites.flatMap(site => routeLines(site, wildcards.has(wildcardOf(site.id)))),
+    routes: sites.flatMap(site =>
+      routeLines(site, wildcards.size > 0 && wildcards.has(wildcardOf(site.id))),
+    ),
   };
 }
 
@@ -112,11 +117,12 @@ function destinationText(route: SiteRoute): string {
 /** The slash at the end of a key keeps `/api` from matching `/apiary`. */
 function routeLines(site: Site, isBelowWildcard: boolean): readonly string[] {
   const { id, routes } = site;
-  const lines = routes.map(route => {
+  const lineOf = (route: SiteRoute): string => {
     const { path, protocol, users, redirect = NO_VALUE } = route;
     const rules = `${rulesOf(site, route)}/${users?.salt ?? NO_VALUE}/${redirect}`;
     return `${id}${path}/ ${destinationText(route)}/${protocol}/${rules}/${id}${path}\n`;
-  });
+  };
+  const lines = remembered(ROUTE_LINES, site, () => routes.map(lineOf));
   if (!isBelowWildcard || routes.some(({ path }) => path === "")) return lines;
   // The other paths of a full name do not fall to the wildcard.
   return [...lines, `${id}/ -/-/-/${RULES.missing}/-/-/${id}\n`];

@@ -1,3 +1,4 @@
+import { remembered } from "../../base/lookups.ts";
 import type { EdgeSettings, Site } from "../../model/state/edge.ts";
 import { CERTIFICATE_LIST } from "./haproxy.ts";
 import { HEALTH_MAP } from "./health-path.ts";
@@ -44,8 +45,7 @@ export function usableCertificates(
 ): ReadonlyMap<string, string> {
   const certificates = new Map<string, string>();
   for (const site of sites) {
-    const pem = PLAIN_PEMS.get(site) ?? plainPem(site.pem);
-    PLAIN_PEMS.set(site, pem);
+    const pem = site.pem && remembered(PLAIN_PEMS, site, () => plainPem(site.pem));
     if (pem !== "" && refused.get(site.id) !== pem) certificates.set(site.id, pem);
   }
   return certificates;

@@ -1,8 +1,10 @@
+import { deepEqual } from "../../base/deep-equal.ts";
+import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { type HostProtocol, wildcardOf } from "../state/edge.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
-import { toolIn, understands } from "./foreign-labels.ts";
+import { concernsTool, toolIn, understands } from "./foreign-labels.ts";
 import { type HostGuard, isGuarded } from "./options/host-guard.ts";
 import { type HostRoute, routeKey } from "./options/host-names.ts";
 import { TRAEFIK_RULES } from "./options/traefik-labels.ts";
@@ -16,6 +18,7 @@ export interface EdgeRoute extends HostRoute, HostGuard {
 }
 
 const NONE: readonly EdgeRoute[] = [];
+const OWN_ROUTES = new WeakMap<ServiceSpec, readonly EdgeRoute[]>();
 const NEW_RULES =
   "its middlewares count after you run swarmd update --foreign-labels again, on upgraded managers";
 
@@ -36,7 +39,9 @@ export class HostRoutes {
   all(spec: ServiceSpec): readonly EdgeRoute[] {
     const { hostRoutes, hostProtocol: protocol, hostGuard, traefikRoutes } = readService(spec);
     if (hostRoutes.length > 0) {
-      return hostRoutes.map(route => ({ ...route, ...hostGuard, protocol, refusal: "" }));
+      return remembered(OWN_ROUTES, spec, () =>
+        hostRoutes.map(route => ({ ...route, ...hostGuard, protocol, refusal: "" })),
+      );
     }
     if (traefikRoutes.length === 0) return NONE;
     this.#usesTraefik ??= whyNoTraefik(this.#view) === "";
@@ -52,23 +57,59 @@ export class HostRoutes {
   }
 
   /**
-   * The service of each name and path. New labels cannot take a name from another service, but labels
-   * of Traefik may be older than that rule: the oldest service has the name.
+   * The routes of exactly this name, each with its service. New labels cannot take a path from another
+   * service, but labels of Traefik may be older than that rule: the oldest service has it.
    */
-  owners(
-    among: Iterable<Service> = this.#view.table("services").all(),
-  ): ReadonlyMap<string, Service> {
-    const owners = new Map<string, Service>();
-    const services = [...among].filter(one => !one.pendingDelete);
-    services.sort((a, b) => a.createdAtMs - b.createdAtMs);
-    for (const service of services) {
-      for (const route of this.served(service.spec)) {
-        const key = routeKey(route);
-        if (!owners.has(key)) owners.set(key, service);
+  at(
+    host: string,
+    among: readonly Service[] = this.#view.servicesNaming(host),
+  ): readonly OwnedRoute[] {
+    const byPath = new Map<string, OwnedRoute>();
+    for (const service of [...among].sort((a, b) => a.createdAtMs - b.createdAtMs)) {
+      for (const route of this.all(service.spec)) {
+        if (route.host === host && route.refusal === "" && !byPath.has(route.path))
+          byPath.set(route.path, { route, service });
       }
     }
-    return owners;
+    return [...byPath.values()];
   }
+
+  /** `site` is a name with its path, as in `routeKey`. */
+  ownerOf(site: string, among?: readonly Service[]): Service | undefined {
+    const [host = ""] = site.split("/", 1);
+    return this.at(host, among).find(({ route }) => routeKey(route) === site)?.service;
+  }
+}
+
+export interface OwnedRoute {
+  readonly route: EdgeRoute;
+  readonly service: Service;
+}
+
+/** The host names in the labels of a service, whether they are served or not. */
+export function labelledHosts(service: Service | null): readonly string[] {
+  // Followers read the settings of no other services.
+  const mayHave = Object.keys(service?.spec.Labels ?? {}).some(key =>
+    /^(swarmd\.host|traefik\.)/i.test(key),
+  );
+  if (service === null || !mayHave) return [];
+  const { hostRoutes, traefikRoutes } = readService(service.spec);
+  return [...hostRoutes, ...traefikRoutes].map(({ host }) => host);
+}
+
+/** Whether the change of a service may change if labels of Traefik count. */
+export function concernsTraefik(before: Service | null, after: Service | null): boolean {
+  if (before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete) return false;
+  return [before, after].some(row => row !== null && concernsTool(row, "traefik"));
+}
+
+/** Whether the change of a service may change which names are served. */
+export function changesNames(before: Service | null, after: Service | null): boolean {
+  const [was, is] = [before, after].map(row => {
+    const { hostRoutes, traefikRoutes } = readService(row?.pendingDelete ? undefined : row?.spec);
+    return [hostRoutes, traefikRoutes];
+  });
+  return concernsTraefik(before, after) || !deepEqual(was, is);
 }
 
 /** Whether connections from outside reach the service, by a published port or a host name. */

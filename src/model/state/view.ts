@@ -45,6 +45,8 @@ export interface StateView {
   volumesNamed(name: string): readonly SlotVolume[];
   /** The services that mount a local volume of that name, without those being deleted; by index. */
   servicesMounting(name: string): readonly Service[];
+  /** The services whose labels have that host name, without those being deleted; by index. */
+  servicesNaming(host: string): readonly Service[];
 }
 
 /** The spec version from which the task was created. */

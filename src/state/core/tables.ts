@@ -1,6 +1,7 @@
 import { assert } from "../../base/errors.ts";
 import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
 import { affinityNames } from "../../model/service/affinity.ts";
+import { labelledHosts } from "../../model/service/host-routes.ts";
 import { hasMounts } from "../../model/service/local-volumes.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
@@ -277,13 +278,21 @@ function nonEmpty(key: string): string | null {
 }
 
 function volumeNamesOf(service: Service): Iterable<string> {
-  try {
-    // Followers read the settings of no other services.
-    return hasMounts(service.spec) ? mountedNames(service).keys() : [];
-  } catch {
-    // A malformed spec must not stop all managers. Planners report it.
-    return [];
-  }
+  // Followers read the settings of no other services.
+  return hasMounts(service.spec) ? mountedNames(service).keys() : [];
+}
+
+type NamesOf = (service: Service) => Iterable<string>;
+
+function unlessMalformed(namesOf: NamesOf): NamesOf {
+  return service => {
+    try {
+      return namesOf(service);
+    } catch {
+      // A malformed spec must not stop all managers. Planners report it.
+      return [];
+    }
+  };
 }
 
 export interface StateTablesOptions {
@@ -322,7 +331,8 @@ export class StateTables implements StateView {
   readonly #volumesNamed = this.#tables.volumes.addIndex({ keyOf: row => row.name });
   readonly #dependents = new ServiceNamesIndex(({ spec }) => awaitedNames(spec));
   readonly #neighbours = new ServiceNamesIndex(({ spec }) => affinityNames(spec));
-  readonly #mounting = new ServiceNamesIndex(volumeNamesOf);
+  readonly #mounting = new ServiceNamesIndex(unlessMalformed(volumeNamesOf));
+  readonly #naming = new ServiceNamesIndex(unlessMalformed(labelledHosts));
   readonly #uniqueNames: { readonly [T in TableName]?: UniqueName } = {
     services: unique(this.#tables.services, NAME_RULES.services),
     secrets: unique(this.#tables.secrets, NAME_RULES.secrets),
@@ -336,6 +346,7 @@ export class StateTables implements StateView {
     this.#tables.services.follow(this.#dependents);
     this.#tables.services.follow(this.#neighbours);
     this.#tables.services.follow(this.#mounting);
+    this.#tables.services.follow(this.#naming);
   }
 
   table<T extends TableName>(name: T): TableView<Tables[T]> {
@@ -392,8 +403,18 @@ export class StateTables implements StateView {
   }
 
   servicesMounting(name: string): readonly Service[] {
-    const ids = [...this.#mounting.of(name)].sort();
-    return ids.flatMap(id => this.#tables.services.get(id) ?? []).filter(row => !row.pendingDelete);
+    return this.#staying(this.#mounting.of(name));
+  }
+
+  servicesNaming(host: string): readonly Service[] {
+    return this.#staying(this.#naming.of(host));
+  }
+
+  #staying(ids: Iterable<string>): readonly Service[] {
+    return [...ids]
+      .sort()
+      .flatMap(id => this.#tables.services.get(id) ?? [])
+      .filter(row => !row.pendingDelete);
   }
 
   /** Returns an error if another row of the table has the same name; else null. */

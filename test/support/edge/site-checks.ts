@@ -229,7 +229,9 @@ t.test("requests and errors are counted for each site, and for no other name", a
   for (const all of [(await rig.proxy.recentTraffic()).sites, await rig.proxy.totalTraffic()]) {
     const own = all.filter(one => /^(count|closed|stranger)/.test(one.site));
     t.same(
-      own.toSorted((a, b) => b.requests - a.requests),
+      own
+        .map(({ site, requests, errors }) => ({ site, requests, errors }))
+        .sort((a, b) => b.requests - a.requests),
       expected,
     );
   }

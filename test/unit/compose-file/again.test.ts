@@ -143,7 +143,7 @@ t.test("host names move between the services of a stack without a gap", async t 
   await deploy(file("www.test", "next.test"));
   const owners: unknown[] = [];
   rig.store.onCommit(() => {
-    const owner = new HostRoutes(rig.store.view).owners().get("www.test")?.spec.Name;
+    const owner = new HostRoutes(rig.store.view).ownerOf("www.test")?.spec.Name;
     if (owners.at(-1) !== owner) owners.push(owner);
   });
   t.equal((await deploy(file("next.test", "www.test"))).error, null);

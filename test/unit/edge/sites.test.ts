@@ -1,4 +1,9 @@
 import t from "tap";
+import { randomInt, SeededRng } from "../../../src/base/rng.ts";
+import {
+  CLUSTER_NAMES_MAX,
+  checkHostNames,
+} from "../../../src/control/core/conflicts/host-names.ts";
 import { EdgeSites, NodeSites } from "../../../src/dispatcher/core/edge-sites.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import type { Commit } from "../../../src/model/state/change.ts";
@@ -107,4 +112,64 @@ t.test("a name that moves keeps its route until the allocator has given the new 
   const fields = { allocated: true, endpoint: { spec: {}, ports: [], virtualIps: [], edge } };
   store.put({ op: "patch", table: "services", id: "green", fields });
   t.match(site(), { routes: { length: 1, 0: { port: 61_001 } } });
+});
+
+t.test("following commits gives the same sites as reading the whole state", async t => {
+  const store = newEdge([]);
+  const [sites, rng] = [new EdgeSites(String), new SeededRng(7)];
+  const itemsOf = (from: EdgeSites) =>
+    Object.fromEntries(from.itemsFor(store.view.table("nodes").get("w1")));
+  const name = () => ["a.example.com", "b.example.com", "*.example.com"][randomInt(rng, 3)] ?? "";
+  sites.reset(store.view);
+  store.onCommit(commit => void sites.observe(commit, store.view));
+  for (let round = 0; round < 200; round += 1) {
+    const [id, host] = [`s${randomInt(rng, 4)}`, name()];
+    const spec = { Name: id, Labels: { "swarmd.host": `${name()},${name()}/${id}` } };
+    const endpoint = {
+      spec: {},
+      ports: [],
+      virtualIps: [],
+      edge: [{ published: 61_001 + round, target: 80 }],
+    };
+    const fields = { spec, pendingDelete: randomInt(rng, 4) === 0 };
+    if (store.view.table("services").get(id))
+      store.put({ op: "patch", table: "services", id, fields });
+    else store.put(...createService(aService({ id, spec, endpoint })));
+    const row = {
+      id: host,
+      certificatePem: `${round}`,
+      keyPem: "KEY",
+      expiresAtMs: round,
+      imported: true,
+    };
+    if (store.view.table("certificates").get(host))
+      store.put({ op: "delete", table: "certificates", id: host });
+    else store.put({ op: "create", table: "certificates", row: row as never });
+    const fresh = new EdgeSites(String);
+    fresh.reset(store.view);
+    t.same(itemsOf(sites), itemsOf(fresh));
+  }
+});
+
+t.test("beyond the limit of host names, only additions are refused", async t => {
+  const store = newEdge([]);
+  const specOf = (Name: string, length: number) => {
+    return {
+      Name,
+      Labels: { "swarmd.host": Array.from({ length }, (_, i) => `${Name}-${i}.test`).join() },
+    };
+  };
+  const add = (id: string) => store.put(...createService(aService({ id, spec: specOf(id, 50) })));
+  const check = (id: string, names: number) => () =>
+    checkHostNames(
+      store.view,
+      { id, spec: specOf("other", names) },
+      store.view.table("services").get(id)?.spec,
+    );
+  for (let i = 1; i < CLUSTER_NAMES_MAX / 50; i += 1) add(`s${i}`);
+  t.doesNotThrow(check("new", 49));
+  t.throws(check("new", 50), /at most 10000 host names, and this one would have 10001/);
+  add("s0");
+  t.doesNotThrow(check("s0", 50));
+  t.throws(check("s0", 51), /at most 10000/);
 });

@@ -3,11 +3,14 @@ import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { HostRoutes, routesAt } from "../../../model/service/host-routes.ts";
 import { type HostRoute, routeKey, siteName } from "../../../model/service/options/host-names.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { EDGE_ID } from "../../../model/state/edge.ts";
+import { EDGE_ID, wildcardOf } from "../../../model/state/edge.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { rpcError } from "../errors.ts";
 import { visibleServices } from "../lookup.ts";
+
+/** A name counts once for each of its paths. */
+export const CLUSTER_NAMES_MAX = 10_000;
 
 /**
  * Refuses host names of other services, and host names while the edge is off. A service keeps what it
@@ -20,18 +23,35 @@ export function checkHostNames(
   present: ServiceSpec = {},
   others?: readonly Service[],
 ): void {
+  checkRoom(view, spec, present);
   const isOn = view.table("edge").get(EDGE_ID) !== undefined;
   const had = new Set(readService(present).hostRoutes.map(routeKey));
   const added = readService(spec).hostRoutes.filter(route => !had.has(routeKey(route)));
   if (added.length === 0) return;
   if (!isOn) throw rpcError("failed_precondition", "the edge is off: run `swarmd edge on` first");
-  const owners = new HostRoutes(view).owners(others);
+  const routes = new HostRoutes(view);
   for (const route of added) {
-    const owner = owners.get(routeKey(route));
+    const owner = routes.ownerOf(routeKey(route), others);
     if (owner === undefined || owner.id === id) continue;
     const text = `${routeKey(route)} belongs to service ${owner.spec.Name}`;
     throw rpcError("already_exists", text);
   }
+}
+
+/** A cluster that is over the limit keeps its names, and can still exchange and remove them. */
+function checkRoom(view: StateView, spec: ServiceSpec, present: ServiceSpec): void {
+  const routes = new HostRoutes(view);
+  const more = routes.all(spec).length - routes.all(present).length;
+  if (more <= 0) return;
+  const count = [...visibleServices(view)].reduce(
+    (sum, one) => sum + routes.all(one.spec).length,
+    0,
+  );
+  if (count + more <= CLUSTER_NAMES_MAX) return;
+  const text =
+    `a cluster has at most ${CLUSTER_NAMES_MAX} host names, and this one would have ${count + more}. ` +
+    "Remove some, or use a wildcard such as *.example.com";
+  throw rpcError("invalid_argument", text);
 }
 
 export function noHostName(name: string): SwarmError {
@@ -44,10 +64,12 @@ export function routesOfName(
   name: string,
 ): readonly (HostRoute & { readonly service: Service })[] {
   const routes = new HostRoutes(view);
-  const all = [...visibleServices(view)].flatMap(service =>
+  const host = siteName(name) ?? "";
+  const services = new Set([host, wildcardOf(host)].flatMap(one => view.servicesNaming(one)));
+  const all = [...services].flatMap(service =>
     routes.served(service.spec).map(route => ({ ...route, service })),
   );
-  return routesAt(all, siteName(name) ?? "");
+  return routesAt(all, host);
 }
 
 /** The services that get the requests to a name, each for some of its paths. */

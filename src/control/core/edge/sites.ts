@@ -17,6 +17,7 @@ import {
   type Node,
   type Service,
   type SiteFault,
+  type Task,
   taskError,
 } from "../../../model/state/rows.ts";
 import { isServing } from "../../../model/state/serving.ts";
@@ -81,7 +82,6 @@ export class Sites {
   /** Why no name works; empty if some do. */
   readonly #trouble: string;
   readonly #routes: HostRoutes;
-  #owners: ReadonlyMap<string, Service> | null = null;
   /** The hosts of the edge that know no rules for sites. Null until a site has some. */
   #oldHosts: string | null = null;
   readonly #faults: ReadonlyMap<string, SiteFault>;
@@ -104,6 +104,8 @@ export class Sites {
     if (routes.length === 0) return [];
     const { running, desired: wanted } = serviceStatus(this.#view, service);
     const listening = listeningPorts(this.#view, service);
+    const tasks = this.#view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
+    const ready = tasks.filter(task => isServing(this.#view, task));
     return routes.map(route => {
       const { host, path, target } = route;
       const certificate = servedCertificate(this.#view, host);
@@ -119,7 +121,9 @@ export class Sites {
             this.#trouble || this.#certificateProblem(host),
             this.#usersProblem(service, route),
             this.#oldHostsProblem(route, isInMaintenance),
-            wanted === 0 ? "the service has no replicas" : this.#taskProblem(service, route),
+            wanted === 0
+              ? "the service has no replicas"
+              : this.#taskProblem(service, route, tasks, ready),
           ];
       return {
         host,
@@ -142,8 +146,8 @@ export class Sites {
 
   #refusal(service: Service, route: EdgeRoute): string {
     if (route.refusal !== "") return route.refusal;
-    this.#owners ??= this.#routes.owners();
-    const owner = this.#owners.get(routeKey(route));
+    if (this.#view.servicesNaming(route.host).length < 2) return "";
+    const owner = this.#routes.ownerOf(routeKey(route));
     return owner === undefined || owner.id === service.id
       ? ""
       : `the name belongs to service ${owner.spec.Name}`;
@@ -170,11 +174,11 @@ export class Sites {
   /** Says how visitors get around a password or an allow-list. */
   #bypass(service: Service, route: EdgeRoute): string {
     if (!isGuarded(route) || route.redirect !== undefined) return "";
-    this.#owners ??= this.#routes.owners();
-    const open = [...this.#owners]
-      .filter(([key]) => key.startsWith(`${routeKey(route)}/`))
-      .filter(([, { spec }]) => !this.#routes.served(spec).some(isGuarded))
-      .map(([key]) => `${key} belongs to another service, and is not protected`);
+    const open = this.#routes
+      .at(route.host)
+      .filter(other => other.route.path.startsWith(`${route.path}/`))
+      .filter(other => !this.#routes.served(other.service.spec).some(isGuarded))
+      .map(other => `${routeKey(other.route)} belongs to another service, and is not protected`);
     return [publishedBypass(service.spec), ...open].filter(text => text !== "").join("; ");
   }
 
@@ -197,9 +201,12 @@ export class Sites {
     return problem === "" ? "" : `the certificate is not renewed: ${problem}`;
   }
 
-  #taskProblem(service: Service, route: HostRoute): string {
-    const tasks = this.#view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
-    const ready = tasks.filter(task => isServing(this.#view, task));
+  #taskProblem(
+    service: Service,
+    route: HostRoute,
+    tasks: readonly Task[],
+    ready: readonly Task[],
+  ): string {
     if (ready.length === 0) {
       const task = tasks.find(one => taskError(one) !== "") ?? tasks[0];
       return `no task is ready${task === undefined ? "" : `: ${taskProblemText(this.#view, task)}`}`;

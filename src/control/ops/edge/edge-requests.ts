@@ -52,10 +52,10 @@ function requestsTo(
   serviceIds: readonly string[],
   requests: readonly SeenRequest[],
 ): SeenRequest[] {
-  const owners = new HostRoutes(view).owners();
+  const all = new HostRoutes(view);
   const routes = routesOfName(view, host).map(route => ({
     path: route.path,
-    id: owners.get(routeKey(route))?.id,
+    id: all.ownerOf(routeKey(route))?.id,
   }));
   return requests.filter(({ path }) => serviceIds.includes(mostSpecific(routes, path)?.id ?? ""));
 }
