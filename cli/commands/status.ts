@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { needsAttention, type Problem } from "../../src/model/answers/problem.ts";
+import { byCause, needsAttention, type Problem } from "../../src/model/answers/problem.ts";
 import type { CliContext } from "../context.ts";
 import { ExitCode } from "../errors.ts";
 import { visibleCell } from "../format/visible.ts";
@@ -19,7 +19,10 @@ async function status(context: CliContext, flags: { readonly json?: boolean }): 
   const problems = await context.client().own("GET /swarmd/v1/problems");
   const isFine = !problems.some(needsAttention);
   if (flags.json === true) context.out(problems.map(one => `${JSON.stringify(one)}\n`).join(""));
-  else context.out([...(isFine ? ["No problems.\n"] : []), ...problems.map(paragraph)].join("\n"));
+  else
+    context.out(
+      [...(isFine ? ["No problems.\n"] : []), ...byCause(problems).map(paragraph)].join("\n"),
+    );
   if (!isFine) throw new ExitCode(1);
 }
 

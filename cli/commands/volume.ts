@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { dataText, type MoveView, standbyText } from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { backUp, lastText, listBackups } from "../bucket/backups.ts";
+import { isHost, LostHost } from "../bucket/lost-host.ts";
 import { restoreVolume } from "../bucket/restore.ts";
 import { changeEach } from "../changes.ts";
 import { orNull } from "../client.ts";
@@ -225,13 +226,20 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
   volume
     .command("restore")
     .description("Restore a volume from the bucket; its present data is kept")
-    .argument("<volume>", "NAME, or NAME,NAME for volumes that belong together")
+    .argument(
+      "<volume>",
+      "NAME, NAME,NAME for volumes that belong together, or a lost host for all of its volumes",
+    )
     .argument("[node]", "by default its own node, or one that the scheduler chooses", "")
     .option("--at <time>", AT_HELP)
     .option("-y, --yes", "do not ask; make sure first that a host that is down is off")
     .option("-d, --detach", "do not wait for the end")
     .addOption(timeoutFlag())
-    .action((name: string, node: string, flags) => restoreVolume(context, name, node, flags));
+    .action(async (name: string, node: string, flags) =>
+      (await isHost(context, name))
+        ? new LostHost(context, name, node, flags).restore()
+        : restoreVolume(context, name, node, flags),
+    );
   volume
     .command("export")
     .description("Write a volume or one of its backups to standard output, as a tar archive")

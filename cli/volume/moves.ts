@@ -70,10 +70,10 @@ export function failureText(move: MoveView): string {
 export async function followMoves(
   context: CliContext,
   wanted: readonly { readonly id: string }[],
-  { timeout }: WaitFlags = {},
+  { timeout, quiet }: WaitFlags = {},
 ): Promise<void> {
   const afterwards = "The move continues in the background. See: swarmd volume moves";
-  const moves = await follow(context, { afterwards, timeout }, async progress => {
+  const moves = await follow(context, { afterwards, timeout, quiet }, async progress => {
     const all = await context.client().own("GET /swarmd/v1/moves");
     const own = all.filter(move => wanted.some(({ id }) => id === move.id));
     if (own.length < wanted.length)

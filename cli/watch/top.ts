@@ -4,7 +4,7 @@ import { aborted } from "../../src/base/async.ts";
 import { errorMessage } from "../../src/base/errors.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import type { Picture } from "../../src/feed/core/picture.ts";
-import { needsAttention, type Problem } from "../../src/model/answers/problem.ts";
+import { byCause, needsAttention, type Problem } from "../../src/model/answers/problem.ts";
 import { UNKNOWN_USAGE, type UsageById, usageById } from "../../src/model/node/usage.ts";
 import { execInTask } from "../container/exec.ts";
 import type { CliContext } from "../context.ts";
@@ -88,7 +88,7 @@ async function readFigures(context: CliContext): Promise<Figures> {
   const asked = context.client().own("GET /swarmd/v1/problems", { isQuiet: true });
   // As with the load, the tables stay useful without them.
   const [usage, problems] = await Promise.all([readUsage(context), asked.catch(() => [])]);
-  return { usage, problems: problems.filter(needsAttention) };
+  return { usage, problems: byCause(problems).filter(needsAttention) };
 }
 
 function printOnce(context: CliContext, picture: Picture, figures: Figures, asJson: boolean): void {

@@ -1,3 +1,4 @@
+import { byCause } from "../../src/model/answers/problem.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { useRounds } from "../use-rounds.ts";
 
@@ -7,7 +8,7 @@ const EVERY_MS = 3_000;
 export function Problems() {
   const problems = useOwnAnswer("GET /swarmd/v1/problems", {}, useRounds(EVERY_MS)).value ?? [];
   if (problems.length === 0) return null;
-  const items = problems.map(({ key, level, text, detail, link }) => (
+  const items = byCause(problems).map(({ key, level, text, detail, link }) => (
     <li key={key} class={level}>
       <a href={link}>{text}</a> <bdi title={detail}>{detail}</bdi>
     </li>

@@ -63,11 +63,11 @@ export const VOLUME_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/volumes/{node}/{name}/use",
     operation: "volume.use",
-    query: { force: boolParam },
+    query: { force: boolParam, ifOff: boolParam },
     args: ({ params, query }, { deps }) => ({ ...params, ...query, id: deps.ids.newId() }),
     help:
       "Returns a move that makes this copy the home of the volume. `?force=true`: also if a node that " +
-      "is down may still use another copy.",
+      "is down may still use another copy, with `?ifOff=true` unless other nodes reach its host.",
   }),
   operationRoute({
     method: "GET",

@@ -1,3 +1,5 @@
+import { groupBy } from "../../base/group-by.ts";
+
 /** Something that needs attention. The page, `swarmd status`, `swarmd top` and notifications show it. */
 export interface Problem {
   /** The same for as long as the problem lasts, such as `host/ID`. */
@@ -49,4 +51,32 @@ export type ProblemKind =
 
 export function needsAttention({ level }: Problem): boolean {
   return level !== "note";
+}
+
+/** More consequences than these are only counted. */
+const CONSEQUENCES_SHOWN = 2;
+const CAUSES: Readonly<Record<string, readonly ProblemKind[]>> = {
+  down: ["host", "drained-host"],
+  sick: ["condition"],
+};
+
+/** For people: what only follows from the problem of a host becomes a part of it. */
+export function byCause(problems: readonly Problem[]): readonly Problem[] {
+  const roots = new Map(
+    Object.entries(CAUSES).map(([cause, kinds]) => [
+      cause,
+      problems.find(({ kind }) => kinds.includes(kind)),
+    ]),
+  );
+  const byRoot = groupBy(problems, ({ cause = "", owner }) =>
+    owner === "" ? undefined : roots.get(cause),
+  );
+  return (byRoot.get(undefined) ?? []).map(problem => {
+    const others = (byRoot.get(problem) ?? []).filter(needsAttention);
+    const texts =
+      others.length > CONSEQUENCES_SHOWN
+        ? [`swarmd status --json lists the ${others.length} problems that follow from this`]
+        : others.map(({ text, detail }) => (detail === "" ? text : `${text}: ${detail}`));
+    return { ...problem, detail: [problem.detail, ...texts].filter(Boolean).join(". ") };
+  });
 }

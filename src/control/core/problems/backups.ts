@@ -17,11 +17,15 @@ const NOTE = {
   link: "#/storage",
 } as const;
 
-/** Names the restore, if a backup can replace volumes that `isOwn` accepts and no live host has. */
+/**
+ * Names the restore, if a backup can replace volumes that `isOwn` accepts and no live host has. `host` stands
+ * for all of them.
+ */
 export function withRestore(
   problem: Problem,
   backups: readonly BackupView[],
   isOwn: (volume: string) => boolean,
+  host = "",
 ): Problem {
   const lost = backups.flatMap(({ name, isLost, last }) =>
     isLost && last && isOwn(name) ? name : [],
@@ -29,7 +33,11 @@ export function withRestore(
   if (lost.length === 0) return problem;
   const advice = `if the host is permanently lost, restore ${listed(lost)}`;
   const detail = problem.detail === "" ? advice : `${problem.detail}; ${advice}`;
-  return { ...problem, detail, command: `swarmd volume restore ${lost[0]}` };
+  return {
+    ...problem,
+    detail,
+    command: `swarmd volume restore ${(lost.length > 1 && host) || lost[0]}`,
+  };
 }
 
 function failures(backups: readonly BackupView[]): readonly Problem[] {

@@ -65,7 +65,9 @@ export function hostProblems(
     }
     const isOwn = (volume: string): boolean =>
       homesOf(view, volume).some(({ nodeId }) => nodeId === node.id);
-    problems.push(withRestore(absence(view, node, effects), backups, isOwn));
+    const name = nodeHostname(view, node.id);
+    const ref = view.volumesNamed(name).length > 0 ? node.id : name;
+    problems.push(withRestore(absence(view, node, effects), backups, isOwn, ref));
   }
   return problems.filter(problem => problem !== null);
 }

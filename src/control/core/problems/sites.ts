@@ -47,6 +47,13 @@ export function siteProblems(
   ofServices: readonly Problem[],
 ): readonly Problem[] {
   const explained = new Set(ofServices.filter(needsAttention).map(({ key }) => key));
+  const stackAt = (name: string): string => stackOf(view.serviceByName(name)?.spec.Labels) || name;
+  // The sites of a stack fail with its database.
+  const struck = new Set(
+    ofServices
+      .filter(({ cause, level }) => cause === "down" && level === "urgent")
+      .map(({ owner }) => stackAt(owner)),
+  );
   return [...groupBy(sites, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
     const service = view.table("services").get(id);
     // A site without a ready task adds nothing to the problem of its service.
@@ -59,7 +66,11 @@ export function siteProblems(
     const hasErrors =
       service !== undefined && ejected.length === 0 && (isFailing(seen) || hasRise(seen));
     const errors = hasErrors ? [errorProblem(view, service, seen, nowMs)] : [];
-    const all = [...faults.flatMap(faultProblem), ...ejected, ...errors];
+    const all = [...faults.flatMap(faultProblem), ...ejected, ...errors].map((problem): Problem => {
+      const follows =
+        (isExplained || errors.includes(problem)) && struck.has(stackAt(problem.owner));
+      return follows ? { ...problem, cause: "down" } : problem;
+    });
     return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
   });
 }

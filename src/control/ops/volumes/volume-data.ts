@@ -30,6 +30,7 @@ import { againIfStale, askerOf, type OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
+import { checkHostsAreOff } from "../bucket/silent-hosts.ts";
 import { permitOf, withVolumesLocked } from "./permits.ts";
 import { checkManagers, offerOf } from "./volume-moves.ts";
 import { reportOf } from "./volume-reports.ts";
@@ -171,7 +172,7 @@ function promote(
 /** The other volumes of its users come along if the node has them, because they belong together. */
 async function useVolume(
   ctx: OperationContext,
-  args: SwitchArgs,
+  args: SwitchArgs & { readonly ifOff?: boolean },
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view } = ctx;
   checkManagers(view);
@@ -183,6 +184,12 @@ async function useVolume(
       `no service mounts volume ${args.name}. To give its data to ${original}, run ` +
         `${exportCommand(view, record)}, and import that file: see swarmd volume import --help`,
     );
+  }
+  if (args.ifOff) {
+    const silent = silentTasks(view, [args.name], node).map(({ nodeId }) =>
+      nodeHostname(view, nodeId),
+    );
+    await checkHostsAreOff(ctx, silent);
   }
   const standby = standbyOn(view, node.id, [args.name]);
   // After a restore of the state, that node may have become the home since.
