@@ -123,6 +123,13 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchReach(process.argv.slice(3));
     },
   },
+  projects: {
+    what: "what changes between 5 and 50 projects, and with 5,000 host names; a lost host's volumes",
+    load: async () => {
+      const { benchProjects } = await import("./projects.ts");
+      process.exitCode = await benchProjects(process.argv.slice(3));
+    },
+  },
   releases: {
     what: "what visitors see of broken releases and hung replicas, beside swarm mode with Traefik",
     load: async () => {
@@ -176,6 +183,7 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
 };
 
 const EXIT_USAGE = 2;
+const WITH_BUCKET = ["backup", "projects"];
 
 function usage(): string {
   const lines = Object.entries(BENCHES).map(([name, { what }]) => `  ${name.padEnd(15)}${what}`);
@@ -184,9 +192,14 @@ function usage(): string {
 
 const name = process.argv[2] ?? "";
 const bench = Object.hasOwn(BENCHES, name) ? BENCHES[name] : undefined;
+const needsBucket = WITH_BUCKET.includes(name) && !process.argv.includes("--help");
+const obstacle = needsBucket ? (await import("../support/s3-server.ts")).s3Unavailable() : null;
 if (bench === undefined) {
   console.error(usage());
   process.exitCode = EXIT_USAGE;
+} else if (obstacle !== null) {
+  console.error(`bench: ${obstacle}`);
+  process.exitCode = 1;
 } else {
   await bench.load().catch((error: unknown) => {
     console.error(`bench: ${errorMessage(error)}`);

@@ -4,8 +4,9 @@ import { existsSync } from "node:fs";
 import { cp, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Lab } from "../lab/lab.ts";
-import { prepareProgram } from "../lab/programs.ts";
+import { prepareProgram, programsUnavailable } from "../lab/programs.ts";
 import { type LongOptions, watchConnections } from "../support/edge/long-connections.ts";
+import { s3Unavailable } from "../support/s3-server.ts";
 import { type ChaosOptions, parseChaosArgs, USAGE } from "./args.ts";
 import { formatTimeline, formatViolations, summary } from "./core/report.ts";
 import { writeClockWrapper } from "./project/clock.ts";
@@ -169,7 +170,11 @@ function interruptible(): AbortSignal {
 
 function readOptions(): ChaosOptions | null {
   try {
-    return parseChaosArgs(process.argv.slice(2));
+    const options = parseChaosArgs(process.argv.slice(2));
+    const obstacle = options.project ? (programsUnavailable() ?? s3Unavailable()) : null;
+    if (obstacle === null) return options;
+    console.error(`chaos: ${obstacle}`);
+    return null;
   } catch (error) {
     console.error(`chaos: ${error instanceof Error ? error.message : error}\n${USAGE}`);
     return null;

@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { errnoOf } from "../../../src/base/errors.ts";
 import type { LabHost } from "../../lab/lab.ts";
 import type { Cluster } from "./cluster.ts";
+import { familyOf } from "./rest.ts";
 import type { Recorder } from "./samples.ts";
 
 const MEMORY_POLL_MS = 100;
@@ -21,9 +23,31 @@ export async function measureMemory(
     if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
     const who = host.name === leader?.name ? "the leader" : `a ${host.role}`;
     recorder.add(`RSS of ${who}, ${when}`, "MB", kilobytes(pid, "status", "VmRSS"));
+    // The children of an Engine, such as containerd, run with either system.
+    const helpers = pid === (await host.enginePid()) ? 0 : helpersMb(pid);
+    recorder.add(
+      `memory of ${who} with its helpers, ${when}`,
+      "MB",
+      kilobytes(pid, "status", "VmRSS") + helpers,
+    );
     recorder.add(`anonymous memory of ${who}, ${when}`, "MB", kilobytes(pid, "status", "RssAnon"));
     recorder.add(`PSS of ${who}, ${when}`, "MB", kilobytes(pid, "smaps_rollup", "Pss"));
   }
+}
+
+/** The proportional size of the programs that a daemon has started, which share most of their pages. */
+export function helpersMb(pid: number): number {
+  const sizeOf = (helper: number): number => {
+    try {
+      return kilobytes(helper, "smaps_rollup", "Pss");
+    } catch (error) {
+      if (["ENOENT", "ESRCH"].includes(errnoOf(error))) return 0;
+      throw error;
+    }
+  };
+  return familyOf(pid)
+    .slice(1)
+    .reduce((sum, helper) => sum + sizeOf(helper), 0);
 }
 
 /** Returns a field of proc(5) that counts KiB, in MB. */

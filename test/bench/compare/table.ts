@@ -19,8 +19,11 @@ const HEADLINES: readonly Row[] = [
   ["leader cut off to next write", "leader cut off, until the next write"],
   ["update of 10 by 2", "rolling update of 10 tasks, 2 at a time"],
   "20 replicas running",
-  ["RSS of the leader, after load", "leader's memory (swarmd: without its Engine)"],
-  ["RSS of a worker, after load", "worker's memory (likewise)"],
+  [
+    "memory of the leader with its helpers, after load",
+    "leader's memory (swarmd: with its helpers, without its Engine)",
+  ],
+  ["memory of a worker with its helpers, after load", "worker's memory (likewise)"],
 ];
 
 function beside(peer: string, rows: readonly Row[]): Table {
