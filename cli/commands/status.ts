@@ -1,7 +1,11 @@
 import type { Command } from "commander";
+import { listed } from "../../src/base/text.ts";
+import { type Episode, episodesOf, lengthText } from "../../src/model/answers/history-views.ts";
 import { byCause, needsAttention, type Problem } from "../../src/model/answers/problem.ts";
 import type { CliContext } from "../context.ts";
 import { ExitCode } from "../errors.ts";
+import { dateText } from "../format/backup-times.ts";
+import { parseTime, type TypedTime } from "../format/typed-time.ts";
 import { visibleCell } from "../format/visible.ts";
 
 function paragraph(problem: Problem): string {
@@ -26,10 +30,50 @@ async function status(context: CliContext, flags: { readonly json?: boolean }): 
   if (!isFine) throw new ExitCode(1);
 }
 
+interface StatusFlags {
+  readonly json?: boolean;
+  readonly since?: string;
+  readonly until?: string;
+}
+
+function entry(episode: Episode): string {
+  const { atMs, text, detail, meanwhile, command } = episode;
+  const length = lengthText(episode);
+  const facts = [
+    detail,
+    ...meanwhile.map(one => `Meanwhile: ${one}`),
+    command && `Logs: ${command}`,
+  ];
+  const lines = [
+    `${dateText(atMs)}${length && `, ${length}`}: ${text}`,
+    ...facts.filter(Boolean).map(fact => `  ${fact}`),
+  ];
+  return lines.map(line => `${visibleCell(line)}\n`).join("");
+}
+
+async function pastStatus(context: CliContext, flags: StatusFlags): Promise<void> {
+  const msOf = (text: string | undefined, end: keyof TypedTime): number =>
+    text === undefined ? 0 : Math.max(1, Math.round(parseTime(text, context.nowMs())[end]));
+  const query = { since: msOf(flags.since, "firstMs"), until: msOf(flags.until, "lastMs") };
+  const { incidents, silent } = await context
+    .client()
+    .own("GET /swarmd/v1/history/incidents", { query });
+  if (flags.json === true) context.out(incidents.map(one => `${JSON.stringify(one)}\n`).join(""));
+  else context.out(episodesOf(incidents).map(entry).join("\n") || "No incidents are recorded.\n");
+  if (silent.length > 0)
+    context.warn(`warning: the part of these hosts is missing: ${listed(silent)}`);
+}
+
 export function addStatusCommand(program: Command, context: CliContext): void {
   program
     .command("status")
     .description("Show what needs attention; exit with 1 if anything does")
     .option("--json", "one JSON object per line")
-    .action((flags: { readonly json?: boolean }) => status(context, flags));
+    .option("--since <time>", "show the incidents since then instead (e.g. 12h or 03:00)")
+    .option("--until <time>", "show the incidents before then")
+    .action((flags: StatusFlags) =>
+      (flags.since ?? flags.until) === undefined
+        ? status(context, flags)
+        : pastStatus(context, flags),
+    );
 }

@@ -1,6 +1,7 @@
 import { ManagerRecord } from "../../src/daemon/node/manager-record.ts";
 import { bucketFamilies } from "../../src/metrics/core/bucket-families.ts";
 import type { Family } from "../../src/metrics/core/exposition.ts";
+import { minuteFamilies } from "../../src/metrics/core/minute-families.ts";
 import { nodeFamilies } from "../../src/metrics/core/node-families.ts";
 import { raftFamilies } from "../../src/metrics/core/raft-families.ts";
 import { standbyFamilies } from "../../src/metrics/core/standby-families.ts";
@@ -17,6 +18,14 @@ export function allFamilies(): readonly Family[] {
     ...logFamilies(),
     ...new ManagerRecord().families(1),
     ...ownFamilies(),
+    ...minuteFamilies(
+      (["site", "service", "host"] as const).map(kind => ({
+        kind,
+        name: "s",
+        owner: "",
+        values: [0, 0, 0, 0, 0],
+      })),
+    ),
     ...trafficFamilies([{ site: "s.example.com", requests: 0, errors: 0 }]),
   ];
 }

@@ -38,7 +38,7 @@ export const CI_E2E = [
   ...SHORT_E2E,
   ...e2e("access", "clients", "companions", "containers", "databases", "disks"),
   ...e2e("moves", "overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
-  ...e2e("judged-releases", "lost-host", "sick-hosts", "upgrade"),
+  ...e2e("history", "judged-releases", "lost-host", "sick-hosts", "upgrade"),
 ].sort();
 
 function e2e(...names: readonly string[]): readonly string[] {

@@ -10,6 +10,7 @@ import { EDGE_OPERATIONS } from "./ops/edge/edge.ts";
 import { EDGE_MAINTENANCE_OPERATIONS } from "./ops/edge/edge-maintenance.ts";
 import { EDGE_REQUEST_OPERATIONS } from "./ops/edge/edge-requests.ts";
 import { EDGE_SETTINGS_OPERATIONS } from "./ops/edge/edge-settings.ts";
+import { HISTORY_OPERATIONS } from "./ops/monitoring/history.ts";
 import { KEPT_LOG_OPERATIONS } from "./ops/monitoring/kept-logs.ts";
 import { PROBLEM_OPERATIONS } from "./ops/monitoring/problems.ts";
 import { RECEIVER_OPERATIONS } from "./ops/monitoring/receivers.ts";
@@ -58,6 +59,7 @@ const DECLARED = {
   ...OBJECT_NAME_OPERATIONS,
   ...PRIVILEGED_OPERATIONS,
   ...PROBLEM_OPERATIONS,
+  ...HISTORY_OPERATIONS,
   ...RECEIVER_OPERATIONS,
   ...AUDIT_LOG_OPERATIONS,
   ...SECRET_OPERATIONS,

@@ -4,6 +4,7 @@ import { bucketView } from "../bucket/core/bucket-view.ts";
 import { bucketFamilies } from "../metrics/core/bucket-families.ts";
 import type { Family } from "../metrics/core/exposition.ts";
 import { type Health, healthOf } from "../metrics/core/health.ts";
+import { minuteFamilies } from "../metrics/core/minute-families.ts";
 import { nodeFamilies, type ProcessFacts } from "../metrics/core/node-families.ts";
 import { raftFamilies } from "../metrics/core/raft-families.ts";
 import { standbyFamilies } from "../metrics/core/standby-families.ts";
@@ -81,6 +82,7 @@ export class DaemonMetrics {
     return [
       ...own,
       ...trafficFamilies(traffic),
+      ...minuteFamilies(node?.worker?.lastMinute ?? []),
       ...(manager === null ? [] : this.#ofManager(manager)),
     ];
   }

@@ -45,6 +45,7 @@ export class Haproxy {
   readonly #socket: AdminSocket;
   readonly #process: ProxyProcess;
   readonly #files: ProxyFiles;
+  readonly #beforeReload: (earlierPid: number) => Promise<void>;
   /** Null if it is not known. */
   #loaded: Loaded | null = null;
   #workerPid = 0;
@@ -53,7 +54,12 @@ export class Haproxy {
   /** The certificates that HAProxy refuses, by host name. */
   readonly #refused = new Map<string, string>();
 
-  constructor(host: ProxyHost, { commands, ensureDir, clock, logger }: HaproxyDeps) {
+  constructor(
+    host: ProxyHost,
+    { commands, ensureDir, clock, logger }: HaproxyDeps,
+    beforeReload: (earlierPid: number) => Promise<void>,
+  ) {
+    this.#beforeReload = beforeReload;
     this.#host = host;
     this.#logger = logger;
     this.#socket = new AdminSocket(join(host.dir, ADMIN_SOCKET), clock);
@@ -180,7 +186,11 @@ export class Haproxy {
         this.#refused.set(host, pem);
         continue;
       }
-      this.#workerPid = await this.#process.load();
+      this.#workerPid = await this.#process.load(async pid => {
+        await this.#beforeReload(this.#workerPid === 0 ? pid : 0);
+        // Meanwhile, either worker may answer.
+        this.#workerPid = 0;
+      });
       this.#loaded = { pid: this.#workerPid, installedMs, config, plan };
       this.#logger.info("the edge serves host names", { names: sites.length });
       return;

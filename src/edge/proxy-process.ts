@@ -50,7 +50,7 @@ export class ProxyProcess {
   }
 
   /** Makes a new worker read the files. Returns its pid when it has taken over. */
-  async load(): Promise<number> {
+  async load(lastCall: (oldWorker: number) => Promise<void>): Promise<number> {
     const { socket, commands, clock } = this.#deps;
     const before = await socket.workerPid();
     const parents = await this.#parents();
@@ -59,6 +59,7 @@ export class ProxyProcess {
     for (const pid of mastersIn(parents)) if (pid !== master) tell(pid, "SIGUSR1");
     // COMPAT(0.5): a proxy that such a daemon has started lacks the protection.
     for (const pid of parents.keys()) protectFromOomKiller(pid);
+    await lastCall(before);
     if (master !== undefined) tell(master, "SIGUSR2");
     else {
       const pidFile = join(this.#dir, PID_FILE);

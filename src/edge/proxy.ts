@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { sleep, type Timer } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errnoOf, errorMessage, isSwarmError } from "../base/errors.ts";
@@ -6,6 +7,7 @@ import { remembered } from "../base/lookups.ts";
 import { MS_PER_S } from "../base/units.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../model/node/edge-requests.ts";
 import type { SiteReport, SiteTraffic } from "../model/node/edge-traffic.ts";
+import type { Measured } from "../model/node/figures.ts";
 import { mostSpecific } from "../model/service/host-routes.ts";
 import {
   type Destination,
@@ -74,7 +76,16 @@ export class EdgeProxy {
     options: { readonly dir: string; readonly maxOpenFiles: number },
     deps: EdgeProxyDeps,
   ) {
-    this.#haproxy = new Haproxy({ ...options, hasIpv6: existsSync("/proc/net/if_inet6") }, deps);
+    this.#haproxy = new Haproxy(
+      { ...options, hasIpv6: existsSync("/proc/net/if_inet6") },
+      deps,
+      pid =>
+        this.#meter
+          .beforeReload(pid)
+          .catch((error: unknown) =>
+            deps.logger.warn("cannot count requests", { error: errorMessage(error) }),
+          ),
+    );
     this.#deps = deps;
     this.#ports = new PortCheck(deps.clock);
     const siteAt = (host: string, path: string): string => {
@@ -82,7 +93,12 @@ export class EdgeProxy {
       const route = mostSpecific(site?.routes ?? [], path);
       return site && route ? site.id + route.path : "";
     };
-    this.#meter = new TrafficMeter({ proxy: this.#haproxy, siteAt, clock: deps.clock });
+    this.#meter = new TrafficMeter({
+      proxy: this.#haproxy,
+      siteAt,
+      handoverFile: join(options.dir, "counts.json"),
+      clock: deps.clock,
+    });
   }
 
   /** Why this host cannot serve names. Empty if it can, as far as is known. */
@@ -148,6 +164,17 @@ export class EdgeProxy {
 
   async recentTraffic(): Promise<{ readonly sites: readonly SiteReport[] }> {
     return { sites: await this.#meter.recent() };
+  }
+
+  /** For the history: the figures since the last call. */
+  async takeFigures(): Promise<readonly Measured[]> {
+    if (this.#settings === null || this.#haproxy.workerPid === 0) return [];
+    const sites = (await this.#meter.takeMinute()).map(([name, values]): Measured => {
+      const [host = ""] = name.split("/", 1);
+      const route = this.#sites.get(host)?.routes.find(({ path }) => host + path === name);
+      return { kind: "site", name, owner: route?.owner ?? "", values };
+    });
+    return [{ kind: "proxy", name: "", owner: "", values: [] }, ...sites];
   }
 
   /** The counts of the present sites since HAProxy's last reload. None if it does not answer. */

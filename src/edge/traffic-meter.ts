@@ -1,6 +1,10 @@
+import { existsSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
 import type { Clock } from "../base/clock.ts";
 import { groupBy } from "../base/group-by.ts";
 import { remembered } from "../base/lookups.ts";
+import { MS_PER_MINUTE } from "../base/units.ts";
+import { jsonOf } from "../model/api/untrusted.ts";
 import {
   NO_TRAFFIC,
   type SiteReport,
@@ -9,7 +13,9 @@ import {
   type Traffic,
   trafficSince,
 } from "../model/node/edge-traffic.ts";
+import type { Values } from "../model/node/figures.ts";
 import { readSample, type SampledRequest } from "./core/request-log.ts";
+import { SiteMinute } from "./core/site-minute.ts";
 import { readOpenRequests, readTraffic } from "./core/traffic.ts";
 import { TrafficWindow } from "./core/traffic-window.ts";
 import type { Haproxy } from "./haproxy.ts";
@@ -18,12 +24,24 @@ import type { Haproxy } from "./haproxy.ts";
 const FAILURES_MAX = 600;
 /** A reading at once after another would split a burst, and hide that requests pile up. */
 const SLICE_MS = 5_000;
+/** Requests of a longer time without a daemon belong to no known minute. */
+const HANDOVER_MS = 5 * MS_PER_MINUTE;
 
 export interface TrafficMeterDeps {
   readonly proxy: Pick<Haproxy, "traffic" | "sample" | "workerPid">;
   /** The site that gets the requests to this name and path; empty if there is none. */
   readonly siteAt: (host: string, path: string) => string;
+  /** Lets the next daemon continue to count. It is in memory, like the counters of the proxy. */
+  readonly handoverFile: string;
   readonly clock: Clock;
+}
+
+interface Handover {
+  readonly atMs: number;
+  readonly pid: number;
+  readonly sampledUntilMs: number;
+  readonly counts: readonly (readonly [string, Traffic])[];
+  readonly unrecorded: readonly (readonly [string, Traffic])[];
 }
 
 /**
@@ -33,6 +51,7 @@ export interface TrafficMeterDeps {
 export class TrafficMeter {
   readonly #deps: TrafficMeterDeps;
   readonly #windows = new Map<string, TrafficWindow>();
+  #minutes = new Map<string, SiteMinute>();
   /** The process whose counts were read last. */
   #pid = 0;
   #counts = new Map<string, Traffic>();
@@ -61,19 +80,71 @@ export class TrafficMeter {
     });
   }
 
+  /** The figures of each site with requests since the last call, the busiest first. */
+  async takeMinute(): Promise<readonly (readonly [string, Values])[]> {
+    await this.read();
+    const taken = [...this.#minutes].sort(
+      ([, a], [, b]) => b.traffic.requests - a.traffic.requests,
+    );
+    this.#minutes = new Map();
+    await this.#handOver();
+    return taken.map(([site, minute]) => [site, minute.values()]);
+  }
+
+  /** A reload ends the counters. `earlierPid` is the worker of an earlier daemon, or 0. */
+  async beforeReload(earlierPid: number): Promise<void> {
+    if (earlierPid === 0) await this.read();
+    else if (await this.#takeOver()) await this.#read(earlierPid);
+    // What the earlier daemon has reported must not be reported again.
+    if (earlierPid !== 0) this.#windows.clear();
+    await this.#handOver();
+  }
+
+  #handOver(): Promise<void> {
+    const handover: Handover = {
+      atMs: this.#deps.clock.nowMs(),
+      pid: this.#pid,
+      sampledUntilMs: this.#sampledUntilMs,
+      counts: [...this.#counts],
+      unrecorded: [...this.#minutes].map(([site, { traffic }]) => [site, traffic]),
+    };
+    return writeFile(this.#deps.handoverFile, JSON.stringify(handover));
+  }
+
+  async #takeOver(): Promise<boolean> {
+    const { handoverFile, clock } = this.#deps;
+    // COMPAT(0.5): such a daemon leaves no file.
+    const found =
+      existsSync(handoverFile) &&
+      (jsonOf(await readFile(handoverFile, "utf8")) as Handover | undefined);
+    if (!found || clock.nowMs() - found.atMs > HANDOVER_MS) return false;
+    [this.#pid, this.#sampledUntilMs, this.#counts] = [
+      found.pid,
+      found.sampledUntilMs,
+      new Map(found.counts),
+    ];
+    this.#minutes.clear();
+    for (const [site, traffic] of found.unrecorded)
+      this.#minuteOf(site).add({ ...traffic, sample: [] });
+    return true;
+  }
+
+  #minuteOf(site: string): SiteMinute {
+    return remembered(this.#minutes, site, () => new SiteMinute());
+  }
+
   read(): Promise<void> {
-    this.#reading ??= this.#read().finally(() => {
+    this.#reading ??= this.#read(this.#deps.proxy.workerPid).finally(() => {
       this.#reading = null;
     });
     return this.#reading;
   }
 
-  async #read(): Promise<void> {
+  async #read(pid: number): Promise<void> {
     const { proxy, siteAt, clock } = this.#deps;
-    // The counts of an earlier daemon's proxy are not recent.
-    if (proxy.workerPid === 0) return;
-    if (proxy.workerPid !== this.#pid) this.#counts = new Map();
-    this.#pid = proxy.workerPid;
+    if (pid === 0) return;
+    if (pid !== this.#pid) this.#counts = new Map();
+    this.#pid = pid;
     const table = await proxy.traffic();
     const rows = readTraffic(table);
     const [before, wasOpen] = [this.#counts, this.#open];
@@ -104,6 +175,7 @@ export class TrafficMeter {
         sample: own,
         open: open.get(site) ?? 0,
       };
+      if (requests + slice.errors + own.length > 0) this.#minuteOf(site).add(slice);
       remembered(this.#windows, site, () => new TrafficWindow()).add(slice, this.#readAtMs);
     }
     for (const [site, window] of this.#windows) {

@@ -27,6 +27,8 @@ export interface UsageMeterDeps {
     container: RunningContainer,
     signal: AbortSignal,
   ) => Promise<Reading | null>;
+  /** The load is that since the last answer, unless that is older than this. */
+  readonly staleMs?: number;
   readonly readHost: () => Promise<Reading>;
   readonly listensOn: (pid: number, ports: readonly string[]) => Promise<boolean>;
 }
@@ -80,7 +82,7 @@ export class UsageMeter {
   async #measure(signal: AbortSignal): Promise<NodeUsage> {
     const { clock } = this.#deps;
     let before = this.#last;
-    if (before === null || clock.monoMs() - before.atMs > STALE_MS) {
+    if (before === null || clock.monoMs() - before.atMs > (this.#deps.staleMs ?? STALE_MS)) {
       before = await this.#sample(signal);
       await sleep(clock, FIRST_SPAN_MS, signal);
     }

@@ -130,6 +130,10 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
       process.exitCode = await benchProjects(process.argv.slice(3));
     },
   },
+  history: {
+    what: "disk, memory and time for the history of one host ([--days 365])",
+    load: () => import("./history.ts"),
+  },
   releases: {
     what: "what visitors see of broken releases and hung replicas, beside swarm mode with Traefik",
     load: async () => {

@@ -9,6 +9,7 @@ import { EDGE_ROUTES } from "./edge.ts";
 import { EVENT_ROUTES } from "./events.ts";
 import { FROM_SWARM_ROUTES } from "./from-swarm.ts";
 import { HAND_OVER_ROUTES } from "./hand-over.ts";
+import { HISTORY_ROUTES } from "./history.ts";
 import { IMAGE_ROUTES } from "./images.ts";
 import { KEPT_LOG_ROUTES } from "./kept-logs.ts";
 import { LEASE_ROUTES } from "./leases.ts";
@@ -61,6 +62,7 @@ export const API_ROUTES = [
   ...POOL_ROUTES,
   ...DISK_ROUTES,
   ...PROBLEM_ROUTES,
+  ...HISTORY_ROUTES,
   ...RECEIVER_ROUTES,
   ...ACCESS_ROUTES,
   ...BACKUP_ROUTES,

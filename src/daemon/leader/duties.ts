@@ -8,6 +8,7 @@ import { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { nameLeases } from "../../dispatcher/lease-names.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
 import { checkReachable } from "../../edge/acme/reachability.ts";
+import { IncidentWatch } from "../../history/incident-watch.ts";
 import { relieveDisks } from "../../images/disk-relief.ts";
 import { spreadImages } from "../../images/spread.ts";
 import type { QuestionCarrier } from "../../model/node/ask.ts";
@@ -139,6 +140,13 @@ export class LeaderDuties {
       group.start("network probes", inner => watchNetwork(watch, inner));
     }
     group.start("sites", inner => watchSites({ store, clock, logger, carrier: dispatcher }, inner));
+    const incidents = new IncidentWatch({
+      ...this.#deps,
+      ...options,
+      carrier: dispatcher,
+      leaderlessMs: this.#leaderlessMs,
+    });
+    group.start("incidents", inner => incidents.run(inner));
     group.start("notifications", inner => notifier.run(inner));
     group.start("roles", inner => roles.run(inner));
   }

@@ -4,6 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { BucketWork } from "../../bucket/host/bucket-work.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import type { NodeHistory } from "../../history/node-history.ts";
 import type { ImageStore } from "../../images/store.ts";
 import type { Answerers, Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
@@ -36,6 +37,7 @@ export interface NodeAnswersDeps {
   readonly keptLogs: Pick<KeptLogs, "answers">;
   readonly projectFiles: Pick<ProjectFiles, "answers">;
   readonly composeMounts: Pick<ComposeMounts, "answer">;
+  readonly history: Pick<NodeHistory, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
@@ -56,6 +58,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.keptLogs.answers,
     ...deps.bucket.answers,
     ...deps.projectFiles.answers,
+    ...deps.history.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
     "compose-mounts": (question, signal) => deps.composeMounts.answer(question, signal),

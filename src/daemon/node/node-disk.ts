@@ -35,7 +35,7 @@ export class NodeDisk {
     return {
       describe: async () => {
         const description = { ...(await agent.describe()), ...(await standbys.describe()) };
-        this.#reported = steadied(this.#reported, await this.#measure());
+        this.#reported = steadied(this.#reported, await this.measure());
         return { ...description, ...(this.#reported && { disk: this.#reported }) };
       },
       applyAssignments: (changes, complete) => agent.applyAssignments(changes, complete),
@@ -45,7 +45,7 @@ export class NodeDisk {
   }
 
   /** A node without a description gets no session, so a failure only leaves the last figures. */
-  #measure(): Promise<Disk | null> {
+  measure(): Promise<Disk | null> {
     const { enginePaths, logger } = this.#deps;
     return fullestDisk([this.#dataDir, ...enginePaths()]).catch((error: unknown) => {
       logger.warn("cannot measure the disk", { error: errorMessage(error) });

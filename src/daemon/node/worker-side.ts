@@ -9,14 +9,17 @@ import { errorMessage, isDiskFull, type SwarmError, toSwarmError } from "../../b
 import { RngIdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
-import { MS_PER_S } from "../../base/units.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
 import { BucketWork } from "../../bucket/host/bucket-work.ts";
 import { withEdge } from "../../edge/agent.ts";
 import { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { hostSource, serviceFigures } from "../../history/load-sources.ts";
+import { NodeHistory } from "../../history/node-history.ts";
 import type { NodeImages } from "../../images/taker.ts";
 import type { OverlayFacts } from "../../metrics/core/node-families.ts";
 import type { SiteTraffic } from "../../model/node/edge-traffic.ts";
+import type { Measured } from "../../model/node/figures.ts";
 import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
 import type { FailedProbes } from "../../model/state/host-faults.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
@@ -51,7 +54,11 @@ import { LevelLocalStore } from "../../worker/local-store.ts";
 import { ProjectFiles } from "../../worker/project-files/project-files.ts";
 import { SESSION_LIMITS, SessionClient } from "../../worker/session/client.ts";
 import { StatusOutbox } from "../../worker/session/status-outbox.ts";
-import { type RunningContainer, UsageMeter } from "../../worker/usage-meter.ts";
+import {
+  type RunningContainer,
+  UsageMeter,
+  type UsageMeterDeps,
+} from "../../worker/usage-meter.ts";
 import { bucketCacheOf, workerDirOf } from "../disk/folders.ts";
 import { hostProbes } from "./host-probes.ts";
 import { nodeAnswers } from "./node-answers.ts";
@@ -111,6 +118,7 @@ export class WorkerSide {
   readonly #projectFiles: ProjectFiles;
   readonly #disk: NodeDisk;
   readonly #monitor: HostMonitor;
+  readonly #history: NodeHistory;
   readonly #makeBridge: (signal: AbortSignal) => Promise<void>;
 
   private constructor(
@@ -177,12 +185,13 @@ export class WorkerSide {
       logger,
       containers: () => runningContainers(this.#agent, clock.nowMs()),
     };
-    const usage = new UsageMeter({
+    const readings: UsageMeterDeps = {
       ...running,
       readContainer: (container, signal) => readContainerUsage(engine, container, signal),
       readHost: readHostUsage,
       listensOn,
-    });
+    };
+    this.#history = this.#newHistory(options, bootedAtMs, { ...readings, logger });
     const edgeFolder = memoryFolder(join(options.runDir, "edge"), commands);
     this.#edge = new EdgeProxy(
       { dir: edgeFolder.dir, maxOpenFiles: maxOpenFiles() },
@@ -243,7 +252,8 @@ export class WorkerSide {
           projectFiles: this.#projectFiles,
           dataPath,
           agent: this.#agent,
-          usage,
+          usage: new UsageMeter(readings),
+          history: this.#history,
           taskMetrics: (question, signal) => readTaskMetrics(question, running, signal),
           images: deps.images.store,
           requests: deps.requests,
@@ -266,6 +276,31 @@ export class WorkerSide {
         logger,
       },
     );
+  }
+
+  #newHistory(
+    { dataDir, nodeId }: WorkerSideOptions,
+    bootedAtMs: number,
+    deps: UsageMeterDeps & { readonly logger: Logger },
+  ): NodeHistory {
+    const usage = new UsageMeter({ ...deps, staleMs: 2 * MS_PER_MINUTE });
+    const services = async (signal: AbortSignal): Promise<readonly Measured[]> => {
+      const names = new Map(
+        this.#agent.tasks().map(({ assigned: { task } }) => [task.id, task.serviceName]),
+      );
+      return serviceFigures(await usage.read(signal), names);
+    };
+    const sources = [
+      hostSource(hostname(), () => this.#disk.measure()),
+      services,
+      () => this.#edge.takeFigures(),
+    ];
+    const dir = join(workerDirOf(dataDir), "history");
+    return new NodeHistory({ dir, nodeId, hostname: hostname(), bootedAtMs }, { ...deps, sources });
+  }
+
+  get lastMinute(): readonly Measured[] {
+    return this.#history.last;
   }
 
   /** Brings an attachable network to this node's Engine. */
@@ -357,6 +392,7 @@ export class WorkerSide {
     group.start("pool", inner => this.#standbys.run(inner));
     group.start("project files", inner => this.#projectFiles.run(inner));
     group.start("kept logs", inner => this.#disk.keptLogs.run(inner));
+    group.start("history", inner => this.#history.run(inner));
     group.start("probes", inner => this.#monitor.run(inner));
     group.start("edge", inner => this.#edge.run(inner));
     group.start("overlay", async inner => {

@@ -177,7 +177,14 @@ export class EdgeSites {
     const port = service.endpoint.edge?.find(one => one.target === target)?.published;
     if (port !== undefined) {
       const address = edgeAddress(service.id, target);
-      return { path, address, port, protocol, ...this.#rules(view, service, route) };
+      return {
+        path,
+        owner: service.spec.Name,
+        address,
+        port,
+        protocol,
+        ...this.#rules(view, service, route),
+      };
     }
     // The allocator answers in a later commit. Without a route, hosts would drop the certificate.
     return service.allocated

@@ -1,3 +1,4 @@
+import { changeLine } from "../../model/service/change-words.ts";
 import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -44,6 +45,8 @@ export interface FeedNode {
 }
 
 export interface FeedService {
+  /** In the words of a plan: `web: image, variable PORT`. */
+  readonly lastChange?: string;
   readonly id: string;
   readonly name: string;
   readonly stack: string;
@@ -183,6 +186,9 @@ export function feedService(service: Service): FeedService | null {
     reservedMemoryBytes: reservations.memoryBytes,
     specVersion: service.specVersion,
     ...(author === null ? {} : { changed: { by: author.by, atMs: author.atMs } }),
+    ...(service.previousSpec && {
+      lastChange: changeLine(stackOf(labels), service.previousSpec, spec),
+    }),
     updatedAtMs: service.updatedAtMs,
     update: updateStatus === null ? null : feedUpdate(service, updateStatus),
     waits: service.startWait?.reason ?? "",

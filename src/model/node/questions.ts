@@ -32,6 +32,8 @@ import {
   olderRequests,
 } from "./edge-requests.ts";
 import { decodeTraffic, type SiteReport } from "./edge-traffic.ts";
+import { decodeFigures, type FiguresPage, type FiguresQuestion, type Period } from "./figures.ts";
+import { decodeIncidents, type Incident, type IncidentsPage } from "./incidents.ts";
 import { decodeKeptLogs, KEPT_PAGE_BYTES, type KeptLog } from "./kept-logs.ts";
 import {
   decodePathVolume,
@@ -327,6 +329,28 @@ const KINDS = {
     decode: value => ({
       statuses: itemsOf(fieldsOf(value)["statuses"], SITE_CHECKS_MAX, status => countOf(status)),
     }),
+  }),
+  figures: kind<FiguresQuestion, FiguresPage>({
+    timeoutMs: 5_000,
+    decode: decodeFigures,
+    pages: {
+      next: (first, { nextMs }) => (nextMs === 0 ? null : { ...first, sinceMs: nextMs }),
+      join: (all, page) => ({ ...page, subjects: [...all.subjects, ...page.subjects] }),
+    },
+  }),
+  incidents: kind<Period & { readonly skip: number }, IncidentsPage>({
+    timeoutMs: 5_000,
+    decode: decodeIncidents,
+    pages: {
+      next: (first, { hasMore }, all) =>
+        hasMore ? { ...first, skip: all.incidents.length } : null,
+      join: (all, page) => ({ ...page, incidents: [...all.incidents, ...page.incidents] }),
+    },
+  }),
+  /** Each manager stores what the leader has seen. */
+  "keep-incidents": kind<{ readonly incidents: readonly Incident[] }, Nothing>({
+    timeoutMs: 2_000,
+    decode: nothing,
   }),
   /** The recent requests to each site. */
   "edge-traffic": kind<Nothing, { readonly sites: readonly SiteReport[] }>({

@@ -44,6 +44,8 @@ export function destinationOf({ address = SHARED_EDGE_ADDRESS, port }: SiteRoute
 
 /** Requests below a path of a site go to a port of this host. */
 export interface SiteRoute {
+  /** The name of its service, for the history. COMPAT(0.5): such a leader sends none. */
+  readonly owner?: string;
   /** Empty for the whole site, or a path such as `/api`. */
   readonly path: string;
   readonly address?: string;

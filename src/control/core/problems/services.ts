@@ -6,6 +6,7 @@ import type { Service } from "../../../model/state/rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import { isAutomaticRollback, updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { timeOfDay } from "../../../model/text/durations.ts";
 import { visibleServices } from "../lookup.ts";
 import { isPausedBySuccess } from "../services/single-runs.ts";
 import { type Finding, lastFailure, taskFinding } from "./tasks.ts";
@@ -22,6 +23,7 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
     add("tasks", taskFinding(view, service, nowMs));
     add("update", isPausedBySuccess(view, service, nowMs) ? null : failedUpdate(service));
     add("run", failedRun(view, service));
+    add("schedule", heldUpSchedule(service));
     add("data", lackOfData(view, service), "#/storage");
     add("port", publicDatabase(service));
     add("socket", dockerSocket(service));
@@ -55,6 +57,21 @@ function failedRun(view: StateView, { id, spec, schedule }: Service): Finding | 
     level: "warning",
     text: `The last run of ${spec.Name} failed`,
     detail: lastFailure(tasks),
+    command: `swarmd logs ${spec.Name}`,
+  };
+}
+
+/** It lasts until the run ends. */
+function heldUpSchedule({ spec, schedule }: Service): Finding | null {
+  const run = schedule?.runs.find(({ endedAtMs }) => endedAtMs === 0);
+  const skipped = schedule?.skipped;
+  if (run === undefined || skipped?.reason !== "running" || skipped.dueMs < run.startedAtMs)
+    return null;
+  return {
+    kind: "run",
+    level: "warning",
+    text: `A run of ${spec.Name} holds up its schedule`,
+    detail: `it began at ${timeOfDay(run.startedAtMs)}, and the run of ${timeOfDay(skipped.dueMs)} was skipped`,
     command: `swarmd logs ${spec.Name}`,
   };
 }

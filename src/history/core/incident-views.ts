@@ -1,0 +1,85 @@
+import { groupBy } from "../../base/group-by.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
+import type { IncidentView } from "../../model/answers/history-views.ts";
+import { type Incident, recordKey } from "../../model/node/incidents.ts";
+import { releasesOf } from "../../model/state/releases.ts";
+import { hostnameOf } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { plural } from "../../model/text/amounts.ts";
+import { joinIncidents, rewriteMs } from "./incident-journal.ts";
+
+/** Hosts record once a minute, and a new leader needs a moment. */
+const GAP_MS = 90_000;
+
+/** The last record of each incident. Several managers have those of the leader, some perhaps not all. */
+export function latestRecords(records: Iterable<Incident>): readonly Incident[] {
+  const latest = new Map<string, Incident>();
+  const rank = ({ untilMs, isOpen }: Incident): number => 2 * untilMs + Number(!isOpen);
+  for (const record of records) {
+    const known = latest.get(recordKey(record));
+    if (known === undefined || rank(record) >= rank(known)) latest.set(recordKey(record), record);
+  }
+  return [...latest.values()];
+}
+
+/** Until when the incident may have lasted without a further record. */
+export function reachMs(incident: Incident): number {
+  return incident.untilMs + GAP_MS + (incident.isOpen ? rewriteMs(incident) : 0);
+}
+
+/** Joins what several hosts, or several leaders in turn, have seen of one incident. */
+export function incidentViews(
+  view: StateView,
+  records: readonly Incident[],
+  nowMs: number,
+): readonly IncidentView[] {
+  const inOrder = (a: Incident, b: Incident): number => a.atMs - b.atMs;
+  const joined: Incident[] = [];
+  for (const parts of groupBy(
+    latestRecords(records).toSorted(inOrder),
+    ({ topic }) => topic,
+  ).values()) {
+    for (const part of parts) {
+      const last = joined.at(-1);
+      if (last?.topic === part.topic && part.atMs <= reachMs(last))
+        joined.splice(-1, 1, joinIncidents(last, part));
+      else joined.push(part);
+    }
+  }
+  return joined.sort(inOrder).map(incident => {
+    const { kind, detail, owner, atMs, untilMs, isOpen } = incident;
+    const state = !isOpen ? "ended" : nowMs <= reachMs(incident) ? "lasting" : "unknown";
+    const seen = { ...incident, untilMs: state === "lasting" ? nowMs : untilMs };
+    return {
+      kind,
+      text: textOf(incident),
+      detail,
+      owner,
+      atMs,
+      untilMs: seen.untilMs,
+      state,
+      command: logsCommand(view, seen),
+    };
+  });
+}
+
+function textOf({ kind, text, amount }: Incident): string {
+  if (kind === "errors") return `${text} for ${plural(amount, "request")}`;
+  return kind === "task" && amount > 1 ? `${text}, ${amount} times` : text;
+}
+
+/** Names come from the state, because users run the command and a node may be compromised. */
+function logsCommand(view: StateView, { owner, topic, by, atMs, untilMs }: Incident): string {
+  const [since, until] = [atMs - MS_PER_MINUTE, untilMs + MS_PER_MINUTE].map(ms =>
+    Math.round(ms / MS_PER_S),
+  );
+  const period = `--since ${since} --until ${until}`;
+  const service = view.serviceByName(owner) ?? view.servicesMounting(owner)[0];
+  if (service !== undefined) return `swarmd logs ${period} ${service.spec.Name}`;
+  const [release] = releasesOf(view, owner);
+  if (release !== undefined) return `swarmd compose -p ${release.stack} logs ${period}`;
+  const [node] = [...topic.split("/"), by].flatMap(id => view.table("nodes").get(id) ?? []);
+  if (node === undefined || owner !== "") return "";
+  const name = /^\w[\w.-]*$/.test(hostnameOf(node)) ? hostnameOf(node) : node.id;
+  return `swarmd host ssh ${name} journalctl --since @${since} --until @${until}`;
+}

@@ -1,0 +1,129 @@
+import { sleep } from "../base/clock.ts";
+import { errorMessage } from "../base/errors.ts";
+import { askTraffic } from "../control/core/edge/site-traffic.ts";
+import type { ManagerHealth } from "../control/core/problems/hosts.ts";
+import { findProblems } from "../control/problems.ts";
+import { needsAttention, type Problem } from "../model/answers/problem.ts";
+import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import { decodeIncident, INCIDENTS_PAGE, type Incident } from "../model/node/incidents.ts";
+import type { Question } from "../model/node/questions.ts";
+import type { DutyDeps } from "../state/on-changes.ts";
+import { IncidentJournal } from "./core/incident-journal.ts";
+import { latestRecords } from "./core/incident-views.ts";
+import { noteEvent } from "./core/state-incidents.ts";
+
+const ROUND_MS = 10_000;
+/** Problems rarely begin or end without a change of the state. */
+const QUIET_ROUNDS = 6;
+/** Records that wait for a manager that is away. */
+const WAITING_MAX = 1_000;
+
+export interface IncidentWatchDeps extends DutyDeps {
+  readonly nodeId: string;
+  /** How long the cluster had no leader before this one. */
+  readonly leaderlessMs: number;
+  readonly managers: () => readonly ManagerHealth[];
+  readonly carrier: QuestionCarrier;
+}
+
+/** Runs on the leader, and has each manager store the incidents of the cluster. */
+export class IncidentWatch {
+  readonly #deps: IncidentWatchDeps;
+  readonly #journal: IncidentJournal;
+  #problems: readonly Problem[] = [];
+  /** By node id. */
+  #waiting = new Map<string, readonly Incident[]>();
+
+  constructor(deps: IncidentWatchDeps) {
+    this.#deps = deps;
+    this.#journal = new IncidentJournal(deps.nodeId);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, clock, logger } = this.#deps;
+    const warn = (error: unknown): void => {
+      if (!signal.aborted) logger.warn("cannot record an incident", { error: errorMessage(error) });
+    };
+    this.#noteElection();
+    const stop = store.onCommit(({ events }) => {
+      try {
+        for (const event of events) noteEvent(this.#journal, event, store.view, clock.nowMs());
+      } catch (error) {
+        warn(error);
+      }
+    });
+    try {
+      for (let [round, index] = [0, 0]; ; round += 1) {
+        await sleep(clock, ROUND_MS, signal, "routine");
+        const isDue = index !== store.view.index || round % QUIET_ROUNDS === 0;
+        index = store.view.index;
+        if (isDue) await this.#findProblems(signal).catch(warn);
+        this.#noteProblems();
+        await this.#send(signal);
+      }
+    } finally {
+      stop();
+    }
+  }
+
+  #noteElection(): void {
+    const { leaderlessMs, clock } = this.#deps;
+    if (leaderlessMs < ROUND_MS || !Number.isFinite(leaderlessMs)) return;
+    const period = { sinceMs: clock.nowMs() - leaderlessMs, untilMs: clock.nowMs() };
+    this.#journal.see(
+      {
+        topic: "quorum",
+        kind: "problem",
+        text: "There is no leader",
+        detail: "",
+        owner: "",
+        amount: 0,
+      },
+      period,
+    );
+  }
+
+  async #findProblems(signal: AbortSignal): Promise<void> {
+    const { store, clock, carrier, managers } = this.#deps;
+    const traffic = await askTraffic(store.view, carrier, signal);
+    this.#problems = findProblems(
+      store.view,
+      { nowMs: clock.nowMs(), managers: managers() },
+      traffic,
+    ).filter(needsAttention);
+  }
+
+  #noteProblems(): void {
+    const nowMs = this.#deps.clock.nowMs();
+    for (const { key: topic, level, text, detail, owner, cause } of this.#problems) {
+      const [kind, amount] = [
+        cause ? "consequence" : "problem",
+        Number(level === "urgent"),
+      ] as const;
+      this.#journal.see(
+        { topic, kind, text, detail, owner, amount },
+        { sinceMs: nowMs, untilMs: nowMs },
+        ROUND_MS / 2,
+      );
+    }
+  }
+
+  async #send(signal: AbortSignal): Promise<void> {
+    const { clock, carrier, managers } = this.#deps;
+    const news = this.#journal.take(clock.nowMs()).flatMap(one => decodeIncident(one) ?? []);
+    const waitingFor = (id: string): readonly Incident[] => this.#waiting.get(id) ?? [];
+    this.#waiting = new Map(
+      managers().map(({ nodeId }) => [
+        nodeId,
+        latestRecords([...waitingFor(nodeId), ...news]).slice(-WAITING_MAX),
+      ]),
+    );
+    const ids = [...this.#waiting.keys()].filter(id => waitingFor(id).length > 0);
+    const questionFor = (id: string): Question<"keep-incidents"> => ({
+      kind: "keep-incidents",
+      incidents: waitingFor(id).slice(0, INCIDENTS_PAGE),
+    });
+    const { answers } = await askAll(carrier, ids, questionFor, signal);
+    for (const id of answers.keys()) this.#waiting.set(id, waitingFor(id).slice(INCIDENTS_PAGE));
+  }
+}

@@ -1,0 +1,31 @@
+import { MIB, MS_PER_S } from "../../base/units.ts";
+import { FIGURES, type Measured } from "../../model/node/figures.ts";
+import { type Family, family } from "./exposition.ts";
+
+/** The name and the help of each, by the kind of the subject and the name of the figure. */
+const METRICS = [
+  ["site", "median", "response_median_seconds", "Median response time of a site on this host"],
+  ["site", "p95", "response_p95_seconds", "95th percentile of that time"],
+  ["service", "cpu", "cpu_cores", "Cores that the tasks of a service used on this host"],
+  ["service", "memory", "memory_bytes", "Their memory without the inactive file cache"],
+  ["host", "cpu", "cpu_busy_ratio", "Share of the time in which this host's cores were busy"],
+  ["host", "stolen", "cpu_stolen_ratio", "Share that the hypervisor gave to other machines"],
+  ["host", "diskWait", "disk_wait_ratio", "Share in which they waited for a disk"],
+  ["host", "memory", "memory_used_bytes", "Memory in use on this host"],
+  ["host", "diskFree", "disk_free_bytes", "Free space on its fullest disk"],
+] as const;
+const BASE_UNITS = { "": 1, ms: 1 / MS_PER_S, "%": 0.01, MiB: MIB };
+
+/** The figures that the history has recorded last. */
+export function minuteFamilies(all: readonly Measured[]): Family[] {
+  return METRICS.map(([kind, figure, ending, help]) => {
+    const at = FIGURES[kind].findIndex(({ name }) => name === figure);
+    const factor = BASE_UNITS[FIGURES[kind][at]?.unit ?? ""];
+    const samples = all.flatMap(({ kind: own, name, values: { [at]: value = null } }) =>
+      own !== kind || value === null
+        ? []
+        : { labels: kind === "host" ? {} : { [kind]: name }, value: value * factor },
+    );
+    return family("gauge", `swarmd_${kind}_${ending}`, `${help}, in the last minute.`, samples);
+  });
+}

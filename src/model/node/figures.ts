@@ -1,0 +1,126 @@
+import { MIB, MS_PER_S } from "../../base/units.ts";
+import { boundedText, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+import { formatBytes } from "../service/resources.ts";
+
+/** What nodes record each minute (docs/design/history.md). */
+
+/** `traffic`: the mean, weighted by the requests. */
+export type Join = "sum" | "mean" | "traffic" | "max" | "min";
+
+export interface Figure {
+  readonly name: string;
+  readonly title: string;
+  readonly unit: "" | "ms" | "%" | "MiB";
+  /** How the values of several minutes become one, and those of several hosts. */
+  readonly overTime: Join;
+  readonly overHosts: Join;
+}
+
+function figure(
+  name: string,
+  title: string,
+  unit: Figure["unit"],
+  overTime: Join,
+  overHosts = overTime,
+): Figure {
+  return { name, title, unit, overTime, overHosts };
+}
+
+/** The files have the values in this order, so new figures go to the end. */
+export const FIGURES = {
+  site: [
+    figure("requests", "Requests", "", "sum"),
+    figure("errors", "Errors", "", "sum"),
+    figure("median", "Median", "ms", "traffic"),
+    figure("p95", "95 %", "ms", "max"),
+  ],
+  service: [
+    figure("cpu", "CPU", "%", "mean", "sum"),
+    figure("memory", "Memory", "MiB", "max", "sum"),
+  ],
+  host: [
+    figure("cpu", "CPU", "%", "mean"),
+    figure("stolen", "Stolen", "%", "mean"),
+    figure("diskWait", "Waiting for the disk", "%", "mean"),
+    figure("memory", "Memory", "MiB", "max"),
+    figure("diskFree", "Free space", "MiB", "min"),
+  ],
+  /** Shows that the host has counted requests, so that sites without a row had none. */
+  proxy: [],
+} as const satisfies Readonly<Record<string, readonly Figure[]>>;
+
+export type SubjectKind = keyof typeof FIGURES;
+
+export interface Subject {
+  readonly kind: SubjectKind;
+  readonly name: string;
+  /** The name of the service at that time. Empty for a host. */
+  readonly owner: string;
+}
+
+/** In the order of `FIGURES`. Null: not measured. */
+export type Values = readonly (number | null)[];
+
+export interface Measured extends Subject {
+  readonly values: Values;
+}
+
+export interface Period {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+export interface FiguresQuestion extends Period {
+  /** `sinceMs` is a multiple of it. */
+  readonly stepMs: number;
+  /** Empty: all kinds. */
+  readonly subjects: string;
+  /** The name or the owner. Empty: all. */
+  readonly of: string;
+}
+
+/** Each row begins with the number of its step since 1970. */
+export interface SubjectRows extends Subject {
+  readonly rows: readonly Values[];
+}
+
+export interface FiguresPage {
+  readonly subjects: readonly SubjectRows[];
+  /** Where the next page begins; 0 after the last one. */
+  readonly nextMs: number;
+}
+
+/** Of one host and minute. The busiest sites come first. */
+export const SUBJECTS_MAX = 1_000;
+export const STEPS_MAX = 360;
+const VALUES_MAX = 16;
+
+export function subjectKey({ kind, name, owner }: Subject): string {
+  return `${kind} ${owner} ${name}`;
+}
+
+export function decodeSubject(value: unknown): Subject | null {
+  const { kind, name, owner } = fieldsOf(value);
+  if (typeof kind !== "string" || !Object.hasOwn(FIGURES, kind)) return null;
+  return { kind: kind as SubjectKind, name: boundedText(name), owner: boundedText(owner) };
+}
+
+/** COMPAT(0.5): null for the answer of such a node. */
+export function decodeFigures(value: unknown): FiguresPage | null {
+  const { subjects, nextMs } = fieldsOf(value);
+  const rowOf = (row: unknown): Values | null =>
+    Array.isArray(row)
+      ? row.slice(0, VALUES_MAX).map(one => (Number.isFinite(one) ? Number(one) : null))
+      : null;
+  const all = itemsOf(subjects, 10 * SUBJECTS_MAX, item => {
+    const subject = decodeSubject(item);
+    return subject && { ...subject, rows: itemsOf(fieldsOf(item)["rows"], STEPS_MAX + 1, rowOf) };
+  });
+  return subjects === undefined ? null : { subjects: all, nextMs: timeOf(nextMs) };
+}
+
+export function figureText(value: number, unit: Figure["unit"]): string {
+  if (unit === "MiB") return formatBytes(value * MIB);
+  if (unit === "ms" && value >= MS_PER_S) return `${(value / MS_PER_S).toFixed(1)} s`;
+  return `${Number(value.toFixed(value < 10 ? 1 : 0))} ${unit}`.trim();
+}

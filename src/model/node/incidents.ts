@@ -1,0 +1,79 @@
+import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+
+const KINDS = [
+  "problem",
+  "consequence",
+  "release",
+  "task",
+  "failover",
+  "start",
+  "pause",
+  "slow",
+  "errors",
+  "load",
+] as const;
+export type IncidentKind = (typeof KINDS)[number];
+
+/** Something that is the case now. */
+export interface Occurrence {
+  /** The same for as long as it lasts, and on all nodes. */
+  readonly topic: string;
+  readonly kind: IncidentKind;
+  readonly text: string;
+  readonly detail: string;
+  /** As in `Problem`. */
+  readonly owner: string;
+  /** The number of failed tasks or requests. For the other kinds, the text of the greatest amount is kept. */
+  readonly amount: number;
+}
+
+/** As nodes store it. A later record replaces one with the same `by`, `topic` and `atMs`. */
+export interface Incident extends Occurrence {
+  /** The node that has seen it. */
+  readonly by: string;
+  readonly atMs: number;
+  /** When it was last seen. */
+  readonly untilMs: number;
+  readonly isOpen: boolean;
+}
+
+export interface IncidentsPage {
+  readonly incidents: readonly Incident[];
+  readonly hasMore: boolean;
+}
+
+/** With these limits, a page fits into a message. */
+export const INCIDENTS_PAGE = 200;
+const [NAME_BYTES, DETAIL_BYTES] = [300, 700];
+
+export function recordKey({ by, topic, atMs }: Incident): string {
+  return `${by} ${atMs} ${topic}`;
+}
+
+export function decodeIncident(value: unknown): Incident | null {
+  const { topic, kind, text, detail, owner, amount, by, atMs, untilMs, isOpen } = fieldsOf(value);
+  const known = KINDS.find(one => one === kind);
+  if (known === undefined) return null;
+  return {
+    topic: boundedText(topic, NAME_BYTES),
+    kind: known,
+    text: boundedText(text, NAME_BYTES),
+    detail: boundedText(detail, DETAIL_BYTES),
+    owner: boundedText(owner, NAME_BYTES),
+    amount: countOf(amount),
+    by: boundedText(by, NAME_BYTES),
+    atMs: timeOf(atMs),
+    untilMs: timeOf(untilMs),
+    isOpen: isOpen === true,
+  };
+}
+
+/** COMPAT(0.5): null for the answer of such a node. */
+export function decodeIncidents(value: unknown): IncidentsPage | null {
+  const { incidents, hasMore } = fieldsOf(value);
+  if (incidents === undefined) return null;
+  return {
+    incidents: itemsOf(incidents, INCIDENTS_PAGE, decodeIncident),
+    hasMore: hasMore === true,
+  };
+}

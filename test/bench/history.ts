@@ -1,0 +1,88 @@
+import { mkdtempSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { randomInt, SeededRng } from "../../src/base/rng.ts";
+import { MB, MS_PER_DAY } from "../../src/base/units.ts";
+import type { Measured } from "../../src/model/node/figures.ts";
+import { HistoryHost } from "../support/history-host.ts";
+import { loadNow } from "./cluster/machine.ts";
+
+/** One host records in virtual time. All services run on it, and each has a site with visitors in each minute. */
+
+const { values } = parseArgs({
+  args: process.argv.slice(3),
+  options: { days: { type: "string", default: "365" } },
+});
+const days = Number(values.days);
+if (!(days >= 7)) throw new Error("--days takes a number from 7 on");
+setFlagsFromString("--expose-gc");
+const collectGarbage: () => void = runInNewContext("gc");
+
+function heapMb(): number {
+  collectGarbage();
+  return process.memoryUsage().heapUsed / MB;
+}
+
+/** Gives the new files the virtual time, by which they expire. Returns the size of all. */
+function dateFiles(dir: string, nowMs: number): number {
+  const paths = readdirSync(dir, { recursive: true, encoding: "utf8" }).map(name =>
+    join(dir, name),
+  );
+  for (const path of paths)
+    if (statSync(path).mtimeMs > nowMs) utimesSync(path, nowMs / 1_000, nowMs / 1_000);
+  return paths.reduce((sum, path) => sum + statSync(path).blocks * 512, 0);
+}
+
+async function measure(services: number, dir: string): Promise<string> {
+  const rng = new SeededRng(1);
+  const names = Array.from({ length: services }, (_, i) => `project${i}_web`);
+  const figures = (): Measured[] =>
+    names.flatMap(owner => [
+      {
+        kind: "service",
+        name: owner,
+        owner,
+        values: [randomInt(rng, 300) / 10, 200 + randomInt(rng, 90)],
+      },
+      {
+        kind: "site",
+        name: `${owner}.example.com`,
+        owner,
+        values: [900, 2, 90, 450].map(most => randomInt(rng, most)),
+      },
+    ]);
+  const [beforeMb, cpu] = [heapMb(), process.cpuUsage()];
+  const host = new HistoryHost(dir);
+  let mostBytes = 0;
+  for (let quarter = 0; quarter < 4 * days; quarter += 1) {
+    await host.pass(360, figures);
+    mostBytes = Math.max(mostBytes, dateFiles(dir, host.clock.nowMs()));
+  }
+  const { user, system } = process.cpuUsage(cpu);
+  const memoryMb = heapMb() - beforeMb;
+  const sinceMs = performance.now();
+  const [first] = await host.series(7 * MS_PER_DAY, "site");
+  const readS = (performance.now() - sinceMs) / 1_000;
+  const kept = first?.figures["requests"] ?? [];
+  return [
+    `disk ${(mostBytes / MB).toFixed(1)} MB`,
+    `heap ${memoryMb.toFixed(1)} MB`,
+    `recording ${((user + system) / 10 / days / MS_PER_DAY).toFixed(4)} % of a core, without reading the sources`,
+    `a week of all sites read in ${readS.toFixed(2)} s`,
+    `${((7 * kept.filter(value => value !== null).length) / kept.length).toFixed(1)} days of it kept`,
+  ].join(", ");
+}
+
+for (const services of [30, 300]) {
+  const dir = mkdtempSync(join(tmpdir(), "swarmd-history-"));
+  try {
+    console.log(
+      `${services} services, ${days} days: ${await measure(services, dir)}; ${loadNow()}`,
+    );
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+}

@@ -1,0 +1,159 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import t from "tap";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { HISTORY_OPERATIONS } from "../../../src/control/ops/monitoring/history.ts";
+import { incidentViews } from "../../../src/history/core/incident-views.ts";
+import { IncidentWatch } from "../../../src/history/incident-watch.ts";
+import { minuteFamilies } from "../../../src/metrics/core/minute-families.ts";
+import { episodesOf, lengthText } from "../../../src/model/answers/history-views.ts";
+import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
+import type { Measured, Values } from "../../../src/model/node/figures.ts";
+import type { Incident } from "../../../src/model/node/incidents.ts";
+import { plural } from "../../../src/model/text/amounts.ts";
+import { never } from "../../support/control-calls.ts";
+import { HISTORY_START_MS, HistoryHost } from "../../support/history-host.ts";
+import { ProjectCluster } from "../../support/project-cluster.ts";
+
+const site = (values: Values, name = "shop.test"): Measured => ({
+  kind: "site",
+  name,
+  owner: "shop_web",
+  values,
+});
+
+t.test("a minute without requests is zero, and one without a daemon is a gap", async t => {
+  const host = new HistoryHost(t.testdir());
+  await host.pass(2, minute => (minute === 0 ? [site([10, 1, 5, 9])] : []));
+  host.clock.advance(MS_PER_MINUTE);
+  host.restart();
+  await host.pass(1, () => [site([7, 0, 1, 1], "other.test"), site([20, 0, 6, 8])]);
+  const [shop] = await host.series(4 * MS_PER_MINUTE);
+  t.strictSame(shop?.figures, {
+    requests: [10, 0, null, 20],
+    errors: [1, 0, null, 0],
+    median: [5, null, null, 6],
+    p95: [9, null, null, 8],
+  });
+});
+
+t.test("steps and pages lose no request, and keep the worst minute", async t => {
+  const host = new HistoryHost(t.testdir());
+  await host.pass(600, minute =>
+    Array.from({ length: 100 }, (_, i) => site([i, 0, 5, minute === 77 ? 400 : 9], `s${i}`)),
+  );
+  const all = await host.series(600 * MS_PER_MINUTE);
+  t.same(
+    all.map(({ figures }) => [...new Set(figures["requests"])]),
+    Array.from({ length: 100 }, (_, i) => [2 * i]),
+  );
+  t.equal(all[0]?.figures["p95"]?.[38], 400);
+});
+
+t.test("a damaged line costs at most half an hour", async t => {
+  const dir = t.testdir();
+  const host = new HistoryHost(dir);
+  await host.pass(40, () => [site([10, 0, 5, 9])]);
+  const file = join(dir, "figures", readdirSync(join(dir, "figures"))[0] ?? "");
+  writeFileSync(file, `null\n[1,[2],3,[{}]]\n\0\0${readFileSync(file, "utf8").slice(9)}`);
+  const [shop] = await host.series(40 * MS_PER_MINUTE);
+  t.strictSame(shop?.figures["requests"], [...Array(30).fill(null), ...Array(10).fill(10)]);
+});
+
+t.test("a disk that takes nothing leaves the metrics", async t => {
+  const host = new HistoryHost(join(t.testdir({ file: "" }), "file"));
+  await host.pass(3, () => [site([10, 0, 500, 900])]);
+  t.same(minuteFamilies(host.history.last)[0]?.samples, [
+    { labels: { site: "shop.test" }, value: 0.5 },
+  ]);
+});
+
+t.test("a slow period is one incident for all hosts, with what else was unusual", async t => {
+  const host = new HistoryHost(t.testdir());
+  await host.pass(200, minute => {
+    const isBad = minute >= 30 && minute < 150;
+    return [
+      site(isBad ? [50, 5, 900, 3_000] : [50, 0, 20, 40]),
+      { kind: "service", name: "shop_db", owner: "shop_db", values: [isBad ? 95 : 3, 4_000] },
+    ];
+  });
+  const records = (await host.incidents()).flatMap(one => [one, one, { ...one, by: "n2" }]);
+  const views = incidentViews(new ProjectCluster().store.view, records, host.clock.nowMs());
+  t.same(
+    episodesOf(views).map(one => [
+      one.text,
+      (one.atMs - HISTORY_START_MS) / MS_PER_MINUTE,
+      lengthText(one),
+      ...one.meanwhile,
+    ]),
+    [
+      [
+        `shop.test failed for ${plural(1_200, "request")}`,
+        30,
+        "for 2 h",
+        "shop_db used 95 % of a core",
+      ],
+      [
+        "shop.test was slow: 5 % of the requests took 3.0 s or more",
+        30,
+        "for 2 h",
+        "shop_db used 95 % of a core",
+      ],
+      ["shop_db used 95 % of a core", 30, "for 2 h"],
+    ],
+  );
+});
+
+t.test("each manager gets the incidents, and a project's key sees only its own", async t => {
+  const cluster = new ProjectCluster();
+  const { store, clock } = cluster;
+  const stored: Record<string, Incident[]> = { n1: [], n2: [] };
+  let away = "n2";
+  const ask: QuestionCarrier["ask"] = async (id, question) => {
+    if (id === away) throw new Error("not connected");
+    if (question.kind === "keep-incidents") stored[id]?.push(...question.incidents);
+    return { incidents: stored[id] ?? [] };
+  };
+  const managers = () =>
+    ["n1", "n2"].map(nodeId => ({ nodeId, leader: nodeId === "n1", voter: true, reachable: true }));
+  void new IncidentWatch({
+    store,
+    clock,
+    logger: silentLogger,
+    nodeId: "n1",
+    leaderlessMs: 60_000,
+    managers,
+    carrier: { ask },
+  }).run(never);
+  const pass = async () => {
+    for (let i = 0; i < 30; i += 1) await setImmediate(cluster.pass(1));
+  };
+  await cluster.up({ web: {} });
+  await pass();
+  await cluster.up({ web: { image: "app:bad" } });
+  await pass();
+  away = "n1";
+  await pass();
+  const ctx = { view: store.view, nowMs: clock.nowMs(), asker: { ask }, signal: never };
+  const { run, access } = HISTORY_OPERATIONS["history.incidents"];
+  const all = await run(ctx as never, { sinceMs: 0, untilMs: 0 });
+  const texts = ({ incidents }: typeof all) => incidents.map(({ text }) => text).join("\n");
+  t.equal(all.silent.length, 1);
+  t.match(
+    texts(all),
+    /no leader.*Release 1 of shop by admin: deployed.*Release 2 of shop by admin: rolled back.*A task of shop_web failed/s,
+  );
+  const seenBy = (project: string) => {
+    const asked = { view: store.view, person: { name: "ci", rights: [{ role: "view", project }] } };
+    return texts(
+      (access as unknown as { show: (asked: object, result: typeof all) => typeof all }).show(
+        asked,
+        all,
+      ),
+    );
+  };
+  t.match(seenBy("shop"), /^Release 1/);
+  t.equal(seenBy("blog"), "");
+});
