@@ -9,12 +9,14 @@ import { UsageContext, useUsage } from "./usage.ts";
 import { type Answer, useOwnAnswer } from "./use-answer.ts";
 import { useRounds } from "./use-rounds.ts";
 import { EventsPage } from "./views/events-page.tsx";
+import { HistoryPane } from "./views/history-pane.tsx";
 import { HostMap } from "./views/host-map.tsx";
 import { HostPage } from "./views/host-page.tsx";
 import { ManagersPage } from "./views/managers-page.tsx";
 import { NetworkPage, NetworksPage } from "./views/networks-page.tsx";
 import { Command, Fact, Missing } from "./views/parts.tsx";
 import { Problems } from "./views/problems.tsx";
+import { ProjectTable } from "./views/project-table.tsx";
 import { ServiceList } from "./views/service-list.tsx";
 import { ServicePage } from "./views/service-page.tsx";
 import { ServicesPage, StackPage } from "./views/services-page.tsx";
@@ -27,7 +29,7 @@ const VERDICTS_MS = 3_000;
 const SITES_MS = 10_000;
 
 const PAGES = [
-  ["#/", "Hosts"],
+  ["#/", "Overview"],
   ["#/services", "Services"],
   ["#/sites", "Sites"],
   ["#/networks", "Networks"],
@@ -185,11 +187,15 @@ function Page({ feed, view, edge, route, filter }: PageProps) {
   if (route === "#/storage") return <StoragePage picture={picture} />;
   if (route === "#/events") return <EventsPage picture={picture} filter={filter} />;
   if (route === "#/managers") return <ManagersPage {...common} />;
+  const projects = stacks.filter(({ name }) => name !== "");
   return (
     <>
       <Problems />
       {view.services.size === 0 && <Welcome />}
-      <HostMap view={view} filter={filter} />
+      <HistoryPane title="Sites" subjects={{ kind: "site" }} nowMs={nowMs}>
+        {projects.length > 0 && <ProjectTable stacks={projects} nowMs={nowMs} />}
+        <HostMap view={view} filter={filter} />
+      </HistoryPane>
     </>
   );
 }

@@ -15,6 +15,7 @@ import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { ask } from "../support/fake-engine.ts";
 import { browserObstacle, PageBrowser } from "../support/page-browser.ts";
 import { CONTAINER_ID, PageCluster } from "../support/page-cluster.ts";
+import { PAGE_HOURS_AGO } from "../support/page-history.ts";
 
 /** Tests the page of `swarmd ui` in a real browser. */
 
@@ -427,3 +428,42 @@ t.test("an empty cluster offers a first command", { skip: browserObstacle() }, a
   await page.getByRole("button", { name: "Copied" }).waitFor();
   t.match(await page.evaluate("navigator.clipboard.readText()"), /^swarmd service create/);
 });
+
+t.test(
+  "charts show the recorded values, and lead to the logs",
+  { skip: browserObstacle() },
+  async t => {
+    const browser = await PageBrowser.open({ hosts: 3, tasks: 6 });
+    t.teardown(() => browser.close());
+    const { page } = browser;
+    const chart = page.locator(".u-over").first();
+    const pointAt = async (hoursAgo: number, expected: RegExp) => {
+      await eventually(
+        async () => {
+          const { width = 0 } = (await chart.boundingBox()) ?? {};
+          await chart.hover({ position: { x: width * (1 - hoursAgo / 24), y: 20 } });
+          const shown = (await page.locator(".u-value").allTextContents()).join("|");
+          if (!expected.test(shown)) throw new Error(shown);
+          return true;
+        },
+        { what: `the values ${expected} in both charts` },
+      );
+    };
+    await pointAt(PAGE_HOURS_AGO.gap, /\d\|–\|–\|.*\d\|–\|–$/);
+    await page.mouse.down();
+    await pointAt(PAGE_HOURS_AGO.slow, /\|500\|150\|.*\|400 ms\|2.5 s$/);
+    await page.mouse.up();
+    await page.waitForSelector(".selection .lines");
+    t.match(await page.textContent(".selection"), /was slow.*Meanwhile: m1 waited for its disk/);
+    const url = await eventually(() => browser.urls.find(one => one.includes("swarmd-until")), {
+      what: "the logs",
+    });
+    const hoursAgo = (name: string) =>
+      Math.round((Date.now() / 1_000 - Number(new URL(url).searchParams.get(name))) / 3_600);
+    t.same(
+      [hoursAgo("since"), hoursAgo("swarmd-until")],
+      [PAGE_HOURS_AGO.gap, PAGE_HOURS_AGO.slow],
+    );
+    t.same(browser.complaints, []);
+  },
+);

@@ -10,6 +10,7 @@ import type {
 } from "../../src/model/node/data-path.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import type { NodeUsage } from "../../src/model/node/usage.ts";
+import { pageFigures, pageIncidents } from "./page-history.ts";
 
 /** The answers of the nodes of a simulated cluster. */
 
@@ -31,6 +32,8 @@ const [DEAF, MUTE] = [2, 3];
 /** Nodes with a correct data path, except for one blocked connection. */
 export class PageNodes implements NodeAsker {
   readonly #plans = new Map<string, ProbePlan>();
+  /** The one node that has figures. */
+  #historian: string | undefined;
 
   async ask(
     nodeId: string,
@@ -54,6 +57,11 @@ export class PageNodes implements NodeAsker {
         return this.#probe(nodeId);
       case "usage":
         return this.#usage(nodeId);
+      case "figures":
+        this.#historian ??= nodeId;
+        return nodeId === this.#historian ? pageFigures(question) : { subjects: [] };
+      case "incidents":
+        return pageIncidents();
       default:
         return { plain: [], sealed: [] };
     }

@@ -48,7 +48,7 @@ export function HostMap({ view, filter }: MapProps) {
           <i />
           <b />
         </span>
-        The bar shows what tasks reserve, and the mark what is in use. The rest is free.
+        The bar shows what is in use, and the mark what tasks reserve.
       </p>
     </section>
   );
@@ -151,7 +151,7 @@ interface BarProps {
   readonly isOpen: boolean;
 }
 
-/** The bar shows what is reserved, and the mark on it what is in use. */
+/** The bar shows what is in use, and the mark on it what is reserved. */
 function Bar({ name, amounts: { reserved, used, all }, format, isNamed, isOpen }: BarProps) {
   const share = (amount: number): string => `${Math.min(100, (100 * amount) / (all || 1))}%`;
   const inUse = used === undefined ? "" : `, ${format(used)} in use`;
@@ -163,8 +163,8 @@ function Bar({ name, amounts: { reserved, used, all }, format, isNamed, isOpen }
         </span>
       )}
       <div class="track">
-        <i style={{ width: share(reserved) }} />
-        {used !== undefined && <b style={{ left: share(used) }} />}
+        <i style={{ width: share(used ?? 0) }} />
+        {reserved > 0 && <b style={{ left: share(reserved) }} />}
       </div>
     </div>
   );

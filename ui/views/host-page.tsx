@@ -4,6 +4,7 @@ import { mayWrite } from "../access.ts";
 import type { ClusterView, HostView } from "../core/cluster.ts";
 import { bytes, rounded } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
+import { HistoryPane } from "./history-pane.tsx";
 import { HostActions } from "./host-actions.tsx";
 import { Commands, Fact, TaskTable } from "./parts.tsx";
 
@@ -61,6 +62,12 @@ export function HostPage({ host, view, nowMs }: Props) {
         <h2>Tasks</h2>
         <TaskTable tasks={tasks} view={view} nowMs={nowMs} isOfHost />
       </section>
+      <HistoryPane
+        key={node.name}
+        title="History"
+        subjects={{ kind: "host", of: node.name }}
+        nowMs={nowMs}
+      />
       <Commands
         lines={[`swarmd node inspect --pretty ${node.name}`, `swarmd node ps ${node.name}`]}
       />

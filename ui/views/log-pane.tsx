@@ -12,6 +12,8 @@ const NEAR_END_PX = 30;
 interface Props {
   /** API path of the service or the task. */
   readonly path: string;
+  /** The query for a past period. Absent: the last lines, and all that follow. */
+  readonly range?: string;
   readonly isTerminal: boolean;
   /** Returns the prefix of a line. */
   readonly nameOf: (taskId: string) => string;
@@ -30,9 +32,9 @@ export function LogPane(props: Props) {
   );
 }
 
-function OpenLog({ path, isTerminal, nameOf }: Props) {
+function OpenLog({ path, range = `follow=1&tail=${FIRST_LINES}`, isTerminal, nameOf }: Props) {
   const [search, setSearch] = useState("");
-  const { lines, end } = useLog(path, isTerminal);
+  const { lines, end } = useLog(`${path}/logs?${range}`, isTerminal);
   const pane = useRef<HTMLDivElement>(null);
   const isFollowing = useRef(true);
   useLayoutEffect(() => {
@@ -83,7 +85,7 @@ interface Log {
 function useLog(path: string, isTerminal: boolean): Log {
   const [log, setLog] = useState<Log>({ lines: [], end: "" });
   useEffect(() => {
-    const options = `follow=1&stdout=1&stderr=1&timestamps=1&details=1&tail=${FIRST_LINES}`;
+    const options = "stdout=1&stderr=1&timestamps=1&details=1";
     let reader = new LogReader(isTerminal);
     let news: LogLine[] = [];
     const draw = (end: string): void => {
@@ -101,7 +103,7 @@ function useLog(path: string, isTerminal: boolean): Log {
     const onEnd = (reason: string, isOver: boolean): void => {
       draw(reason || (isOver ? "The log has ended." : "The connection was lost."));
     };
-    const stop = follow(`${path}/logs?${options}`, { canEnd: true }, { begin, onEnd });
+    const stop = follow(`${path}&${options}`, { canEnd: true }, { begin, onEnd });
     return () => {
       clearInterval(timer);
       stop();

@@ -125,7 +125,7 @@ export function Command({ text }: { readonly text: string }) {
 export function Missing({ what }: { readonly what: string }) {
   return (
     <p class="opening">
-      This {what} is no longer in the cluster. <a href="#/">All hosts</a>
+      This {what} is no longer in the cluster. <a href="#/">Overview</a>
     </p>
   );
 }

@@ -20,6 +20,7 @@ import { siteText } from "../core/site-text.ts";
 import { bytes, portText, rounded, time } from "../core/text.ts";
 import { useAnswer, useOwnAnswer } from "../use-answer.ts";
 import { ChangeTable } from "./change-table.tsx";
+import { HistoryPane } from "./history-pane.tsx";
 import { LogPane } from "./log-pane.tsx";
 import { Commands, Fact, TaskTable } from "./parts.tsx";
 import { SchedulePane } from "./schedule-pane.tsx";
@@ -116,8 +117,11 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
         <TaskTable tasks={sorted.filter(task => !isPast(task))} view={view} nowMs={nowMs} />
         <Past tasks={sorted.filter(isPast)} view={view} nowMs={nowMs} />
       </section>
+      <HistoryPane title="History" subjects={{ of: service.name }} nowMs={nowMs} />
       {full !== null && <Settings spec={full.Spec} networkName={networkName} />}
-      {full?.PreviousSpec !== undefined && <Changes before={full.PreviousSpec} after={full.Spec} />}
+      {full?.PreviousSpec !== undefined && (
+        <Changes service={service} before={full.PreviousSpec} after={full.Spec} />
+      )}
       {full !== null && (
         <LogPane
           key={path}
@@ -216,12 +220,22 @@ function untilText(untilMs: number | null, nowMs: number): string {
   return untilMs <= nowMs ? " now" : ` by ${time(untilMs)}, in ${duration(untilMs - nowMs)}`;
 }
 
-function Changes({ before, after }: { readonly before: object; readonly after: object }) {
-  const changes = specChanges(before, after);
-  if (changes.length === 0) return null;
+interface ChangesProps {
+  readonly service: FeedService;
+  readonly before: object;
+  readonly after: object;
+}
+
+function Changes({ service, before, after }: ChangesProps) {
+  // The words tell what a digest stands for.
+  const changes = specChanges(before, after).filter(
+    one => !/@sha\d+:/.test(`${one.before} ${one.after}`),
+  );
+  if (changes.length === 0 && service.lastChange === undefined) return null;
   return (
     <section>
       <h2>Changed by the last update</h2>
+      <p>{service.lastChange}</p>
       <ChangeTable changes={changes} />
     </section>
   );

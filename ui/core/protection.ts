@@ -1,0 +1,31 @@
+import { listed } from "../../src/base/text.ts";
+import type { BackupView } from "../../src/model/answers/bucket-views.ts";
+import type { VolumeDetails, VolumeView } from "../../src/model/answers/slot-views.ts";
+
+export interface Protection {
+  /** Of the volume whose backup is the oldest. Null if one has none, or if there is no volume. */
+  readonly backedUpAtMs: number | null;
+  /** What the loss of a host means for the data. */
+  readonly text: string;
+  readonly isAtRisk: boolean;
+}
+
+export function protectionOf(
+  volumes: readonly (VolumeView & Partial<VolumeDetails>)[],
+  backups: readonly BackupView[],
+): Protection {
+  const used = volumes.filter(({ state, data }) => state === "in use" && data !== "disposable");
+  const lastOf = ({ name }: VolumeView): number =>
+    backups.find(one => one.name === name)?.last?.atMs ?? 0;
+  if (used.length === 0)
+    return { backedUpAtMs: null, text: "it has no data in volumes", isAtRisk: false };
+  const backedUpAtMs = Math.min(...used.map(lastOf)) || null;
+  const names = (some: readonly VolumeView[]): string => listed(some.map(({ name }) => name));
+  const waiting = used.filter(({ standby }) => standby?.isArmed !== true);
+  const single = waiting.filter(one => lastOf(one) === 0 && !one.standby?.hostname);
+  if (single.length > 0)
+    return { backedUpAtMs, text: `there is no copy of ${names(single)}`, isAtRisk: true };
+  const text =
+    waiting.length > 0 ? `it waits until you restore ${names(waiting)}` : "its data fails over";
+  return { backedUpAtMs, text, isAtRisk: false };
+}

@@ -1,0 +1,37 @@
+import { useEffect, useState } from "preact/hooks";
+import { MS_PER_MINUTE } from "../src/base/units.ts";
+import type { FiguresView, IncidentsView } from "../src/model/answers/history-views.ts";
+import { callOwn } from "./access.ts";
+import type { Answer } from "./use-answer.ts";
+import { useRounds } from "./use-rounds.ts";
+
+export type History = FiguresView & IncidentsView;
+
+export interface Subjects {
+  readonly kind?: string;
+  readonly of?: string;
+}
+
+/** The figures and incidents of the last `lengthMs`, renewed each minute. */
+export function useHistory(
+  { kind = "", of = "" }: Subjects,
+  lengthMs: number,
+  nowMs: number,
+): Answer<History> {
+  const [answer, setAnswer] = useState<Answer<History>>({ value: null, error: "" });
+  useEffect(() => {
+    let show = setAnswer;
+    const since = Math.round(nowMs - lengthMs);
+    Promise.all([
+      callOwn("GET /swarmd/v1/history/figures", { query: { since, kind, of } }),
+      callOwn("GET /swarmd/v1/history/incidents", { query: { since } }),
+    ]).then(
+      ([figures, incidents]) => show({ value: { ...incidents, ...figures }, error: "" }),
+      (error: Error) => show({ value: null, error: error.message }),
+    );
+    return () => {
+      show = () => undefined;
+    };
+  }, [kind, of, lengthMs, useRounds(MS_PER_MINUTE)]);
+  return answer;
+}

@@ -1,0 +1,223 @@
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import type { ApiService } from "../../cli/types.ts";
+import { listed } from "../../src/base/text.ts";
+import { MS_PER_DAY, MS_PER_HOUR } from "../../src/base/units.ts";
+import {
+  episodesOf,
+  type IncidentView,
+  lengthText,
+  type Series,
+} from "../../src/model/answers/history-views.ts";
+import type { Period, SubjectKind } from "../../src/model/node/figures.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { duration } from "../../src/model/text/durations.ts";
+import { dateTime } from "../core/text.ts";
+import { useAnswer } from "../use-answer.ts";
+import { type History, type Subjects, useHistory } from "../use-history.ts";
+import { Chart } from "./chart.tsx";
+import { LogPane } from "./log-pane.tsx";
+import { Command } from "./parts.tsx";
+
+const LENGTHS = { Hour: MS_PER_HOUR, Day: MS_PER_DAY, Week: 7 * MS_PER_DAY };
+/** The figures of each chart, by its title. */
+const CHARTS: Readonly<Record<SubjectKind, Readonly<Record<string, readonly string[]>>>> = {
+  site: { Requests: ["requests", "errors"], "Response time": ["median", "p95"] },
+  service: { "CPU, of one core": ["cpu"], Memory: ["memory"] },
+  host: { CPU: ["cpu", "stolen", "diskWait"], Memory: ["memory"], Disk: ["diskFree"] },
+  proxy: {},
+};
+const [SERIES_SHOWN, INCIDENTS_SHOWN] = [4, 8];
+
+interface Props {
+  readonly title: string;
+  readonly subjects: Subjects;
+  readonly nowMs: number;
+  /** Stands between the charts and the incidents. */
+  readonly children?: ComponentChildren;
+}
+
+/** Charts with one cursor, and the incidents of their period. */
+export function HistoryPane({ title, subjects, nowMs, children }: Props) {
+  const [lengthMs, setLengthMs] = useState(MS_PER_DAY);
+  const [shown, setShown] = useState(SERIES_SHOWN);
+  const { value: history, error } = useHistory(subjects, lengthMs, nowMs);
+  const all = history?.series.toSorted((a, b) => rankOf(b) - rankOf(a)) ?? [];
+  const incidents =
+    history?.incidents.filter(one =>
+      concerns(one, subjects.kind === "host" ? "" : (subjects.of ?? "")),
+    ) ?? [];
+  return (
+    <>
+      <section class="history" aria-label={title}>
+        <div class="tools">
+          <h2>{title}</h2>
+          {Object.entries(LENGTHS).map(([name, ms]) => (
+            <button
+              key={name}
+              type="button"
+              aria-pressed={ms === lengthMs}
+              onClick={() => setLengthMs(ms)}
+            >
+              {name}
+            </button>
+          ))}
+          {all.length > 0 && (
+            <small>Releases are green, incidents red. Drag across a chart for its logs.</small>
+          )}
+        </div>
+        {error !== "" && <p class="quiet">The history cannot be read: {error}</p>}
+        {history?.silent[0] && (
+          <p class="bad">The part of these hosts is missing: {listed(history.silent)}</p>
+        )}
+        {history !== null && all.length === 0 && (
+          <p class="quiet">Nothing is recorded in this period.</p>
+        )}
+        {history !== null &&
+          all
+            .slice(0, shown)
+            .map(series => (
+              <Charts key={series.name + series.owner} series={series} history={history} />
+            ))}
+        {all.length > shown && (
+          <button type="button" onClick={() => setShown(2 * shown)}>
+            {all.length - shown} more
+          </button>
+        )}
+      </section>
+      {children}
+      {incidents.length > 0 && (
+        <section aria-label="Incidents">
+          <h2>Incidents</h2>
+          <Incidents incidents={incidents} />
+        </section>
+      )}
+    </>
+  );
+}
+
+/** A service comes before its sites, and a site with errors before a busy one. */
+function rankOf({ kind, figures }: Series): number {
+  const total = (name: string): number =>
+    figures[name]?.reduce<number>((sum, one) => sum + (one ?? 0), 0) ?? 0;
+  return kind === "site" ? 100 * total("errors") + total("requests") : Number.MAX_SAFE_INTEGER;
+}
+
+/** A service is concerned by its project and by the hosts. */
+function concerns({ owner }: IncidentView, service: string): boolean {
+  return owner === "" || service === "" || owner.split("_", 1)[0] === service.split("_", 1)[0];
+}
+
+function Charts({ series, history }: { readonly series: Series; readonly history: History }) {
+  const [period, setPeriod] = useState<Period | null>(null);
+  const { kind, name, owner } = series;
+  const related = history.incidents.filter(one => concerns(one, owner));
+  const marks = related.filter(one => !["load", "start", "consequence"].includes(one.kind));
+  return (
+    <article class="card" aria-label={`Charts of ${name}`}>
+      {kind === "site" && (
+        <h3>
+          {name} <small>{owner}</small>
+        </h3>
+      )}
+      <div class="charts">
+        {Object.entries(CHARTS[kind]).map(([title, names]) => (
+          <Chart
+            key={title}
+            title={title === "Requests" ? `Requests in ${duration(history.stepMs)}` : title}
+            steps={history}
+            series={series}
+            names={names}
+            marks={marks}
+            onSelect={setPeriod}
+          />
+        ))}
+      </div>
+      {period !== null && (
+        <Selection
+          series={series}
+          period={period}
+          incidents={related}
+          onClose={() => setPeriod(null)}
+        />
+      )}
+    </article>
+  );
+}
+
+interface SelectionProps {
+  readonly series: Series;
+  readonly period: Period;
+  readonly incidents: readonly IncidentView[];
+  readonly onClose: () => void;
+}
+
+function Selection({ series: { kind, name, owner }, period, incidents, onClose }: SelectionProps) {
+  const { sinceMs, untilMs } = period;
+  const [since, until] = [sinceMs, untilMs].map(ms => Math.round(ms / 1_000));
+  return (
+    <div class="selection">
+      <div class="tools">
+        <h3>
+          {dateTime(sinceMs)} to {dateTime(untilMs)}
+        </h3>
+        <button type="button" onClick={onClose}>
+          Close
+        </button>
+      </div>
+      <Incidents
+        incidents={incidents.filter(one => one.atMs <= untilMs && one.untilMs >= sinceMs)}
+      />
+      {kind === "host" && (
+        <Command text={`swarmd host ssh ${name} journalctl --since @${since} --until @${until}`} />
+      )}
+      {owner !== "" && (
+        <PastLog
+          key={`${since} ${until}`}
+          service={owner}
+          range={`since=${since}&swarmd-until=${until}`}
+        />
+      )}
+    </div>
+  );
+}
+
+function PastLog({ service, range }: { readonly service: string; readonly range: string }) {
+  const path = `/services/${encodeURIComponent(service)}`;
+  const { value, error } = useAnswer<ApiService>(path);
+  if (value === null) return <p class="quiet">{error}</p>;
+  const isTerminal = readService(value.Spec).container.TTY === true;
+  return (
+    <LogPane path={path} range={range} isTerminal={isTerminal} nameOf={id => id.slice(0, 6)} />
+  );
+}
+
+/** The newest first. */
+function Incidents({ incidents }: { readonly incidents: readonly IncidentView[] }) {
+  const [shown, setShown] = useState(INCIDENTS_SHOWN);
+  const episodes = episodesOf(incidents).toReversed();
+  return (
+    <ul class="incidents">
+      {episodes.slice(0, shown).map(one => (
+        <li key={`${one.atMs} ${one.text}`} class={`of-${one.kind}`}>
+          <small>
+            {dateTime(one.atMs)} {lengthText(one)}
+          </small>
+          <p>
+            {one.text}{" "}
+            <bdi class="quiet">
+              {[one.detail, ...one.meanwhile.map(text => `Meanwhile: ${text}`)]
+                .filter(Boolean)
+                .join(". ")}
+            </bdi>
+          </p>
+        </li>
+      ))}
+      {episodes.length > shown && (
+        <button type="button" onClick={() => setShown(4 * shown)}>
+          {episodes.length - shown} earlier
+        </button>
+      )}
+    </ul>
+  );
+}
