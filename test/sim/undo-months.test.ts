@@ -53,14 +53,6 @@ const MUTANTS: Readonly<Record<string, readonly [Rule, ...Edit[]]>> = {
       to: "0",
     },
   ],
-  "a stopped project has accepted mixed data": [
-    "code and data fit",
-    {
-      file: `${RELEASES}/restore-start.ts`,
-      from: "const [first] = awaited;",
-      to: 'if (left.length === 0) return ""; const [first] = awaited;',
-    },
-  ],
   "retention keeps the last backup of a day, however partial": [
     "backups last",
     { file: "src/bucket/core/retention.ts", from: "[dated, complete, together]", to: "[dated]" },

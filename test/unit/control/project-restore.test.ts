@@ -7,8 +7,10 @@ import { restoreProblems } from "../../../src/control/core/problems/releases.ts"
 import { keptReleases, UNDOABLE_MAX } from "../../../src/control/core/releases/kept-releases.ts";
 import { RESTORE_PLANNERS } from "../../../src/control/core/releases/restore-planners.ts";
 import { restoresOf } from "../../../src/control/core/releases/restore-progress.ts";
+import { updateServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { projectVolumes } from "../../../src/control/stacks/backups.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { stopped } from "../../../src/model/service/stopping.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { currentNumber, releasesOf } from "../../../src/model/state/releases.ts";
@@ -439,13 +441,19 @@ t.test("a scheduled run delays the stop by two minutes, or until the user's cons
   }
 });
 
-t.test("only a user's consent accepts mixed data, and not the removal of the services", async t => {
+t.test("only a user's consent accepts mixed data, and not a stop or a removal", async t => {
   const shop = await Shop.deployed();
   await shop.release(2);
+  const moment = { view: shop.store.view, nowMs: shop.clock.nowMs() };
+  for (const one of [...moment.view.table("services").all()]) {
+    const update = { spec: stopped(one.spec), updateStatus: null };
+    if (!readService(one.spec).isJob) shop.store.put(...updateServiceChanges(one, update, moment));
+  }
   await shop.undo();
   const [first, second] = shop.fill().parts;
   shop.install(first && [first]).setNode(second?.toId ?? "", "down", "active");
   await shop.pass(60).call("move.cancel", { name: second?.names[0] ?? "" });
+  t.match(restoreProblems(shop.pass(5).store.view), [{ text: /failed half-way/ }]);
   for (const name of Object.keys(version(1)))
     await shop.call("service.remove", { ref: `shop_${name}` });
   t.match(shop.pass(20).progress, { phase: "torn" });
