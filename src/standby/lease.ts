@@ -4,7 +4,7 @@ import { SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import { Semaphore } from "../base/semaphore.ts";
-import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { GateOrder, GateReport, Ticket } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
@@ -17,7 +17,8 @@ import {
   type ArmingFacts,
   isInQuestion,
   mayBeLifted,
-  PROMOTE_AFTER_MS,
+  PROMOTE_LIVING_AFTER_MS,
+  promoteAfterMs,
   promotion,
   whyNotArmed,
 } from "./core/arming.ts";
@@ -25,6 +26,7 @@ import { Places } from "./core/places.ts";
 
 /** A home that can send but not receive connects again and again, so it is not marked as down for long. */
 const NO_ANSWER_MS = 15_000;
+const REACH_MS = 500;
 
 export interface StandbyDeps {
   readonly store: StateStore;
@@ -122,7 +124,7 @@ export class Lease {
         await store.submit([patchOf("standbys", row, fields)], signal);
         return;
       }
-      const mayPromote = sinceMs >= PROMOTE_AFTER_MS;
+      const mayPromote = sinceMs >= promoteAfterMs(store.view, row);
       if (isGone(nodeOf(store.view, row.homeId)))
         return mayPromote ? this.#promote(row, signal) : undefined;
       const gate = await this.#ask(row, undefined, signal).catch(async (error: unknown) => {
@@ -199,6 +201,12 @@ export class Lease {
 
   async #promote(row: Standby, signal: AbortSignal): Promise<void> {
     const { store, clock, ids, logger } = this.#deps;
+    if (
+      row.isArmed &&
+      this.#sinceRound() < PROMOTE_LIVING_AFTER_MS &&
+      (await this.#isHostOn(row, signal))
+    )
+      return;
     const changes = promotion(store.view, row, { moveId: ids.newId(), nowMs: clock.nowMs() });
     if (changes.length === 0) return;
     await store.submit(changes, signal);
@@ -208,6 +216,20 @@ export class Lease {
       volumes: row.names,
       node: row.copy?.nodeId,
     });
+  }
+
+  /** Then only its daemon may be silent, and its services have taken writes that the copy lacks. */
+  async #isHostOn({ homeId, copy }: Standby, signal: AbortSignal): Promise<boolean> {
+    const { store, carrier, nodeId } = this.#deps;
+    const witnesses = [...new Set([nodeId, copy?.nodeId ?? nodeId])].filter(id => id !== homeId);
+    const { addr = "" } = nodeOf(store.view, homeId)?.status ?? {};
+    const { answers } = await askAll(
+      carrier,
+      witnesses,
+      { kind: "reach", addr, timeoutMs: REACH_MS },
+      signal,
+    );
+    return [...answers.values()].some(({ reached }) => reached);
   }
 
   #ask(

@@ -110,6 +110,11 @@ export class Rounds {
   async #choose(names: readonly string[], signal: AbortSignal): Promise<string> {
     const row = this.#row;
     const places = new Places(this.#deps.store.view, names);
+    if (row.copy !== null && places.isAwaited(row.copy, this.#deps.clock.nowMs()))
+      throw new SwarmError(
+        "failed_precondition",
+        `its standby is down: node ${row.copy.hostname} keeps the copy if it returns within minutes`,
+      );
     const turnsOf = ({ id }: Node): number =>
       Math.floor((this.#failures.get(id) ?? 0) / FAILURES_MAX);
     const objections: string[] = [];
@@ -180,6 +185,11 @@ export class Rounds {
     const before = this.#row;
     const { homeId, nodeIds } = before;
     if (toId === homeId) throw new SwarmError("canceled", "the volumes have another home");
+    if (before.isHomeEmpty && before.copy !== null)
+      throw new SwarmError(
+        "failed_precondition",
+        "the standby has data that its home lacks: see swarmd status",
+      );
     if (!nodeIds.includes(toId))
       await store.submit([patchOf("standbys", before, { nodeIds: [...nodeIds, toId] })], signal);
     const question = { kind: "pool", standbyId, names: [] } as const;

@@ -6,6 +6,7 @@ import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
 import { isHome, recordOn, tasksMounting } from "../model/volumes/homes.ts";
 import { adoptLostWrites, lostWritesOf } from "../model/volumes/lost-writes.ts";
 import { isHolding, MOVED_AT_ONCE_MAX, moveOf } from "../model/volumes/moves.ts";
+import { detached, hostOf } from "../model/volumes/standbys.ts";
 import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { occupiesNode } from "../scheduler/core/node-info.ts";
@@ -14,6 +15,7 @@ import { fenced, mayDestroy } from "../volumes/core/guard.ts";
 import { recordAside } from "../volumes/core/move-end.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { isInQuestion } from "./core/arming.ts";
+import { homeHasCopy } from "./core/evidence.ts";
 import { lackOf } from "./core/places.ts";
 import { type Purpose, purposeOf } from "./core/purpose.ts";
 import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
@@ -37,6 +39,8 @@ export class Upkeep {
   readonly #jobs: NodeJobs;
   readonly #moves: PoolMoves;
   #wasUnwanted = false;
+  /** Whether the standby's node has confirmed the row to this leader. */
+  #isConfirmed = false;
   #partlyUsedSinceMs: number | null = null;
 
   constructor(id: string, deps: UpkeepDeps) {
@@ -62,8 +66,12 @@ export class Upkeep {
     if (home?.status.state !== "ready" || isInQuestion(store.view, row) || moves.some(isHolding))
       return;
     const question = { kind: "pool", standbyId: this.#id, names } as const;
-    const { pooled, lack } = await this.#jobs.ask(row.homeId, question, signal);
-    await this.#protectCopy(lack, signal);
+    const { pooled, lack, rounds: present } = await this.#jobs.ask(row.homeId, question, signal);
+    await this.#protectCopy(
+      lack,
+      lack === "" && (await this.#isHomeOlder(present, signal)),
+      signal,
+    );
     if (state === "merged" || state === "unwanted") {
       await lease.disarm(signal);
       const mustLeave = state === "unwanted" && pooled !== "none";
@@ -122,14 +130,38 @@ export class Upkeep {
     }
   }
 
+  /** Such as a server that has booted from its provider's snapshot. `present` are the home's rounds. */
+  async #isHomeOlder(present: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const { store, rounds } = this.#deps;
+    if (this.#isConfirmed && present.includes(this.#row.copy?.round ?? "")) return false;
+    return rounds.between(async () => {
+      const { copy, homeId, isHomeEmpty = false } = this.#row;
+      const keeper = nodeOf(store.view, copy?.nodeId ?? "");
+      if (copy === null || copy.isDetached || keeper === undefined) return false;
+      if (isGone(keeper)) return isHomeEmpty;
+      const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
+      const there = await this.#jobs.ask(keeper.id, question, signal);
+      const here = await this.#jobs.ask(homeId, question, signal);
+      this.#isConfirmed = homeHasCopy(copy, here.rounds, there.rounds);
+      return !this.#isConfirmed;
+    }, signal);
+  }
+
   /** Whatever a home gets after it has lost its data, a backup or nothing, may be worse than the copy. */
-  async #protectCopy(lack: string, signal: AbortSignal): Promise<void> {
-    const { copy, isHomeEmpty = false } = this.#row;
+  async #protectCopy(missing: string, isOlder: boolean, signal: AbortSignal): Promise<void> {
+    const { copy, homeId, names, isHomeEmpty = false } = this.#row;
+    const keep = `swarmd volume use ${hostOf(this.#deps.store.view, homeId)}/${names[0]}`;
+    const lack = isOlder
+      ? `its disk has gone back in time, and the services have older data (to keep that: ${keep})`
+      : missing;
     if (isHomeEmpty && lack === "" && copy !== null) {
       if (nodeOf(this.#deps.store.view, copy.nodeId)) await this.#keepCopy(this.#row, copy, signal);
     }
     if (isHomeEmpty !== (lack !== "")) {
-      const change = patchOf("standbys", this.#row, { isHomeEmpty: lack !== "" });
+      const change = patchOf("standbys", this.#row, {
+        isHomeEmpty: lack !== "",
+        ...(missing !== "" && detached(this.#row)),
+      });
       await this.#deps.store.submit([change], signal);
     }
     if (lack !== "") refuse(lack);
@@ -164,6 +196,7 @@ export class Upkeep {
     return (
       nodeOf(store.view, homeId)?.description?.pool?.shortage === "full" &&
       copy !== null &&
+      !this.#row.isHomeEmpty &&
       clock.nowMs() - copy.atMs > PINNED_MS &&
       names.every(name => moveOf(store.view, name) === undefined)
     );
@@ -177,7 +210,7 @@ export class Upkeep {
     const { rounds, lack } = await this.#jobs.ask(homeId, question, signal);
     if (rounds.length === 0 || lack !== "") return;
     // The commit proves that no later leader has recorded one of them as the copy.
-    await this.#deps.lease.write(() => ({}), signal);
+    await this.#deps.lease.write(detached, signal);
     if (this.#row.homeId === homeId && this.#isPinningHome())
       await this.#jobs.run(homeId, { action: "drop-rounds", standbyId, rounds }, signal);
   }

@@ -25,6 +25,8 @@ export interface StandbyCopy {
   readonly chain?: CopyChain;
   /** What the snapshot leaves out of the volumes. */
   readonly omitted?: string;
+  /** The home lacks this snapshot for a known reason, and not because its disk has gone back in time. */
+  readonly isDetached?: true;
 }
 
 export interface Failover {
@@ -60,7 +62,7 @@ export interface Standby extends RowMeta {
     readonly failure: string;
   };
   readonly failover?: Failover;
-  /** The home has lacked the data of a volume since the last round. No later round may replace the copy. */
+  /** The home has lacked data that the copy has, since the last round. No later round may replace the copy. */
   readonly isHomeEmpty?: boolean;
   /** The specs for which a move into or out of the pool has begun, and has not succeeded. */
   readonly triedFor?: string;

@@ -102,11 +102,18 @@ export function withoutStandby(view: StateView, name: string): readonly Change[]
   });
 }
 
+export function detached({ copy }: Standby): Pick<Standby, "copy"> {
+  return { copy: copy && { ...copy, isDetached: true } };
+}
+
 /** Belongs to the end of a move: no copy from before it may be promoted by itself. */
 export function standbysAfter(view: StateView, move: VolumeMove): readonly Change[] {
   return standbysOf(view, move.names).map(row => {
     const off = { isArmed: false, reason: "", triedFor: "" };
-    if (row.id !== move.standbyId || row.copy === null) return patchOf("standbys", row, off);
+    if (row.id !== move.standbyId || row.copy === null) {
+      // The user has chosen other data than the copy's.
+      return patchOf("standbys", row, { ...off, ...(row.isHomeEmpty && detached(row)) });
+    }
     const { homeId: fromId, names, copy } = row;
     const nodeIds = [...row.nodeIds.filter(id => id !== move.toId), fromId];
     const turned = { ...off, homeId: move.toId, nodeIds, isHomeEmpty: false };

@@ -1,5 +1,7 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { MS_PER_HOUR } from "../../base/units.ts";
+import { FAILOVER_LABEL } from "../../model/service/options/failover.ts";
+import { readService } from "../../model/service/read-service.ts";
 import { type Change, patchOf } from "../../model/state/change.ts";
 import type { Node } from "../../model/state/rows.ts";
 import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
@@ -9,6 +11,7 @@ import { tasksMounting } from "../../model/volumes/homes.ts";
 import { isHolding, moveOf } from "../../model/volumes/moves.ts";
 import { LEASE_MS, STARTING, standbysOf } from "../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
+import { usersOf } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../orchestrator/core/slot-release.ts";
@@ -21,6 +24,8 @@ import { purposeOf } from "./purpose.ts";
 
 /** The lease, and a margin for clocks that run at different speeds. */
 export const PROMOTE_AFTER_MS = LEASE_MS + 5_000;
+/** While other nodes reach the host. systemd has restarted a daemon that hangs by then. */
+export const PROMOTE_LIVING_AFTER_MS = 90_000;
 /** A service that brings its host down must not take the next one too. */
 export const REST_AFTER_FAILOVER_MS = MS_PER_HOUR;
 const MANAGERS_MIN = 3;
@@ -42,9 +47,20 @@ export interface ArmingFacts {
   readonly votes: (raftId: number) => boolean;
 }
 
+/** The time from the last round to a promotion. Of several services, the most patient decides. */
+export function promoteAfterMs(view: StateView, { names }: Standby): number {
+  const users = names.flatMap(name => usersOf(view, name));
+  return Math.max(
+    PROMOTE_AFTER_MS,
+    ...users.map(({ service }) => readService(service.spec).failoverAfterMs),
+  );
+}
+
 /** Why no failover is intended at present. Empty if the user must be told when there can be none. */
 export function whyNotIntended(view: StateView, row: Standby | undefined, nowMs: number): string {
   if (hasFewManagers(view)) return FEW_MANAGERS;
+  if (row && promoteAfterMs(view, row) === Number.POSITIVE_INFINITY)
+    return `${FAILOVER_LABEL} is never`;
   const isResting = row?.failover && elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS;
   return isResting ? "it has failed over within the last hour" : "";
 }

@@ -15,6 +15,19 @@ export function parentAmong(shared: readonly string[], copy: StandbyCopy | null)
   return shared.find(round => round === copy?.round) ?? shared[0] ?? "";
 }
 
+/**
+ * Whether the home has all writes of the copy, by the rounds that both nodes list. A home keeps each round
+ * until a later one is recorded, so one without it has an older disk. The state may be as old as that disk.
+ */
+export function homeHasCopy(
+  { round }: StandbyCopy,
+  home: readonly string[],
+  standby: readonly string[],
+): boolean {
+  if (standby.includes(round)) return home.includes(round);
+  return standby.length === 0 || standby.some(one => home.includes(one));
+}
+
 export interface RoundFacts {
   readonly nodeId: string;
   readonly round: string;

@@ -1,8 +1,11 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
+import { isRebooting } from "../../model/state/reboot.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
-import type { Standby } from "../../model/state/standby-rows.ts";
+import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { groupOf } from "../../model/volumes/users.ts";
+import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { ClusterTracker } from "../../scheduler/core/cluster-info.ts";
 import { dataRefusal } from "../../scheduler/core/data-placement.ts";
@@ -10,6 +13,9 @@ import type { Demand } from "../../scheduler/core/demand.ts";
 import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
 import { isInterrupted } from "../../scheduler/core/filters.ts";
 import { demandOfUsers } from "../../volumes/core/move-plan.ts";
+
+/** A reboot takes less. */
+const AWAITED_MS = 3 * MS_PER_MINUTE;
 
 /** Why the host can be neither a home with a standby nor a standby. Empty if it can. */
 export function lackOf(node: Node): string {
@@ -55,6 +61,16 @@ export class Places {
     const freeOf = ({ description }: Node): number => description?.disk?.freeBytes ?? 0;
     const others = [...this.#view.table("nodes").all()].filter(({ id }) => id !== homeId);
     return others.sort((a, b) => rankOf(b) - rankOf(a) || freeOf(b) - freeOf(a));
+  }
+
+  /** Whether the copy's host is down or rebooting, and a whole copy to another host would be premature. */
+  isAwaited({ nodeId, atMs }: StandbyCopy, nowMs: number): boolean {
+    const node = nodeOf(this.#view, nodeId);
+    return (
+      node !== undefined &&
+      (isGone(node) || isRebooting(node)) &&
+      elapsedMs(nowMs, atMs) < AWAITED_MS
+    );
   }
 
   /** Whether the node will probably be back in a moment. */

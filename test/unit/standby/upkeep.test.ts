@@ -5,7 +5,8 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { whyIrreplaceable } from "../../../src/model/volumes/lost-writes.ts";
-import { withoutStandby } from "../../../src/model/volumes/standbys.ts";
+import { standbysAfter, withoutStandby } from "../../../src/model/volumes/standbys.ts";
+import { whyNotIntended } from "../../../src/standby/core/arming.ts";
 import { leftoversOf } from "../../../src/standby/core/leftovers.ts";
 import { Lease } from "../../../src/standby/lease.ts";
 import { Rounds } from "../../../src/standby/rounds.ts";
@@ -24,6 +25,9 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     rounds: ["r"],
     lack: "",
     epoch: "e",
+    isOn: false,
+    /** In what the other nodes differ. */
+    standby: {},
     /** Of these, other nodes have a volume that was set aside. */
     elsewhere: [] as string[],
     pooled: "all",
@@ -43,7 +47,8 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
       scene.down(nodeId);
       throw new SwarmError("unavailable", "the node has no session");
     }
-    if (question.kind === "pool") return home;
+    if (question.kind === "reach") return { reached: home.isOn };
+    if (question.kind === "pool") return nodeId === "n1" ? home : { ...home, ...home.standby };
     if (question.kind === "get-image") {
       image.asked += 1;
       return image;
@@ -192,8 +197,8 @@ t.test("the copy follows a host that joins again, if that has snapshots", async 
   t.notOk(scene.promote(), "a person decides");
 });
 
-t.test("a standby that dies in a round does not delay the copy to another node", async t => {
-  const { scene, dying, step } = rig();
+t.test("a standby that dies in a round does not delay an overdue copy to another node", async t => {
+  const { scene, dying, step } = rig({ copyAgeMs: 200_000 });
   const startMs = scene.clock.nowMs();
   dying.add("n2");
   await t.rejects(step(), /node n2: the node has no session/);
@@ -330,4 +335,63 @@ t.test("a copy that was kept before is not replaced when it is kept again", asyn
   home.elsewhere = ["data"];
   await step();
   t.same(promoted, ["files"]);
+});
+
+for (const [what, own, others] of [
+  ["disk has", "old", "r"],
+  ["disk and state have", "r", "new"],
+]) {
+  t.test(`a home whose ${what} gone back in time does not replace the copy`, async t => {
+    const { scene, home, jobs, step } = rig();
+    Object.assign(home, { rounds: [own], standby: { rounds: [others] } });
+    for (let i = 0; i < 2; i += 1)
+      await t.rejects(step(), /gone back in time.*volume use n1\/data/);
+    t.same(jobs, []);
+    t.match(scene.problems, /^urgent: .*swarmd volume use --force n2\/data$/);
+    scene.store.put(...standbysAfter(scene.store.view, { kind: "use", names: ["data"] } as never));
+    await step();
+    t.same(
+      jobs.slice(0, 3),
+      ["n2 promote", "n2 discard", "n1 send-round"],
+      "the user's choice keeps both",
+    );
+  });
+}
+
+t.test("the promotion waits for a host that is on, and as long as the label says", async t => {
+  const secondsWith = async (isOn: boolean, wait?: string) => {
+    const { scene, home, lease } = rig();
+    const { store } = scene;
+    home.isOn = isOn;
+    for (const { id, spec } of wait ? store.view.table("services").unordered() : []) {
+      const fields = {
+        spec: { ...spec, Labels: { ...spec.Labels, "swarmd.failover": wait ?? "" } },
+      };
+      store.put({ op: "patch", table: "services", id, fields });
+    }
+    scene.down("n1");
+    for (let seconds = 0; seconds < 400; seconds += 5) {
+      await lease.check(new AbortController().signal);
+      if (store.view.table("moves").size > 0) return seconds;
+      scene.clock.advance(5_000);
+    }
+    return whyNotIntended(store.view, scene.row, 0);
+  };
+  const all = [
+    secondsWith(false),
+    secondsWith(true),
+    secondsWith(false, "1s"),
+    secondsWith(false, "5m"),
+    secondsWith(false, "never"),
+  ];
+  t.same(await Promise.all(all), [35, 90, 35, 300, "swarmd.failover is never"]);
+});
+
+t.test("a standby's host keeps its copy while it reboots", async t => {
+  const { scene, step } = rig();
+  scene.down("n2");
+  await t.rejects(step(), /keeps the copy/);
+  scene.clock.advance(200_000);
+  await step();
+  t.equal(scene.row.copy?.nodeId, "n3");
 });

@@ -1,5 +1,7 @@
 import { MS_PER_MINUTE, MS_PER_S, NS_PER_S } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { callsFor, conditionLabels } from "../../../model/state/conditions.ts";
+import { hostnameOf } from "../../../model/state/rows.ts";
 import type { Standby } from "../../../model/state/standby-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
@@ -58,6 +60,15 @@ function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
   const ageMs = Math.max(0, nowMs - copy.atMs);
   const age = formatDuration(Math.round(ageMs / MS_PER_S) * NS_PER_S);
   const where = `its standby on ${copy.hostname} is ${age} behind`;
+  const home = nodeOf(view, row.homeId);
+  if (home !== undefined && callsFor(home, "skip") && ageMs > BEHIND_MS) {
+    return {
+      level: "urgent",
+      text: `${name} does not fail over by itself, although its host is sick: ${conditionLabels(home)}`,
+      detail: `if its services do not answer, switch ${hostnameOf(home)} off and promote the standby. That loses all writes since ${timeOfDay(copy.atMs)}`,
+      command: `swarmd volume use --force ${copy.hostname}/${row.names[0]}`,
+    };
+  }
   if (hasLapsed) {
     const minutes = LAPSE_WINDOW_MS / MS_PER_MINUTE;
     return {

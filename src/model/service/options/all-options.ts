@@ -11,6 +11,7 @@ import { COMPOSE } from "./compose.ts";
 import { CONTAINER_OPTIONS } from "./container-options.ts";
 import { DATA } from "./data.ts";
 import { EXPOSED_PORTS } from "./exposed-ports.ts";
+import { FAILOVER } from "./failover.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
 import { HOST_CHECK } from "./host-check.ts";
 import { HOST_GUARD } from "./host-guard.ts";
@@ -39,6 +40,7 @@ const OPTIONS = {
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
   hostCheck: HOST_CHECK,
+  failoverAfterMs: FAILOVER,
   hostGuard: HOST_GUARD,
   traefikRoutes: TRAEFIK_LABELS,
   fixedAddresses: FIXED_ADDRESSES,

@@ -1,0 +1,32 @@
+import { fieldsFor } from "../../state/state-feature.ts";
+import { parseDurationMs } from "../../text/durations.ts";
+import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+
+export const FAILOVER_LABEL = "swarmd.failover";
+
+/** How long a standby waits for its home, if that is longer than usual. Infinite: only users promote it. */
+export const FAILOVER: ServiceOption<number> = {
+  ...NOTHING_ELSE,
+  claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
+  labels: [
+    {
+      key: FAILOVER_LABEL,
+      allowed: "a duration such as 5m, or never",
+      effect:
+        "How long a standby waits for a silent host before it takes over. With `never`, you promote it " +
+        "yourself, and the service does not depend on the quorum. Default and minimum: 35s.",
+      accepts: value => value === "never" || parseDurationMs(value) !== null,
+    },
+  ],
+  read: ({ [FAILOVER_LABEL]: text = "" }) =>
+    text === "never" ? Number.POSITIVE_INFINITY : (parseDurationMs(text) ?? 0),
+  // A leader of an earlier release would not wait.
+  features: [
+    {
+      name: "waits before a failover",
+      tables: [],
+      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[FAILOVER_LABEL] !== undefined,
+    },
+  ],
+};
