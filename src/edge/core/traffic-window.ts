@@ -43,7 +43,7 @@ export class TrafficWindow {
   #failures: PastFailure[] = [];
   /** When the last few clients were seen. */
   readonly #clients = new Map<string, number>();
-  #scanners: readonly number[] = [];
+  #scanners: readonly { readonly client: number; readonly atMs: number }[] = [];
   #open = 0;
   #isPilingUp = false;
 
@@ -51,6 +51,7 @@ export class TrafficWindow {
     const isRecent = (one: { readonly atMs: number }): boolean => atMs - one.atMs < WINDOW_MS;
     this.#total = addTraffic(this.#total, { requests, errors });
     this.#slices = this.#slices.filter(isRecent);
+    this.#scanners = this.#scanners.filter(isRecent);
     if (requests + errors > 0) this.#slices.push({ requests, errors, atMs });
     this.#isPilingUp = open > this.#open;
     this.#open = open;
@@ -59,7 +60,7 @@ export class TrafficWindow {
       this.#addClient(address, own, atMs);
     this.#failures.splice(earlier + OF_SLICE_MAX);
     const counted = this.#failures.filter(
-      one => isRecent(one) && !this.#scanners.includes(one.client),
+      one => isRecent(one) && !this.#scanners.some(({ client }) => client === one.client),
     );
     this.#failures = [...groupBy(counted, ({ client }) => client).values()]
       .flatMap(own => own.slice(-FAILURES_OF_CLIENT_MAX))
@@ -71,7 +72,7 @@ export class TrafficWindow {
     const client = fnvHash(address) >>> 0;
     const misses = requests.filter(({ status }) => status === 404).length;
     if (misses >= SCANNER_MISSES && 2 * misses > requests.length)
-      this.#scanners = [...new Set([...this.#scanners, client])].slice(-SCANNERS_MAX);
+      this.#scanners = [...this.#scanners, { client, atMs }].slice(-SCANNERS_MAX);
     this.#clients.delete(address);
     this.#clients.set(address, atMs);
     const [oldest = ""] = this.#clients.keys();
@@ -92,7 +93,10 @@ export class TrafficWindow {
         ...rest,
         agoMs: Math.round(nowMs - atMs),
       })),
-      hasClients: [...this.#clients.values()].filter(atMs => nowMs - atMs < WINDOW_MS).length > 1,
+      // A scanner's requests must not pass for the successes of another host's only client.
+      hasClients:
+        this.#scanners.length > 0 ||
+        [...this.#clients.values()].filter(atMs => nowMs - atMs < WINDOW_MS).length > 1,
       isPilingUp: this.#isPilingUp,
     };
   }

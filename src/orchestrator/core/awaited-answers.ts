@@ -19,11 +19,13 @@ export function answersToAwait(
     return [];
   // A replica that the update adds has no past of its own.
   const { tasks = [] } = draft.slot(key) ?? draft.slot("1") ?? {};
-  const last = tasks.findLast(({ runningSinceMs }) => runningSinceMs > 0);
-  const old = last && draft.specOf(last.specVersion);
-  return old === undefined || sameTasks(old, spec)
-    ? []
-    : siteChecks(view, spec, siteKeys(view, old));
+  const ran = tasks.flatMap(
+    task => (task.runningSinceMs > 0 && draft.specOf(task.specVersion)) || [],
+  );
+  // During the update, this also holds for the replacement of a new task, such as a lost canary.
+  const past = service.updateStatus?.state === "updating" ? ran : ran.slice(-1);
+  const old = past.findLast(one => !sameTasks(one, spec));
+  return old === undefined ? [] : siteChecks(view, spec, siteKeys(view, old));
 }
 
 /** Whether the service goes back to an earlier version. That is never judged: nothing better is known. */
