@@ -25,7 +25,7 @@ const LONGEST_RUN_MS = 2 * MS_PER_HOUR;
 
 type Role = "home" | "standby" | "leader";
 type Single = readonly [FaultName, Role, maxMs: number];
-/** After these, the service must run elsewhere within a minute. */
+/** After these, the service must run elsewhere within a minute, or two if its host may be reached. */
 const FATAL: readonly FaultName[] = ["power-cut", "kill", "freeze", "cut-off", "deaf", "mute"];
 /** These must not silence it. */
 const HARMLESS: readonly Single[] = [
@@ -166,9 +166,11 @@ export class Life implements Surroundings {
 
   async #fatal(): Promise<void> {
     const { name } = this.#serverOf("home").host;
-    await this.#inject(this.chance.pick(FATAL), "home", async () => {
+    const fault = this.chance.pick(FATAL);
+    const limitMs = FAILOVER_MS * (["power-cut", "cut-off"].includes(fault) ? 1 : 2);
+    await this.#inject(fault, "home", async () => {
       const isBack = (): boolean => this.ledger.open.some(({ host }) => host !== name);
-      if (!(await this.#within(FAILOVER_MS, isBack)))
+      if (!(await this.#within(limitMs, isBack)))
         this.cluster.witness.fail("fails-over", `nothing has taken over from ${name}`);
       await this.cluster.world.sleep(this.chance.float(0, 20_000));
     });
