@@ -13,7 +13,7 @@ import type { ApiNode, ApiService } from "../types.ts";
 import { followMoves, isOpen, type MoveFlags } from "../volume/moves.ts";
 import { untilRunning } from "./restored-services.ts";
 
-/** `swarmd volume restore NODE`. Each volume goes through the request of a single restore, with its guards. */
+/** `swarmd volume restore NODE`. Each volume goes through a single restore, with its guards. */
 
 const RESTORE = "POST /swarmd/v1/bucket/volumes/{name}/restore";
 const AT_ONCE = 4;
@@ -136,7 +136,8 @@ export class LostHost {
       !(await this.#liveNodes()).some(node => node.Description?.Hostname === hostname)
     )
       return backup;
-    const text = `${whenText(atMs, this.#context.nowMs())}, on ${hostname}${verifiedAtMs ? "" : ", not verified"}`;
+    const doubt = verifiedAtMs ? "" : ", not verified";
+    const text = `${whenText(atMs, this.#context.nowMs())}, on ${hostname}${doubt}`;
     return { volume, source: "standby", text };
   }
 
@@ -146,7 +147,8 @@ export class LostHost {
       const query = { to: this.#to, at, plan: true };
       const { volumes } = await this.#context.client().own(RESTORE, { params: { name }, query });
       const { atMs = 0, bytes = 0, isLive } = volumes.find(one => one.name === name) ?? {};
-      const text = `${whenText(atMs, this.#context.nowMs())}, ${formatBytes(bytes)}${isLive ? ", copied without a pause" : ""}`;
+      const doubt = isLive ? ", copied without a pause" : "";
+      const text = `${whenText(atMs, this.#context.nowMs())}, ${formatBytes(bytes)}${doubt}`;
       return { volume, source: "backup", text, atMs: Math.max(...volumes.map(one => one.atMs)) };
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -158,7 +160,7 @@ export class LostHost {
     }
   }
 
-  /** The volumes of a project come in turn, so that they can follow the first. A standby has no choice of host. */
+  /** The volumes of a project come in turn, so that they can follow the first, or a standby. */
   async #byProject(steps: readonly Step[]): Promise<readonly (readonly Step[])[]> {
     const services = await this.#context.client().get<ApiService[]>("/services");
     const stacks = new Map(services.map(({ Spec }) => [Spec.Name, stackOf(Spec.Labels)]));

@@ -10,7 +10,7 @@ const ROUND_MS = 10_000;
 /** Open requests are often just long ones, such as WebSockets. So they cause fewer checks than errors do. */
 const PILE_CHECK_MS = 20_000;
 
-/** Asks the hosts for their traffic, counts it for releases, and has the replicas of failing sites checked. */
+/** Counts the traffic of all hosts for releases, and has the replicas of failing sites checked. */
 export class TrafficWatch {
   readonly #deps: SitesDeps & { readonly onSuspicion: (service: Service) => void };
   readonly #counts = new ReleaseCounts();

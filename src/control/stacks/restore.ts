@@ -28,7 +28,7 @@ import { changeLines, type Step, specsToRestore } from "../core/releases/steps.t
 import { standingUndo } from "../core/releases/undo-choice.ts";
 import { stepsWithData } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
-import { checkHostsAreOff } from "../ops/bucket/silent-hosts.ts";
+import { checkHostsAreOff } from "../ops/volumes/silent-hosts.ts";
 import { switchChanges } from "../ops/volumes/volume-data.ts";
 import type { None } from "../views.ts";
 import { checkedChanges, checkNotRestoring } from "./apply-steps.ts";

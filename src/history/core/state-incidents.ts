@@ -106,7 +106,8 @@ function ofTask({ serviceName: owner, nodeId, status }: Task, view: StateView): 
 function ofFailover({ id, failover }: Standby, view: StateView): Found | null {
   if (failover === undefined) return null;
   const { names, fromId, toId, atMs, dataAtMs } = failover;
-  const text = `${listed(names)} failed over from ${nodeHostname(view, fromId)} to ${nodeHostname(view, toId)}`;
+  const [from, to] = [fromId, toId].map(nodeId => nodeHostname(view, nodeId));
+  const text = `${listed(names)} failed over from ${from} to ${to}`;
   const detail = `it continued with the data of ${timeOfDay(dataAtMs)}`;
   return { topic: `failover/${id}/${atMs}`, kind: "failover", text, detail, owner: names[0] ?? "" };
 }

@@ -1,7 +1,6 @@
 import { decodeRequestPage, type RequestPage, type RequestsQuestion } from "../access/audit-log.ts";
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
-import { SITE_CHECKS_MAX } from "../service/site-checks.ts";
-import type { SiteCheck } from "../state/site-check.ts";
+import { SITE_CHECKS_MAX, type SiteCheck } from "../state/site-check.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import { type Cue, decodeJointReport, type JointReport, type JointStage } from "./backup-work.ts";
 import {

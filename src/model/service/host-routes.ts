@@ -1,7 +1,8 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
-import { type HostProtocol, wildcardOf } from "../state/edge.ts";
+import { wildcardOf } from "../state/edge.ts";
+import type { HostProtocol } from "../state/host-protocol.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import { concernsTool, toolIn, understands } from "./foreign-labels.ts";

@@ -1,13 +1,11 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { EDGE_ID } from "../state/edge.ts";
-import type { SiteCheck } from "../state/site-check.ts";
+import { SITE_CHECKS_MAX, type SiteCheck } from "../state/site-check.ts";
 import type { StateView } from "../state/view.ts";
 import { HostRoutes } from "./host-routes.ts";
 import { routeKey } from "./options/host-names.ts";
 import { readService } from "./read-service.ts";
 
-/** A service can have many paths, and each check is a request to each of its tasks. */
-export const SITE_CHECKS_MAX = 4;
 const WILDCARD_PART = "swarmd-check";
 
 /**

@@ -1,13 +1,10 @@
 import { fnvHash } from "../../base/hash.ts";
 import { PORT_MAX } from "../../base/units.ts";
+import type { HostProtocol } from "./host-protocol.ts";
 import type { EdgeFront, SiteCertificate } from "./rows.ts";
 import type { StateView, TableView } from "./view.ts";
 
 /** What the nodes of the edge need to serve the host names of services. */
-
-/** How the program in the containers speaks. */
-export const HOST_PROTOCOLS = ["http", "https", "h2c"] as const;
-export type HostProtocol = (typeof HOST_PROTOCOLS)[number];
 
 /** The id of the row in the table `edge`, and of the settings that nodes get. No host has this name. */
 export const EDGE_ID = "@edge";

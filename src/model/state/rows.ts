@@ -453,7 +453,7 @@ export interface Task extends RowMeta {
   readonly awaitsFirstRun?: true;
   /** The task runs only when it listens on these TCP ports, as the one that it replaces does. */
   readonly awaitedPorts?: readonly number[];
-  /** The task runs only when it answers these requests. The leader drops those that the old version failed. */
+  /** The task runs only when it answers these. The leader drops those that the old version failed. */
   readonly awaitedAnswers?: readonly SiteCheck[];
   /** Why the task's answers fail its update. */
   readonly siteFailure?: string;

@@ -1,4 +1,4 @@
-import type { HostProtocol } from "./edge.ts";
+import type { HostProtocol } from "./host-protocol.ts";
 
 /** A request that swarmd makes to a task of a site, as the reverse proxy would (docs/design/sites.md). */
 export interface SiteCheck {
@@ -10,6 +10,9 @@ export interface SiteCheck {
   readonly port: number;
   readonly protocol: HostProtocol;
 }
+
+/** A service can have many paths, and each check is a request to each of its tasks. */
+export const SITE_CHECKS_MAX = 4;
 
 /** In place of an HTTP status. */
 export const NO_ANSWER = 0;

@@ -62,7 +62,7 @@ export interface Standby extends RowMeta {
     readonly failure: string;
   };
   readonly failover?: Failover;
-  /** The home has lacked data that the copy has, since the last round. No later round may replace the copy. */
+  /** The home has lacked data of the copy since the last round. No later round may replace the copy. */
   readonly isHomeEmpty?: boolean;
   /** The specs for which a move into or out of the pool has begun, and has not succeeded. */
   readonly triedFor?: string;

@@ -132,7 +132,7 @@ export class ChangeMonitors {
   }
 }
 
-/** The kernel finds such neighbours by itself. Those of swarmd are permanent, and fail when they are deleted. */
+/** The kernel finds such neighbours itself. Those of swarmd are permanent, and fail when deleted. */
 function isFoundNeighbour({ [TYPE_AT]: type = 0, [STATE_AT]: state = 0 }: Uint16Array): boolean {
   return (
     NEIGHBOUR_MESSAGES.includes(type) && state !== 0 && (state & (NUD_FAILED | NUD_PERMANENT)) === 0

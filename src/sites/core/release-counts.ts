@@ -13,7 +13,7 @@ import type { Service } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 
-/** Each record is a write of the state. Users look at a new release, so its counts are recorded more often. */
+/** Each record is a commit. Users look at a new release, so its counts are recorded more often. */
 const RECORD_MS = { least: 30_000, most: 60 * MS_PER_MINUTE };
 const RECORDS_PER_AGE = 10;
 

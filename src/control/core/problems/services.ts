@@ -71,7 +71,9 @@ function heldUpSchedule({ spec, schedule }: Service): Finding | null {
     kind: "run",
     level: "warning",
     text: `A run of ${spec.Name} holds up its schedule`,
-    detail: `it began at ${timeOfDay(run.startedAtMs)}, and the run of ${timeOfDay(skipped.dueMs)} was skipped`,
+    detail:
+      `it began at ${timeOfDay(run.startedAtMs)}, and ` +
+      `the run of ${timeOfDay(skipped.dueMs)} was skipped`,
     command: `swarmd logs ${spec.Name}`,
   };
 }

@@ -65,7 +65,9 @@ function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
     return {
       level: "urgent",
       text: `${name} does not fail over by itself, although its host is sick: ${conditionLabels(home)}`,
-      detail: `if its services do not answer, switch ${hostnameOf(home)} off and promote the standby. That loses all writes since ${timeOfDay(copy.atMs)}`,
+      detail:
+        `if its services do not answer, switch ${hostnameOf(home)} off and promote the standby. ` +
+        `That loses all writes since ${timeOfDay(copy.atMs)}`,
       command: `swarmd volume use --force ${copy.hostname}/${row.names[0]}`,
     };
   }

@@ -29,12 +29,12 @@ import { markUndone, unseenJobs, unseenText } from "../../core/releases/undo-ste
 import { operation } from "../../operation.ts";
 import { nodeRemoval } from "../nodes/nodes.ts";
 import { permitOf, withVolumesLocked } from "../volumes/permits.ts";
+import { checkHostsAreOff } from "../volumes/silent-hosts.ts";
 import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "../volumes/volume-data.ts";
 import { offerOf } from "../volumes/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
 import { chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
-import { checkHostsAreOff } from "./silent-hosts.ts";
 
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
 

@@ -2,7 +2,7 @@ import { askAll } from "../../../model/node/ask.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
 import type { OperationContext } from "../../context.ts";
 import { refusePlainly } from "../../core/errors.ts";
-import { readyNodes } from "../volumes/volume-reports.ts";
+import { readyNodes } from "./volume-reports.ts";
 
 const CONNECT_MS = 1_000;
 const ASKED_MAX = 3;

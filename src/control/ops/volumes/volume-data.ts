@@ -30,8 +30,8 @@ import { againIfStale, askerOf, type OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
-import { checkHostsAreOff } from "../bucket/silent-hosts.ts";
 import { permitOf, withVolumesLocked } from "./permits.ts";
+import { checkHostsAreOff } from "./silent-hosts.ts";
 import { checkManagers, offerOf } from "./volume-moves.ts";
 import { reportOf } from "./volume-reports.ts";
 

@@ -1,7 +1,8 @@
 import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
-import { HOST_PROTOCOLS, type HostProtocol, isWildcard } from "../../state/edge.ts";
+import { isWildcard } from "../../state/edge.ts";
+import { HOST_PROTOCOLS, type HostProtocol } from "../../state/host-protocol.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import {
   type CheckedService,

@@ -1,6 +1,6 @@
 import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
-import type { HostProtocol } from "../../state/edge.ts";
+import type { HostProtocol } from "../../state/host-protocol.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import { parseNetworks } from "../../text/address-list.ts";
 import { readWwwRedirect, type WwwRedirect } from "../traefik-redirect.ts";
