@@ -1,4 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import { remembered } from "../../base/lookups.ts";
 import { PLACEMENT, SERVICE_SPEC_SHAPE } from "../api/api-shapes.ts";
 import type { Labels, Mount, RestartPolicy, ServiceSpec } from "../api/service-spec.ts";
 import { fieldShape, type Shape } from "../api/shape.ts";
@@ -41,9 +42,13 @@ export function sameSpec(shape: Shape | undefined, a: unknown, b: unknown): bool
   return true;
 }
 
+/** Plans compare the same versions again and again, and specs never change. */
+const SAME_TASKS = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, boolean>>();
+
 /** Whether both specs lead to the same containers. The placement of the tasks does not matter. */
 export function sameTasks(a: ServiceSpec, b: ServiceSpec): boolean {
-  return sameSpec(SERVICE_SPEC_SHAPE, taskEssence(a), taskEssence(b));
+  const known = remembered(SAME_TASKS, a, () => new WeakMap<ServiceSpec, boolean>());
+  return remembered(known, b, () => sameSpec(SERVICE_SPEC_SHAPE, taskEssence(a), taskEssence(b)));
 }
 
 /** Whether an update from one spec to the other changes nothing. */
