@@ -1,5 +1,6 @@
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
+import { askAll } from "../model/node/ask.ts";
 import type { PoolReport } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
@@ -132,16 +133,25 @@ export class Upkeep {
 
   /** Such as a server that has booted from its provider's snapshot. `present` are the home's rounds. */
   async #isHomeOlder(present: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const { store, rounds } = this.#deps;
+    const { store, rounds, carrier } = this.#deps;
     if (this.#isConfirmed && present.includes(this.#row.copy?.round ?? "")) return false;
     return rounds.between(async () => {
       const { copy, homeId, isHomeEmpty = false } = this.#row;
       const keeper = nodeOf(store.view, copy?.nodeId ?? "");
       if (copy === null || copy.isDetached || keeper === undefined) return false;
-      if (isGone(keeper)) return isHomeEmpty;
       const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
-      const there = await this.#jobs.ask(keeper.id, question, signal);
       const here = await this.#jobs.ask(homeId, question, signal);
+      const { answers, silent } = await askAll(
+        carrier,
+        isGone(keeper) ? [] : [keeper.id],
+        question,
+        signal,
+      );
+      const there = answers.get(keeper.id);
+      // The row of a single manager may be as old as the home's disk.
+      if (silent.size > 0 && store.view.table("members").size < 2)
+        refuse(`node ${copy.hostname}: ${silent.get(keeper.id)}`);
+      if (there === undefined) return isHomeEmpty || !here.rounds.includes(copy.round);
       this.#isConfirmed = homeHasCopy(copy, here.rounds, there.rounds);
       return !this.#isConfirmed;
     }, signal);

@@ -201,7 +201,6 @@ t.test("a standby that dies in a round does not delay an overdue copy to another
   const { scene, dying, step } = rig({ copyAgeMs: 200_000 });
   const startMs = scene.clock.nowMs();
   dying.add("n2");
-  await t.rejects(step(), /node n2: the node has no session/);
   await step();
   t.match(scene.row.copy, { nodeId: "n3", atMs: startMs });
 });
@@ -394,4 +393,12 @@ t.test("a standby's host keeps its copy while it reboots", async t => {
   scene.clock.advance(200_000);
   await step();
   t.equal(scene.row.copy?.nodeId, "n3");
+});
+
+t.test("an older home is also recognized while the standby's host is down", async t => {
+  const { scene, home, jobs, step } = rig({ copyAgeMs: 600_000 });
+  scene.down("n2");
+  home.rounds = ["old"];
+  await t.rejects(step(), /gone back in time/);
+  t.same(jobs, []);
 });
