@@ -45,6 +45,15 @@ function isOn({ hostname, nodeId }: Listed, ref: string): boolean {
   return hostname === ref || nodeId === ref;
 }
 
+/** A standby brings all of its volumes, also one whose own backup is newer. */
+function withWholeStandbys(steps: readonly Step[]): readonly Step[] {
+  const keyOf = ({ volume: { standby } }: Step): string => `${standby?.hostname} ${standby?.atMs}`;
+  const taken = new Map(
+    steps.filter(({ source }) => source === "standby").map(step => [keyOf(step), step]),
+  );
+  return steps.map(step => ({ ...(taken.get(keyOf(step)) ?? step), volume: step.volume }));
+}
+
 export class LostHost {
   readonly #context: CliContext;
   readonly #ref: string;
@@ -65,7 +74,7 @@ export class LostHost {
     const atMs = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
     const lost = await this.#lost();
     if (lost.length === 0) return context.out(`No service waits for a volume of ${this.#ref}.\n`);
-    const steps = await this.#each(lost, volume => this.#plan(volume, atMs));
+    const steps = withWholeStandbys(await this.#each(lost, volume => this.#plan(volume, atMs)));
     context.out(
       formatTable(
         ["VOLUME", "FROM", "DATA"],
@@ -81,10 +90,15 @@ export class LostHost {
       if (flags.yes !== true) await confirm(context, "Continue?");
     }
     await this.#each(await this.#byProject(due), async own => {
-      for (const step of own)
-        await this.#take(step).catch((error: unknown) =>
-          failures.set(step.volume, faultText(error)),
-        );
+      for (const step of own) {
+        // A restore would bring the volume that has failed along, perhaps with other data than planned.
+        const failed = own.find(({ volume }) => failures.has(volume));
+        if (failed) failures.set(step.volume, `it waits for ${failed.volume.name}`);
+        else
+          await this.#take(step).catch((error: unknown) =>
+            failures.set(step.volume, faultText(error)),
+          );
+      }
     });
     if (failures.size === 0)
       return untilRunning(
@@ -136,6 +150,11 @@ export class LostHost {
       !(await this.#liveNodes()).some(node => node.Description?.Hostname === hostname)
     )
       return backup;
+    if (!verifiedAtMs && backup.source === "backup")
+      return {
+        ...backup,
+        text: `${backup.text}; the newer standby on ${hostname} is not verified`,
+      };
     const doubt = verifiedAtMs ? "" : ", not verified";
     const text = `${whenText(atMs, this.#context.nowMs())}, on ${hostname}${doubt}`;
     return { volume, source: "standby", text };
