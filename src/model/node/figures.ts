@@ -1,6 +1,6 @@
 import { MIB, MS_PER_S } from "../../base/units.ts";
 import { boundedText, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
-import { formatBytes } from "../service/resources.ts";
+import { bytes } from "../text/amounts.ts";
 
 /** What nodes record each minute (docs/design/history.md). */
 
@@ -120,7 +120,7 @@ export function decodeFigures(value: unknown): FiguresPage | null {
 }
 
 export function figureText(value: number, unit: Figure["unit"]): string {
-  if (unit === "MiB") return formatBytes(value * MIB);
+  if (unit === "MiB") return bytes(value * MIB);
   if (unit === "ms" && value >= MS_PER_S) return `${(value / MS_PER_S).toFixed(1)} s`;
   return `${Number(value.toFixed(value < 10 ? 1 : 0))} ${unit}`.trim();
 }
