@@ -141,7 +141,7 @@ export class NodePresence {
       !this.#writes.isPending(nodeId) &&
       isSameJson(node.description, description) &&
       isSameStatus(node.status, status);
-    const fields = { description, status, ...(!isSeen && { seenFrom }) };
+    const fields = { description, status, ...(!isSeen && { seenFrom }), ...this.#trouble(node) };
     await this.#writes.submit(nodeId, isKnown ? null : nodePatch(nodeId, fields));
     this.#memberNode(nodeId);
   }
@@ -157,7 +157,10 @@ export class NodePresence {
     const node = this.#node(nodeId);
     if (node === undefined || node.status.state === "ready") return;
     const { downSinceMs: _, ...status } = node.status;
-    await this.#patch(nodeId, { status: { ...status, state: "ready", message: "" } });
+    await this.#patch(nodeId, {
+      status: { ...status, state: "ready", message: "" },
+      ...this.#trouble(node),
+    });
   }
 
   /** Throws invalid_argument for an invalid description. */
@@ -166,7 +169,14 @@ export class NodePresence {
     const node = this.#node(nodeId);
     if (node === undefined) return;
     if (!this.#writes.isPending(nodeId) && isSameJson(node.description, description)) return;
-    await this.#patch(nodeId, { description });
+    await this.#patch(nodeId, { description, ...this.#trouble(node) });
+  }
+
+  /** Errors of visitors until now must not be blamed on a release. */
+  #trouble({ status, description }: Node): Pick<Node, "troubledUntilMs"> {
+    const isTroubled =
+      status.state === "down" || Object.keys(description?.failedProbes ?? {}).length > 0;
+    return isTroubled ? { troubledUntilMs: this.#deps.clock.nowMs() } : {};
   }
 
   /** The node's daemon ends in order to start again. The next leader must know it, too. */

@@ -1,6 +1,8 @@
 import { groupBy } from "../base/group-by.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
+import { HostRoutes } from "../model/service/host-routes.ts";
+import { routeKey } from "../model/service/options/host-names.ts";
 import { siteChecks, siteKeys } from "../model/service/site-checks.ts";
 import { sameTasks } from "../model/service/spec-equality.ts";
 import type { Service, Task } from "../model/state/rows.ts";
@@ -10,9 +12,12 @@ import type { DutyDeps } from "../state/on-changes.ts";
 
 /** Of a large service, this many tasks speak for a version. */
 const TASKS_ASKED = 3;
+const [ANSWER_MS, WAY_MS] = [5_000, 3_000];
 
 export interface SitesDeps extends DutyDeps {
   readonly carrier: QuestionCarrier;
+  /** How long a task may take for its answer, if longer than usual. */
+  readonly limitMs?: number;
 }
 
 export interface Answer {
@@ -28,14 +33,14 @@ export function canBeAsked(view: StateView, { nodeId }: Task): boolean {
 
 /** What the task answers. Null if that is not known, which says nothing about the task. */
 export async function askTask(
-  { store, carrier }: SitesDeps,
+  { store, carrier, limitMs = ANSWER_MS }: SitesDeps,
   task: Task,
   checks: readonly SiteCheck[],
   signal: AbortSignal,
 ): Promise<readonly Answer[] | null> {
   if (!canBeAsked(store.view, task) || checks.length === 0) return null;
-  const question = { kind: "site-answers", taskId: task.id, checks } as const;
-  const { answers } = await askAll(carrier, [task.nodeId], question, signal);
+  const question = { kind: "site-answers", taskId: task.id, checks, limitMs } as const;
+  const { answers } = await askAll(carrier, [task.nodeId], question, signal, limitMs + WAY_MS);
   const { statuses = [] } = answers.get(task.nodeId) ?? {};
   if (statuses.length !== checks.length) return null;
   return checks.map((check, i) => ({ check, status: statuses[i] ?? NO_ANSWER }));
@@ -78,6 +83,19 @@ export async function askService(
   );
 }
 
-export function answeredSites(answers: readonly Answer[]): readonly string[] {
-  return answers.filter(({ status }) => isAnswer(status)).map(({ check }) => check.site);
+/** A check stands for all names of the service with the same port and path. */
+export function answeredSites(
+  view: StateView,
+  { spec }: Service,
+  answers: readonly Answer[],
+): readonly string[] {
+  const asked = answers.filter(({ status }) => isAnswer(status)).map(({ check }) => check.site);
+  const alike = groupBy(
+    new HostRoutes(view).served(spec),
+    ({ target, path }) => `${target}${path}`,
+  );
+  return [...alike.values()]
+    .map(routes => routes.map(routeKey))
+    .filter(sites => sites.some(site => asked.includes(site)))
+    .flat();
 }

@@ -9,7 +9,13 @@ import { readService } from "../model/service/read-service.ts";
 import { siteKeys } from "../model/service/site-checks.ts";
 import type { Release } from "../model/state/release-rows.ts";
 import type { Service } from "../model/state/rows.ts";
-import { answerText, isAnswer, NO_ANSWER, type ReleaseSites } from "../model/state/site-check.ts";
+import {
+  answerText,
+  isAnswer,
+  NO_ANSWER,
+  type ReleaseSites,
+  SLOW_ANSWER_MS,
+} from "../model/state/site-check.ts";
 import type { StateView } from "../model/state/view.ts";
 import { type Answer, answeredSites, askService } from "./answers.ts";
 import { Patience } from "./core/patience.ts";
@@ -95,7 +101,9 @@ async function atStart(
     // With a share of 1, the release is blamed for no errors.
     return [spec.Name, seen === null ? 1 : knownShare(seen)];
   });
-  const answered = all.flatMap(({ answers }) => answeredSites(answers));
+  const answered = all.flatMap(({ service, answers }) =>
+    answeredSites(deps.store.view, service, answers),
+  );
   return { answered, errorShares: Object.fromEntries(shares), isOpen: true };
 }
 
@@ -117,7 +125,9 @@ class Ending {
   ): Promise<ReleaseSites | null> {
     const { store, clock } = this.#deps;
     this.#sinceMs ??= clock.monoMs();
-    const all = await askStack(this.#deps, stack, signal);
+    // A site that has only become slower must not fail the release.
+    const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
+    const all = await askStack({ ...this.#deps, ...patient }, stack, signal);
     const waitedMs = clock.monoMs() - this.#sinceMs;
     if (all === null && waitedMs < UNTOLD_MS) return null;
     const warnings = all === null ? ["a host has not told whether the sites answer"] : [];

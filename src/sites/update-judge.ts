@@ -96,7 +96,7 @@ export class UpdateJudge {
       spec => !sameTasks(spec, service.spec),
       signal,
     );
-    this.#answered = answers && answeredSites(answers);
+    this.#answered = answers && answeredSites(this.#deps.store.view, service, answers);
   }
 
   async #judgeStart(service: Service, task: Task, signal: AbortSignal): Promise<void> {

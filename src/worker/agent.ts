@@ -30,7 +30,7 @@ import { FormerWriters } from "./former-writers.ts";
 import type { TaskRecord } from "./local-store.ts";
 import { readTaskLogs } from "./logs/task-logs.ts";
 import { TaskPairs } from "./pairs.ts";
-import { ANSWER_MS, siteStatuses } from "./site-gate.ts";
+import { siteStatuses } from "./site-gate.ts";
 import { newStepSlots, START_SLOTS, type StepSlots, slotsOfCompanions } from "./step-slots.ts";
 import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
@@ -157,15 +157,12 @@ export class Agent implements AgentPort {
   }
 
   async siteAnswers(
-    { taskId, checks }: Question<"site-answers">,
+    { taskId, checks, limitMs }: Question<"site-answers">,
     signal: AbortSignal,
   ): Promise<{ readonly statuses: readonly number[] }> {
     const pid = this.#runners.get(taskId)?.pid ?? 0;
     return {
-      statuses:
-        pid === 0
-          ? []
-          : await siteStatuses({ pid, checks, limitMs: ANSWER_MS }, this.#deps, signal),
+      statuses: pid === 0 ? [] : await siteStatuses({ pid, checks, limitMs }, this.#deps, signal),
     };
   }
 

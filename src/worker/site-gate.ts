@@ -4,14 +4,16 @@ import { withDeadline } from "../base/deadline.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { answerText, isAnswer, NO_ANSWER, type SiteCheck } from "../model/state/site-check.ts";
+import {
+  answerText,
+  isAnswer,
+  NO_ANSWER,
+  type SiteCheck,
+  SLOW_ANSWER_MS,
+} from "../model/state/site-check.ts";
 import type { CheckStatus } from "./core/check-tally.ts";
 import type { Executor } from "./executor.ts";
 
-/** The first request may fill caches or compile the program, and would start again if it were cut short. */
-const FIRST_ANSWER_MS = 30_000;
-/** For the leader's questions. */
-export const ANSWER_MS = 5_000;
 const RETRY: BackoffOptions = { baseMs: 100, maxMs: 1_000 };
 
 export interface SiteDeps {
@@ -73,7 +75,7 @@ export class SiteGate {
 
   async #ask(attempt: number, signal: AbortSignal): Promise<void> {
     const statuses = await siteStatuses(
-      { ...this.#asked, limitMs: FIRST_ANSWER_MS },
+      { ...this.#asked, limitMs: SLOW_ANSWER_MS },
       this.#deps,
       signal,
     );

@@ -439,5 +439,6 @@ function isLastResort(view: StateView, task: Task): boolean {
   const { nodeId, status, desiredState } = task;
   const hasStarted = status.pid > 0 && isWanted(desiredState) && !isServing(view, task);
   if (!hasStarted || view.table("nodes").get(nodeId)?.status.state === "down") return false;
-  return readService(specOfTask(view, task)?.spec).isCompose;
+  // A site may call itself to answer its check.
+  return status.isAwaitingSites === true || readService(specOfTask(view, task)?.spec).isCompose;
 }

@@ -321,7 +321,7 @@ const KINDS = {
   }),
   /** The HTTP status that a task gives for each check. None if the task has no process. */
   "site-answers": kind<
-    { readonly taskId: string; readonly checks: readonly SiteCheck[] },
+    { readonly taskId: string; readonly checks: readonly SiteCheck[]; readonly limitMs: number },
     { readonly statuses: readonly number[] }
   >({
     timeoutMs: 8_000,

@@ -171,6 +171,8 @@ export interface Node extends RowMeta {
   readonly linkFaults?: readonly LinkFault[];
   /** The broken links of the cluster have this host in common. */
   readonly losesPackets?: boolean;
+  /** When it was last down, or had a probe that failed. */
+  readonly troubledUntilMs?: number;
   readonly clone?: Clone;
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;

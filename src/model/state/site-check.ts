@@ -14,6 +14,9 @@ export interface SiteCheck {
 /** A service can have many paths, and each check is a request to each of its tasks. */
 export const SITE_CHECKS_MAX = 4;
 
+/** The first request may fill caches or compile the program, and would start again if it were cut short. */
+export const SLOW_ANSWER_MS = 30_000;
+
 /** In place of an HTTP status. */
 export const NO_ANSWER = 0;
 

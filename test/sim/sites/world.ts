@@ -219,7 +219,7 @@ export class SiteWorld extends ProjectCluster {
           op: "patch",
           table: "nodes",
           id,
-          fields: { status: { ...status, state } },
+          fields: { status: { ...status, state }, troubledUntilMs: this.clock.nowMs() },
         });
     }
   }

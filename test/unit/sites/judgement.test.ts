@@ -111,6 +111,8 @@ t.test("errors of a fifth of few visitors name the release, which stays", async 
   const world = await shop(3);
   await world.deploy({ image: "app:search", startsFirst: true });
   await world.run(220);
+  // As with each new figure of its disk.
+  world.store.put({ op: "patch", table: "nodes", id: "n1", fields: {} });
   const text = "Visitors of shop_web get errors since release 2";
   t.match(await world.problems(), [
     { text, detail: /most at \/search/, command: "swarmd stack rollback shop 1" },

@@ -31,9 +31,8 @@ export function lastStartMs(view: StateView, service: Service): number {
     .filter(one => !readService(one.spec).isJob && !isScheduled(one))
     .flatMap(({ id }) => view.tasksOfService(id))
     .reduce((ms, task) => {
-      // The last change of its node may have been its return.
       const node = isTerminal(task.status.state) ? undefined : view.table("nodes").get(task.nodeId);
-      return Math.max(ms, task.runningSinceMs, node?.updatedAtMs ?? 0);
+      return Math.max(ms, task.runningSinceMs, node?.troubledUntilMs ?? 0);
     }, 0);
 }
 
