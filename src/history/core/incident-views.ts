@@ -1,10 +1,6 @@
 import { groupBy } from "../../base/group-by.ts";
-import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
 import type { IncidentView } from "../../model/answers/history-views.ts";
 import { type Incident, recordKey } from "../../model/node/incidents.ts";
-import { releasesOf } from "../../model/state/releases.ts";
-import { hostnameOf } from "../../model/state/rows.ts";
-import type { StateView } from "../../model/state/view.ts";
 import { plural } from "../../model/text/amounts.ts";
 import { joinIncidents, rewriteMs } from "./incident-journal.ts";
 
@@ -29,9 +25,9 @@ export function reachMs(incident: Incident): number {
 
 /** Joins what several hosts, or several leaders in turn, have seen of one incident. */
 export function incidentViews(
-  view: StateView,
   records: readonly Incident[],
   nowMs: number,
+  commandOf: (incident: Incident) => string,
 ): readonly IncidentView[] {
   const inOrder = (a: Incident, b: Incident): number => a.atMs - b.atMs;
   const joined: Incident[] = [];
@@ -58,7 +54,7 @@ export function incidentViews(
       atMs,
       untilMs: seen.untilMs,
       state,
-      command: logsCommand(view, seen),
+      command: commandOf(seen),
     };
   });
 }
@@ -66,20 +62,4 @@ export function incidentViews(
 function textOf({ kind, text, amount }: Incident): string {
   if (kind === "errors") return `${text} for ${plural(amount, "request")}`;
   return kind === "task" && amount > 1 ? `${text}, ${amount} times` : text;
-}
-
-/** Names come from the state, because users run the command and a node may be compromised. */
-function logsCommand(view: StateView, { owner, topic, by, atMs, untilMs }: Incident): string {
-  const [since, until] = [atMs - MS_PER_MINUTE, untilMs + MS_PER_MINUTE].map(ms =>
-    Math.round(ms / MS_PER_S),
-  );
-  const period = `--since ${since} --until ${until}`;
-  const service = view.serviceByName(owner) ?? view.servicesMounting(owner)[0];
-  if (service !== undefined) return `swarmd logs ${period} ${service.spec.Name}`;
-  const [release] = releasesOf(view, owner);
-  if (release !== undefined) return `swarmd compose -p ${release.stack} logs ${period}`;
-  const [node] = [...topic.split("/"), by].flatMap(id => view.table("nodes").get(id) ?? []);
-  if (node === undefined || owner !== "") return "";
-  const name = /^\w[\w.-]*$/.test(hostnameOf(node)) ? hostnameOf(node) : node.id;
-  return `swarmd host ssh ${name} journalctl --since @${since} --until @${until}`;
 }

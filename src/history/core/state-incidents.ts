@@ -72,12 +72,16 @@ function ofRelease({
   changes,
   failure,
   createdAtMs,
+  origin,
+  returnsTo,
 }: Release): Found {
   return {
     topic: `release/${id}`,
     kind: "release",
     text: `Release ${number} of ${stack}${commit ? ` (${commit})` : ""} by ${by}: ${state}`,
-    detail: [...(failure ? [failure.reason] : []), ...changes].join("; "),
+    detail: [failure?.reason, origin === "rollback" && `rollback to ${returnsTo}`, ...changes]
+      .filter(Boolean)
+      .join("; "),
     owner: stack,
     sinceMs: createdAtMs,
   };

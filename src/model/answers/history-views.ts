@@ -38,6 +38,7 @@ export interface Episode extends IncidentView {
 }
 
 const MEANWHILE_MAX = 5;
+const BESIDE_SITES: readonly Incident["kind"][] = ["load", "pause", "release", "failover"];
 
 /** For people: load is told with the trouble of a site, and a host's problem stands for its consequences. */
 export function episodesOf(incidents: readonly IncidentView[]): readonly Episode[] {
@@ -46,7 +47,7 @@ export function episodesOf(incidents: readonly IncidentView[]): readonly Episode
     others: readonly IncidentView[],
   ): readonly IncidentView[] =>
     others.filter(({ atMs, untilMs }) => atMs <= one.untilMs && one.atMs < untilMs);
-  const unusual = incidents.filter(({ kind }) => kind === "load" || kind === "pause");
+  const unusual = incidents.filter(({ kind }) => BESIDE_SITES.includes(kind));
   const ofHosts = incidents.filter(({ kind, owner }) => kind === "problem" && owner === "");
   return incidents
     .filter(one => one.kind !== "consequence" || overlapping(one, ofHosts).length === 0)

@@ -80,7 +80,7 @@ t.test("a slow period is one incident for all hosts, with what else was unusual"
     ];
   });
   const records = (await host.incidents()).flatMap(one => [one, one, { ...one, by: "n2" }]);
-  const views = incidentViews(new ProjectCluster().store.view, records, host.clock.nowMs());
+  const views = incidentViews(records, host.clock.nowMs(), () => "");
   t.same(
     episodesOf(views).map(one => [
       one.text,

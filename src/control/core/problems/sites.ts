@@ -105,7 +105,7 @@ function ejectionProblems(view: StateView, { id, spec }: Service): readonly Prob
       kind: "replica",
       level: "warning",
       text: `${listed(names)} ${tasks.length === 1 ? "gets" : "get"} no visitors`,
-      detail: `${tasks[0]?.ejection} there, while other replicas answer. The next command replaces the tasks`,
+      detail: `${tasks[0]?.ejection} there, while other replicas answer`,
       command: `swarmd service update --force ${spec.Name}`,
       link: `#/services/${id}`,
       owner: spec.Name,

@@ -1,5 +1,6 @@
 import { incidentViews } from "../../../history/core/incident-views.ts";
 import { HISTORY_MS, seriesOf, stepsOf } from "../../../history/core/series.ts";
+import { logsCommand } from "../../../history/logs-command.ts";
 import { roleOn } from "../../../model/access/projects.ts";
 import type { FiguresView, IncidentsView } from "../../../model/answers/history-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
@@ -44,9 +45,9 @@ async function readIncidents(ctx: OperationContext, args: Period): Promise<Incid
   const period = periodOf(ctx, args);
   const { answers, silent } = await askEveryNode(ctx, { kind: "incidents", ...period, skip: 0 });
   const all = incidentViews(
-    ctx.view,
     answers.flatMap(({ incidents }) => incidents),
     ctx.nowMs,
+    incident => logsCommand(ctx.view, incident),
   );
   return { incidents: all.filter(({ untilMs }) => untilMs >= period.sinceMs), silent };
 }

@@ -1,0 +1,32 @@
+import { MS_PER_MINUTE, MS_PER_S } from "../base/units.ts";
+import type { Incident } from "../model/node/incidents.ts";
+import { releasesOf } from "../model/state/releases.ts";
+import { hostnameOf } from "../model/state/rows.ts";
+import type { StateView } from "../model/state/view.ts";
+
+const PLAIN_NAME = /^\w[\w.-]*$/;
+
+function timeText(seconds: number): string {
+  return new Date(seconds * MS_PER_S).toISOString().replace(".000", "");
+}
+
+/** Names are checked, because users run the command and a node may be compromised. */
+export function logsCommand(
+  view: StateView,
+  { owner, topic, by, atMs, untilMs }: Incident,
+): string {
+  const [since = 0, until = 0] = [atMs - MS_PER_MINUTE, untilMs + MS_PER_MINUTE].map(ms =>
+    Math.round(ms / MS_PER_S),
+  );
+  const period = `-t --since ${timeText(since)} --until ${timeText(until)}`;
+  const service = view.serviceByName(owner) ?? view.servicesMounting(owner)[0];
+  if (service !== undefined) return `swarmd logs ${period} ${service.spec.Name}`;
+  const [release] = releasesOf(view, owner);
+  if (release !== undefined) return `swarmd compose -p ${release.stack} logs ${period}`;
+  // The logs of a service outlast it.
+  if (PLAIN_NAME.test(owner)) return `swarmd logs ${period} ${owner}`;
+  const [node] = [...topic.split("/"), by].flatMap(id => view.table("nodes").get(id) ?? []);
+  if (node === undefined || owner !== "") return "";
+  const name = PLAIN_NAME.test(hostnameOf(node)) ? hostnameOf(node) : node.id;
+  return `swarmd host ssh ${name} journalctl --since @${since} --until @${until}`;
+}
