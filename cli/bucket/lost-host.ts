@@ -24,7 +24,7 @@ type Flags = MoveFlags & { readonly at?: string };
 /** How one volume comes back. */
 interface Step {
   readonly volume: Listed;
-  readonly source: "standby" | "backup" | "under way" | "none";
+  readonly source: "standby" | "backup" | "in progress" | "none";
   /** For the plan: the time of the data, or why there is none. */
   readonly text: string;
   /** Chooses the backup that the plan has shown. */
@@ -141,7 +141,7 @@ export class LostHost {
   }
 
   async #plan(volume: Listed, untilMs: number): Promise<Step> {
-    if (await this.#openMove(volume.name)) return { volume, source: "under way", text: "" };
+    if (await this.#openMove(volume.name)) return { volume, source: "in progress", text: "" };
     const backup = await this.#planBackup(volume, untilMs);
     const { hostname = "", atMs = 0, verifiedAtMs } = volume.standby ?? {};
     const isNewer = atMs > (backup.atMs ?? 0) && (untilMs === 0 || atMs <= untilMs);
