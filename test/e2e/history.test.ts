@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import t from "tap";
 import type { FiguresView } from "../../src/model/answers/history-views.ts";
 import { JudgedSite } from "../lab/judged-site.ts";
@@ -30,6 +31,11 @@ t.test(
     await until(
       "the daemon",
       async () => (await past()).match(/swarmd started on m1/g)?.length === 2,
+    );
+    // Requests in the moment of the reload are not counted.
+    await until(
+      "the reload",
+      () => readFileSync(m1.logPath, "utf8").match(/the edge serves/g)?.length === 2,
     );
     await visit();
     const expected = [statuses.length, statuses.filter(status => status >= 500).length];

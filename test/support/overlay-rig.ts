@@ -1,5 +1,6 @@
 import type { Test } from "tap";
 import type { ApiTask } from "../../cli/types.ts";
+import { PROBE_VNI } from "../../src/overlay/core/probe.ts";
 import type { Lab, LabHost, UpOptions } from "../lab/lab.ts";
 import { type Container, census, must, startLab, until, untilRunning } from "./e2e.ts";
 
@@ -21,6 +22,7 @@ export const SEEN_RULES = `table bridge seen {
   counter sealed { }
   chain forward {
     type filter hook forward priority 1;
+    udp dport 4789 @th,96,24 ${PROBE_VNI} accept comment "the regular probes carry no data"
     udp dport { 4789, 4790 } counter name plain
     udp dport { 51820, 51821 } counter name sealed
   }
