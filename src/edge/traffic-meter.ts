@@ -6,6 +6,7 @@ import { remembered } from "../base/lookups.ts";
 import { MS_PER_MINUTE } from "../base/units.ts";
 import { jsonOf } from "../model/api/untrusted.ts";
 import {
+  addTraffic,
   NO_TRAFFIC,
   type SiteReport,
   TRAFFIC_KEY_MAX,
@@ -66,10 +67,20 @@ export class TrafficMeter {
 
   /** The sites with recent requests that fit into an answer. Those with errors come first. */
   async recent(): Promise<readonly SiteReport[]> {
-    const { clock } = this.#deps;
-    if (clock.monoMs() - this.#readAtMs >= SLICE_MS) await this.read();
+    const { clock, proxy } = this.#deps;
+    const isDue = clock.monoMs() - this.#readAtMs >= SLICE_MS || proxy.workerPid !== this.#pid;
+    if (isDue) await this.read();
+    const unread = isDue ? null : await this.#unread();
     const reports = [...this.#windows]
-      .map(([site, window]) => ({ site, ...window.report(clock.monoMs()) }))
+      .map(([site, window]) => {
+        const [report, more] = [window.report(clock.monoMs()), unread?.get(site) ?? NO_TRAFFIC];
+        return {
+          site,
+          ...report,
+          ...addTraffic(report, more),
+          total: addTraffic(report.total, more),
+        };
+      })
       .filter(({ requests, errors }) => requests + errors > 0)
       .sort((a, b) => b.errors - a.errors || b.requests - a.requests)
       .slice(0, TRAFFIC_SITES_MAX);
@@ -78,6 +89,19 @@ export class TrafficMeter {
       room -= report.failures.length;
       return room >= 0 ? report : { ...report, failures: [] };
     });
+  }
+
+  /** The requests since the last slice, so that users see their own at once. */
+  async #unread(): Promise<ReadonlyMap<string, Traffic>> {
+    const unread = new Map<string, Traffic>();
+    for (const row of readTraffic(await this.#deps.proxy.traffic())) {
+      const before = this.#counts.get(row.site) ?? NO_TRAFFIC;
+      // Another reading may have overtaken this one.
+      if (row.requests < before.requests || row.errors < before.errors) continue;
+      remembered(this.#windows, row.site, () => new TrafficWindow());
+      unread.set(row.site, trafficSince(before, row));
+    }
+    return unread;
   }
 
   /** The figures of each site with requests since the last call, the busiest first. */
