@@ -1,6 +1,5 @@
 import { incidentViews } from "../../../history/core/incident-views.ts";
 import { HISTORY_MS, seriesOf, stepsOf } from "../../../history/core/series.ts";
-import { logsCommand } from "../../../history/logs-command.ts";
 import { roleOn } from "../../../model/access/projects.ts";
 import type { FiguresView, IncidentsView } from "../../../model/answers/history-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
@@ -13,6 +12,7 @@ import { askerOf, type OperationContext } from "../../context.ts";
 import { rpcError } from "../../core/errors.ts";
 import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
+import { logsCommand } from "./logs-command.ts";
 
 const TIMEOUT_MS = 60_000;
 
