@@ -37,7 +37,7 @@ t.test(
     t.match(history, /^1 .* deployed +\d+ +0%/m);
 
     await site.setHanging(true);
-    await site.visited(500, () => says("on m1 gets no visitors"));
+    await site.visited(500, () => says("gets no visitors"));
     for (let n = 0; n < 9; n += 1) t.equal(await site.visit(n), 200);
     await site.setHanging(false);
     await until("the replica's return", async () => !(await status()).includes("gets no visitors"));

@@ -94,10 +94,8 @@ export class JudgedSite {
     return { result, count: visits.length, failed };
   }
 
-  /** Makes a replica on m1 hang, or answer again. */
+  /** Makes the first replica hang, or answer again. */
   async setHanging(hangs: boolean): Promise<void> {
-    const host = this.#lab.host("m1");
-    const [id = ""] = (await host.docker(["ps", "-qf", "name=shop_web"])).split("\n");
-    await host.docker(["exec", id, hangs ? "touch" : "rm", "/tmp/hangs"]);
+    await this.#lab.host("m1").swarmd(["exec", "shop_web.1", hangs ? "touch" : "rm", "/tmp/hangs"]);
   }
 }
