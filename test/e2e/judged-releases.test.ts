@@ -34,7 +34,7 @@ t.test(
     t.match(alert, /most at \/cgi-bin\/search.*swarmd stack rollback shop 1/s);
     const history = await must(m1, "stack", "history", "shop");
     t.comment(`${broken.result.stdout}\n${alert}\n${history}`);
-    t.match(history, /^1 .* deployed +\d+ +0%/m);
+    t.match(history, /^2 .* rolled back to 1 +\d+ +0%/m);
 
     await site.setHanging(true);
     await site.visited(500, () => says("gets no visitors"));
