@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import { deepEqual } from "../../src/base/deep-equal.ts";
 import { Agency } from "../lab/agency.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
+import { call } from "./cluster/api.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { METRICS_ARGS } from "./cluster/health.ts";
 import { loadNow } from "./cluster/machine.ts";
@@ -154,7 +155,10 @@ class Run {
     let [longestS, isOver] = [0, false];
     const ask = async (): Promise<void> => {
       for (; !isOver; await sleep(20))
-        longestS = Math.max(longestS, await secondsOf(() => this.#cluster.nodes(leader)));
+        longestS = Math.max(
+          longestS,
+          await secondsOf(() => call(SWARMD.socket(leader), "GET", "/nodes", undefined, 60_000)),
+        );
     };
     const changeAll = async (): Promise<void> => {
       try {
