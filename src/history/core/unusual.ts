@@ -105,7 +105,8 @@ export class Unusual {
   #remember(topic: string, value: number): void {
     this.#usual.delete(topic);
     this.#usual.set(topic, value);
+    if (this.#usual.size <= REMEMBERED_MAX) return;
     const [oldest = ""] = this.#usual.keys();
-    if (this.#usual.size > REMEMBERED_MAX) this.#usual.delete(oldest);
+    this.#usual.delete(oldest);
   }
 }
