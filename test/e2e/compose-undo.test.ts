@@ -172,7 +172,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
   });
 
   await t.test("the copy before a release outlasts a failed upload and a restart", async t => {
-    await untilStandby(lab, m3, "shop_db", () => true);
+    const { home } = await untilStandby(lab, m3, "shop_db", () => true);
     await ask("888888");
     await compose("backup");
     const [state, wrapper] = [join(lab.dir, "uploads"), join(lab.dir, "restic")];
@@ -185,11 +185,11 @@ t.test("a project goes back as a whole", { skip }, async t => {
     await writeFile(wrapper, script, { mode: 0o755 });
     await writeFile(state, "hang");
     await m1.exec(["sh", "-c", `cp "$(command -v restic)" ${wrapper}.real`]);
-    for (const host of [m1, m3])
+    for (const host of new Set([home, m3]))
       await host.exec(["sh", "-c", `mount --bind ${wrapper} "$(command -v restic)"`]);
     await edit("v5", DROP);
     const [, release] = /Deploying release (\d+)/.exec(await compose("up")) ?? [];
-    for (const host of [m1, m3]) {
+    for (const host of new Set([home, m3])) {
       await host.kill();
       await host.start();
     }
