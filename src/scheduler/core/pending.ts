@@ -80,6 +80,8 @@ export class PendingServices {
       return concernsOthers(event.before, event.after) && this.#markAll();
     }
     if (event.table === "volumes") return this.#markAll();
+    if (event.table === "standbys")
+      return event.before?.isArmed === true && !event.after?.isArmed && this.#markAll();
     if (event.table === "backups")
       return event.before?.isAwaited === true && !event.after?.isAwaited && this.#markAll();
     if (event.table === "moves")

@@ -22,6 +22,7 @@ import { DataPlacement, type VolumeFacts } from "./data-placement.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
 import { lastResorts } from "./failures.ts";
 import { refusedBy } from "./filters.ts";
+import { failoverTasks, holdRoom } from "./held-room.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { PairDemands } from "./pair-demand.ts";
 import { PendingServices, type ServiceProgress } from "./pending.ts";
@@ -179,8 +180,13 @@ export class Scheduler implements Planner, PlannerCache {
     const pass = new Pass({ view, nowMs: ctx.nowMs, limits, isTimeUp }, tools);
     let left = due.length;
     let unfinished = false;
+    const coming = failoverTasks(view);
+    // These get a plan of their own, in which their room is free.
+    const first =
+      coming.length === 0 ? [] : due.filter(id => coming.some(one => one.serviceId === id));
     try {
-      for (const serviceId of neededFirst(view, due)) {
+      if (first.length === 0) holdRoom(this.#nodes, coming);
+      for (const serviceId of neededFirst(view, first.length > 0 ? first : due)) {
         ctx.onService?.(serviceId);
         const outcome = pass.planService(serviceId, this.#pending.queueOf(serviceId));
         this.#pending.planned(serviceId, outcome);

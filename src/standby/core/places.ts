@@ -4,6 +4,7 @@ import { isRebooting } from "../../model/state/reboot.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { standbysOf } from "../../model/volumes/standbys.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -12,10 +13,13 @@ import { dataRefusal } from "../../scheduler/core/data-placement.ts";
 import type { Demand } from "../../scheduler/core/demand.ts";
 import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
 import { isInterrupted } from "../../scheduler/core/filters.ts";
+import { comingTo, holdRoom } from "../../scheduler/core/held-room.ts";
 import { demandOfUsers } from "../../volumes/core/move-plan.ts";
 
 /** A reboot takes less. */
 const AWAITED_MS = 3 * MS_PER_MINUTE;
+/** `swarmd host reboot` also replaces the tasks of the host, and waits for its visitors. */
+const PLANNED_REBOOT_MS = 10 * MS_PER_MINUTE;
 
 /** Why the host can be neither a home with a standby nor a standby. Empty if it can. */
 export function lackOf(node: Node): string {
@@ -36,6 +40,12 @@ export class Places {
     this.#demand = demandOfUsers(groupOf(view, names, () => false));
     this.#cluster.reset();
     this.#cluster.read(view, Number.POSITIVE_INFINITY);
+    const [own] = standbysOf(view, names);
+    // They fail over at the same time. The order of the ids decides which of them gets the room.
+    for (const row of view.table("standbys").unordered()) {
+      if (row.isArmed && row.copy !== null && row.homeId === own?.homeId && row.id < own.id)
+        holdRoom(this.#cluster, comingTo(view, row.copy.nodeId, row));
+    }
   }
 
   /** Why the node could not take over now. Empty if it could. */
@@ -69,7 +79,7 @@ export class Places {
     return (
       node !== undefined &&
       (isGone(node) || isRebooting(node)) &&
-      elapsedMs(nowMs, atMs) < AWAITED_MS
+      elapsedMs(nowMs, atMs) < (isRebooting(node) ? PLANNED_REBOOT_MS : AWAITED_MS)
     );
   }
 

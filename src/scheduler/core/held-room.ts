@@ -1,0 +1,55 @@
+import type { Standby } from "../../model/state/standby-rows.ts";
+import { isWanted } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { groupOf } from "../../model/volumes/users.ts";
+import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import type { ClusterTracker } from "./cluster-info.ts";
+import { type Demand, demandOf } from "./demand.ts";
+import { filtersFor, isInterrupted, refusedBy } from "./filters.ts";
+
+/** The other tasks of a lost host are replaced before its failover, and must not take the room of that. */
+
+/** A task that its volumes will bring to the node. */
+export interface ComingTask {
+  readonly nodeId: string;
+  readonly serviceId: string;
+  readonly demand: Demand;
+}
+
+export function comingTo(
+  view: StateView,
+  nodeId: string,
+  { names }: Standby,
+): readonly ComingTask[] {
+  return groupOf(view, names, () => false).users.flatMap(({ service: { id, spec } }) =>
+    view
+      .tasksOfService(id)
+      .filter(
+        task =>
+          isWanted(task.desiredState) && task.status.state !== "complete" && task.nodeId !== nodeId,
+      )
+      .map(() => ({ nodeId, serviceId: id, demand: demandOf(spec) })),
+  );
+}
+
+/** The tasks of the failovers that are near, and of those whose tasks have no node yet. */
+export function failoverTasks(view: StateView): readonly ComingTask[] {
+  return view
+    .table("standbys")
+    .unordered()
+    .flatMap(row => {
+      const home = nodeOf(view, row.homeId);
+      if (home !== undefined && !isGone(home) && !isInterrupted(home))
+        return row.failover?.toId === row.homeId ? comingTo(view, row.homeId, row) : [];
+      return row.isArmed && row.copy !== null ? comingTo(view, row.copy.nodeId, row) : [];
+    });
+}
+
+/** Until the end of the plan. A task that cannot run on its node anyway keeps no other one out. */
+export function holdRoom(cluster: ClusterTracker, tasks: readonly ComingTask[]): void {
+  for (const { nodeId, serviceId, demand } of tasks) {
+    const info = cluster.get(nodeId);
+    if (info !== undefined && refusedBy(filtersFor(demand), info, demand, serviceId) === null)
+      cluster.claim(nodeId, { serviceId, demand, assignedGeneric: [], wanted: false });
+  }
+}
