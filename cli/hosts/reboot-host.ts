@@ -6,6 +6,7 @@ import {
   REBOOT_LABEL,
   REBOOT_REQUIRED_FILE,
 } from "../../src/model/state/reboot.ts";
+import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait } from "../follow.ts";
@@ -14,6 +15,7 @@ import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
 import { verdictsOf } from "../service/verdicts.ts";
 import type { ApiInfo, ApiNode, ApiService } from "../types.ts";
+import { followMoves } from "../volume/moves.ts";
 import { type Turn, turnOf, turnText } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";
@@ -65,6 +67,7 @@ export async function rebootHost(
     broken: (await shortServices(context)).map(({ id }) => id),
   };
   if (boot === turn.boot) {
+    await switchToStandbys(context, node, timeout);
     tell("replacing its tasks");
     await vacate(context, node, turn, timeout);
     tell("rebooting");
@@ -81,6 +84,41 @@ export async function rebootHost(
     return short.length === 0 ? "" : `${short.join(", ")} must have all tasks: see swarmd status`;
   });
   tell("ready");
+}
+
+/** The host becomes the standby of its volumes. One that cannot move waits for it, like any other volume. */
+export async function switchToStandbys(
+  context: CliContext,
+  node: ApiNode,
+  timeout: string,
+): Promise<void> {
+  for (const tried = new Set<string>(); ; ) {
+    // Each move takes the other volumes of its services along.
+    const volumes = await patiently(context, () => context.client().own("GET /swarmd/v1/volumes"));
+    const { name = "", standby } =
+      volumes.find(
+        one =>
+          one.nodeId === node.ID &&
+          one.state === "in use" &&
+          one.standby?.hostname &&
+          !tried.has(one.name),
+      ) ?? {};
+    if (standby === undefined) return;
+    tried.add(name);
+    context.out(`${nameOf(node)}: switching ${name} to its standby on ${standby.hostname}\n`);
+    const moves = await context
+      .client()
+      .own("POST /swarmd/v1/volumes/{node}/{name}/move", {
+        params: { node: node.ID, name },
+        query: { to: standby.hostname, plan: false },
+      })
+      .catch((error: unknown) => {
+        if (!(error instanceof ApiError)) throw error;
+        context.warn(`The services of ${name} are down during the reboot: ${error.message}`);
+        return [];
+      });
+    if (moves.length > 0) await followMoves(context, moves, { timeout });
+  }
 }
 
 /** Replacements start while the node is paused. The drain then stops the tasks that wait for it. */

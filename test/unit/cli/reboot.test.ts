@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { untilVisitorsLeft } from "../../../cli/hosts/reboot-host.ts";
+import { switchToStandbys, untilVisitorsLeft } from "../../../cli/hosts/reboot-host.ts";
 import { addCommands } from "../../../cli/program.ts";
 import type { ApiNode } from "../../../cli/types.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
@@ -69,4 +69,25 @@ t.test("a host that serves sites beside others reboots 30 s after its drain", as
     });
     t.equal(Number(out), expectedMs, `${sites.length} sites on ${hosts}`);
   }
+});
+
+t.test("volumes switch to their standbys before the reboot, and a refusal only warns", async t => {
+  const node = { ID: "n1", Spec: {}, Description: { Hostname: "w1" } } as ApiNode;
+  const volume = { nodeId: "n1", state: "in use", standby: { hostname: "w2" } };
+  const move = { id: "m", kind: "move", volumes: ["db"], from: "w1", to: "w2", phase: "done" };
+  const { socket, seen } = await fakeDaemon(t, {
+    "GET /swarmd/v1/volumes": [
+      { ...volume, name: "refused" },
+      { ...volume, name: "db" },
+      { ...volume, name: "plain", standby: undefined },
+      { ...volume, name: "elsewhere", nodeId: "n2" },
+    ],
+    "POST /swarmd/v1/volumes/n1/db/move": [move],
+    "GET /swarmd/v1/moves": [move],
+  });
+  const result = await runProgram(socket, [], (program, context) => {
+    program.action(() => switchToStandbys(context, node, "1m"));
+  });
+  t.match(result, { out: /db is on w2 now/, err: /refused are down during the reboot/ });
+  t.equal(seen.filter(({ method }) => method === "POST").length, 2);
 });
