@@ -82,7 +82,7 @@ async function inLab(
     await lab.up({ managers: 3, workers: 0, ...options });
     const outside = await Outside.open(lab);
     try {
-      for (const name of ["postgres", "nodejs"] as const)
+      for (const name of ["postgres", "nodejs-pg"] as const)
         await importProgram(name, lab.hosts(), [name]);
       await attachDesk(lab);
       await startBalancers(outside, lab.hosts());

@@ -113,6 +113,7 @@ const PROGRAMS = {
     changes: ["VOLUME /var/lib/mysql", START, `CMD ["mariadbd"]`],
   },
   nodejs: { packages: ["nodejs"], changes: [] },
+  "nodejs-pg": { packages: ["nodejs", "node-pg"], changes: [] },
   postgres: {
     packages: ["postgresql"],
     setup: `ln -s usr/lib/postgresql/*/bin postgresql

@@ -64,7 +64,7 @@ export async function deployShop(
   const common = { volumes: ["./files:/shop:ro"], restart: "always", pull_policy: "never" };
   const web = {
     ...common,
-    image: "nodejs",
+    image: "nodejs-pg",
     command: WEB,
     init: true,
     environment: { DATABASE: "db" },
@@ -113,5 +113,5 @@ export async function deployOnSwarmMode(lab: Lab): Promise<void> {
     "postgres",
     ...DATABASE,
   );
-  await create(80, "--mode=global", "-e", `DATABASE=${m1.addr}`, "nodejs", ...WEB);
+  await create(80, "--mode=global", "-e", `DATABASE=${m1.addr}`, "nodejs-pg", ...WEB);
 }
